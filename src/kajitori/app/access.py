@@ -15,7 +15,7 @@ from kajitori.kit.version import VERSION
 _AGENTS = {CONTROL_PLANE: "kube-controller-manager", SCHEDULER: "kube-scheduler", PROXY: "kube-proxy"}
 
 
-_MANY_CONNECTIONS = 24
+_MANY_CONNECTIONS = 64
 """For processes that write for the whole cluster. Writes that arrive together share one transaction of the store, so
 that a pod costs a fifth less than over 8 connections."""
 

@@ -43,11 +43,14 @@ class AccountTokens:
 
     async def of(self, account: str) -> str:
         """Raises StatusError, Disconnected."""
-        async with self._locks.setdefault(account, asyncio.Lock()):
-            known = self._known.get(account)
-            if known is None or known.until_s <= self._clock.now():
-                known = self._known[account] = await self._asked(account)
-            return known.text
+        if (known := self._valid(account)) is None:
+            async with self._locks.setdefault(account, asyncio.Lock()):
+                known = self._known[account] = self._valid(account) or await self._asked(account)
+        return known.text
+
+    def _valid(self, account: str) -> _Token | None:
+        known = self._known.get(account)
+        return known if known is not None and known.until_s > self._clock.now() else None
 
     def forget(self, account: str, token: str) -> None:
         """Drop a token that the API server no longer accepts, for example because its account was deleted and made

@@ -41,6 +41,7 @@ class Connection(asyncio.Protocol):
 
     def __init__(self, address: Address) -> None:
         self._address = address
+        self._loop = asyncio.get_running_loop()
         self._transport: asyncio.Transport | None = None
         self._parser = httptools.HttpResponseParser(self)
         self._chunks: deque[bytes] = deque()
@@ -102,6 +103,13 @@ class Connection(asyncio.Protocol):
         """The pieces of the body as they arrive. Raises Disconnected."""
         while piece := await self._read():
             yield piece
+
+    async def body(self) -> bytes:
+        """The whole body. Raises Disconnected."""
+        pieces = []
+        while self._chunks or not self._complete:
+            pieces.append(await self._read())
+        return b"".join(pieces)
 
     @property
     def reusable(self) -> bool:
@@ -186,7 +194,7 @@ class Connection(asyncio.Protocol):
     async def _wait(self) -> None:
         if self._error is not None:
             raise self._error
-        self._waiter = asyncio.get_running_loop().create_future()
+        self._waiter = self._loop.create_future()
         try:
             await self._waiter
         finally:
@@ -208,8 +216,13 @@ def _reason(error: OSError) -> str:
 
 
 def encode_head(method: str, target: str, headers: Mapping[str, str | tuple[str, ...]]) -> bytes:
-    """The head of a request. A header with several values gets a line for each."""
-    lines = [f"{method} {target} HTTP/1.1"]
+    """The head of a request."""
+    return f"{method} {target} HTTP/1.1\r\n".encode("latin-1") + encode_lines(headers) + b"\r\n"
+
+
+def encode_lines(headers: Mapping[str, str | tuple[str, ...]]) -> bytes:
+    """A header with several values gets a line for each."""
+    lines: list[str] = []
     for name, value in headers.items():
-        lines += [f"{name}: {value}"] if isinstance(value, str) else [f"{name}: {each}" for each in value]
-    return "\r\n".join((*lines, "", "")).encode("latin-1")
+        lines += [f"{name}: {each}\r\n" for each in ((value,) if isinstance(value, str) else value)]
+    return "".join(lines).encode("latin-1")

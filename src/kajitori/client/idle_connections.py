@@ -63,8 +63,10 @@ class IdleConnections:
     def _take(self, address: Address) -> Connection | None:
         """Takes the connection used last, which the server is least likely to have closed."""
         while True:
-            connection = next((kept for kept, where in reversed(self._kept.items()) if where == address), None)
-            if connection is None:
+            for connection in reversed(self._kept):
+                if (where := self._kept[connection]) is address or where == address:
+                    break
+            else:
                 return None
             del self._kept[connection]
             if connection.reusable and self._clock.monotonic() - connection.idle_since_s < IDLE_S_MAX:

@@ -7,19 +7,23 @@ from dataclasses import dataclass
 from typing import TypeVar
 from urllib.parse import urlsplit
 
-from kajitori.client.connection import Address, Connection, encode_head
+from kajitori.api.remembering import keep
+from kajitori.client.connection import Address, Connection, encode_lines
 from kajitori.client.credentials import Authorization, impersonation_headers
 from kajitori.client.idle_connections import IdleConnections
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.renewed_tls import RenewedAddress
-from kajitori.client.wire import Answer, read_all
-from kajitori.kit.clock import Clock, within
+from kajitori.client.wire import Answer
+from kajitori.kit.clock import Clock
+from kajitori.kit.deadlines import Deadlines
 
 T = TypeVar("T")
 
 # Methods of requests that may be sent again when a kept connection turns out to be dead (RFC 9110, 9.2.2).
 SAFE_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})
+_HEADS_MAX = 128
+"""Each control loop has a token of its own, and sends a few types of bodies."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,8 +55,10 @@ class Transport:
             **impersonation_headers(access),
         }
         self._authorization = Authorization(access, clock)
-        self._clock = clock
         self._settings = settings
+        self._deadlines = Deadlines(clock, settings.timeout_s)
+        self._lines: dict[tuple[object, ...], bytes] = {}
+        """Encoded header lines by what differs between requests, but for the body's length."""
         self._idle = IdleConnections(clock, settings.connections)
         self._streams: set[Connection] = set()
         self._slots = asyncio.Semaphore(settings.connections)
@@ -85,10 +91,10 @@ class Transport:
             connection.close()
 
     async def _in_time(self, method: str, target: str, step: Awaitable[T]) -> T:
-        limit_s = self._settings.timeout_s
         try:
-            return await within(self._clock, limit_s, step)
+            return await self._deadlines.within(step)
         except TimeoutError:
+            limit_s = self._settings.timeout_s
             raise Disconnected(f"{self.address}: {method} {target}: no answer within {limit_s:g} s") from None
 
     async def _request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Answer:
@@ -98,7 +104,7 @@ class Transport:
             address = self.address
             connection, status, answered = await self._idle.request(address, head, body, again=again)
             try:
-                answer = Answer(status, answered, await read_all(connection.pieces()))
+                answer = Answer(status, answered, await connection.body())
             except BaseException:
                 connection.close()
                 raise
@@ -114,9 +120,13 @@ class Transport:
             raise Disconnected(f"{self.address}: this client is closed")
 
     def _head(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> bytes:
-        sent = {**self._headers, **headers}
-        if shown := self._authorization.current():
-            sent["Authorization"] = shown
+        shown = self._authorization.current()
+        same = (shown, *headers.items())
+        lines = self._lines.get(same)
+        if lines is None:
+            lines = encode_lines({**self._headers, **headers, **({"Authorization": shown} if shown else {})})
+            keep(self._lines, same, lines, _HEADS_MAX)
+        first = f"{method} {self._prefix}{target} HTTP/1.1\r\n".encode("latin-1")
         if body or method not in SAFE_METHODS:
-            sent["Content-Length"] = str(len(body))
-        return encode_head(method, self._prefix + target, sent)
+            return b"%b%bContent-Length: %d\r\n\r\n" % (first, lines, len(body))
+        return b"%b%b\r\n" % (first, lines)

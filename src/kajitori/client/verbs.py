@@ -1,5 +1,6 @@
 """The verbs of the `Client` interface as requests: paths, queries and bodies of the Kubernetes API conventions."""
 
+import re
 from collections.abc import AsyncIterator
 from contextlib import aclosing
 from typing import Any
@@ -14,6 +15,8 @@ from kajitori.client.interface import Disconnected, ObjectList, PatchType, Watch
 from kajitori.client.wire import Answer, Wire, lines, read_all
 
 JSON = {"Content-Type": "application/json"}
+_PLAIN = re.compile(r"[A-Za-z0-9_.~/:-]*").fullmatch
+_EVENT_TYPES = {kind.value: kind for kind in WatchEventType}
 
 # Reasons for answers without a Status, as a proxy or a broken server sends them.
 _REASONS = {
@@ -186,14 +189,15 @@ class WireClient:
         headers: dict[str, str] | None = None,
     ) -> Object:
         sent = headers or (JSON if body else {})
-        answer = await self._wire.request(method, _target(path, query or {}), body, sent)
+        answer = await self._wire.request(method, _target(path, query) if query else path, body, sent)
         if not 200 <= answer.status < 300:
             raise _refusal(answer)
         return _document(answer.body, self._wire)
 
 
 def _path(resource: Resource, namespace: str | None, name: str | None = None, subresource: str | None = None) -> str:
-    return quote(resource.path(namespace, name, subresource), safe="/:")
+    path = resource.path(namespace, name, subresource)
+    return path if _PLAIN(path) else quote(path, safe="/:")
 
 
 def _target(path: str, query: dict[str, Any]) -> str:
@@ -228,4 +232,4 @@ def _event(line: bytes, resource: Resource) -> WatchEvent:
         raise StatusError.from_status(obj)
     obj.setdefault("apiVersion", resource.api_version)
     obj.setdefault("kind", resource.kind)
-    return WatchEvent(WatchEventType(document["type"]), obj)
+    return WatchEvent(_EVENT_TYPES[document["type"]], obj)

@@ -14,7 +14,7 @@ async def in_growing_batches(count: int, act: Callable[[int], Awaitable[Any]]) -
     done, size = 0, 1
     while done < count:
         batch = range(done, min(done + size, count))
-        results = await asyncio.gather(*(act(index) for index in batch), return_exceptions=True)
+        results = await _outcomes([act(index) for index in batch])
         errors = _errors(results)
         done += len(results) - len(errors)
         if errors:
@@ -25,8 +25,18 @@ async def in_growing_batches(count: int, act: Callable[[int], Awaitable[Any]]) -
 
 async def all_at_once(acts: Sequence[Awaitable[Any]]) -> Exception | None:
     """Await all; returns the first error."""
-    errors = _errors(await asyncio.gather(*acts, return_exceptions=True))
+    errors = _errors(await _outcomes(acts))
     return errors[0] if errors else None
+
+
+async def _outcomes(acts: Sequence[Awaitable[Any]]) -> list[Any]:
+    """Results and errors. Most rounds have one write or none, and these need no task."""
+    if len(acts) > 1:
+        return await asyncio.gather(*acts, return_exceptions=True)
+    try:
+        return [await act for act in acts]
+    except Exception as error:
+        return [error]
 
 
 def _errors(results: Sequence[Any]) -> list[Exception]:

@@ -16,6 +16,7 @@ from kajitori.client.cache import Cache, Informer
 from kajitori.client.interface import Client, Disconnected, PatchType
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
+from kajitori.kit.deadlines import Deadlines
 from kajitori.kit.numbers import unsigned
 
 # After this time the watch is late or broken. The loop continues, and a conflict or an existing name prevents
@@ -36,6 +37,7 @@ class Writes:
         self._client = client
         self._cache = cache
         self._clock = clock
+        self._deadlines = Deadlines(clock, CACHE_WAIT_MAX_S)
         self.under_way = 0
         """The number of writes that the server has not answered yet."""
         self._informers: dict[Hashable, Informer] = {}
@@ -117,9 +119,16 @@ class Writes:
         return patched
 
     async def delete(
-        self, resource: Resource, obj: Object, *, propagation: str = "", grace_period_s: int | None = None
+        self,
+        resource: Resource,
+        obj: Object,
+        *,
+        propagation: str = "",
+        grace_period_s: int | None = None,
+        if_unchanged: bool = False,
     ) -> bool:
-        """Delete exactly this object (by uid). False when it was already gone."""
+        """Delete exactly this object (by uid). False when it was already gone. With `if_unchanged`, raises Conflict
+        when the server has a newer version."""
         key = key_of(obj)
         try:
             await self._answered(
@@ -128,6 +137,7 @@ class Writes:
                     key.name,
                     key.namespace or None,
                     uid=uid_of(obj),
+                    resource_version=obj["metadata"]["resourceVersion"] if if_unchanged else "",
                     propagation=propagation,
                     grace_period_s=grace_period_s,
                 )
@@ -141,9 +151,8 @@ class Writes:
 
     def _seen(self, kind: Hashable, obj: Object) -> None:
         key = key_of(obj)
-        cached = self._informers[kind].get(key)
         for satisfied, future in self._waiting.get((kind, key), ()):
-            if not future.done() and satisfied(cached):
+            if not future.done() and satisfied(self._informers[kind].get(key)):
                 future.set_result(None)
 
     async def _until(self, resource: Resource, obj: Object, satisfied: Callable[[Object | None], bool]) -> None:
@@ -154,11 +163,16 @@ class Writes:
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         waiter = (satisfied, future)
         self._waiting.setdefault((kind, key), []).append(waiter)
-        timer = self._clock.call_later(CACHE_WAIT_MAX_S, lambda: None if future.done() else future.set_result(None))
+
+        def give_up() -> None:
+            if not future.done():
+                future.set_result(None)
+
+        self._deadlines.add(give_up)
         try:
             await future
         finally:
-            timer.cancel()
+            self._deadlines.discard(give_up)
             waiters = self._waiting[kind, key]
             waiters.remove(waiter)
             if not waiters:

@@ -370,7 +370,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         elif self._refused:
             self._write_refusal()
         elif self._upgrading:
-            self._upgrade_declined()
+            self._loop.call_soon(self._upgrade_declined)  # the next request must not begin in this one's task
         elif self._incoming is None:
             self._arm(self._server.limits.idle_timeout_s)
 
@@ -381,6 +381,8 @@ class HttpConnection(RequestReader, asyncio.Protocol):
 
     def _upgrade_declined(self) -> None:
         """Continues with HTTP: the upgrade was answered like any other request."""
+        if self.lost:
+            return
         self._upgrading = False
         self._parser = httptools.HttpRequestParser(self)
         rest, self._leftover = b"".join(self._leftover), []
