@@ -10,6 +10,7 @@ from kajitori.api.core import NODE, POD
 from kajitori.api.errors import Forbidden, Timeout
 from kajitori.api.meta import ObjectKey
 from kajitori.client.cache import Cache
+from kajitori.client.informer import without_managers
 from kajitori.client.interface import Disconnected, WatchEventType
 from kajitori.kit.clock import VirtualClock
 
@@ -323,3 +324,22 @@ def test_lists_can_be_of_one_namespace(server):
         assert len(informer.list()) == 2
 
     scenario(server, story)
+
+
+def test_a_cache_keeps_no_managers_of_listed_or_watched_objects_if_asked(server):
+    def managed(name):
+        made = pod(name)
+        made["metadata"]["managedFields"] = [{"manager": "someone"}]
+        return made
+
+    async def main():
+        clock = VirtualClock()
+        cache = Cache(server, clock, trim=without_managers)
+        informer = cache.informer(POD)
+        server.put(managed("a"))
+        async with running(cache, clock):
+            server.put(managed("b"))
+            await clock.settle()
+            assert ["managedFields" in informer.get(key)["metadata"] for key in (A, B)] == [False, False]
+
+    asyncio.run(main())

@@ -9,7 +9,7 @@ import random
 from collections.abc import Hashable, Iterable
 
 from kajitori.api.resource import Resource
-from kajitori.client.informer import Informer
+from kajitori.client.informer import Informer, Trim
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
 
@@ -20,7 +20,11 @@ class Cache:
     """Informers by the resources that they watch: the same arguments give the same informer, so that parts share one
     copy."""
 
-    def __init__(self, client: Client, clock: Clock, rng: random.Random | None = None) -> None:
+    def __init__(
+        self, client: Client, clock: Clock, rng: random.Random | None = None, *, trim: Trim | None = None
+    ) -> None:
+        """`trim` returns the part of each object that is kept."""
+        self._trim = trim
         self._client = client
         self._clock = clock
         self._rng = rng or random.Random()
@@ -50,6 +54,7 @@ class Cache:
                 label_selector=label_selector,
                 field_selector=field_selector,
                 rng=self._rng,
+                trim=self._trim,
             )
             if self._group is not None:
                 self._start(self._group, identity, informer)

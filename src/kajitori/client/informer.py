@@ -196,6 +196,13 @@ class Informer:
             _tell(handler, kind, obj, old)
 
 
+def without_managers(obj: Object) -> Object:
+    """A `Trim` that drops managedFields, which are half of most objects. An update without them keeps the stored
+    ones."""
+    obj["metadata"].pop("managedFields", None)
+    return obj
+
+
 def _unknown_revision(error: Exception) -> bool:
     """Whether the server has forgotten the revision, or does not know it yet because its store was replaced."""
     return isinstance(error, Expired | Gone) or (isinstance(error, Timeout) and error.is_too_large)

@@ -9,6 +9,7 @@ from typing import Any
 
 from kajitori.client.acting import ACTING
 from kajitori.client.cache import Cache, Informer
+from kajitori.client.informer import Trim
 from kajitori.client.interface import Client
 from kajitori.controllers.accounts import ACCOUNTS
 from kajitori.controllers.context import Context
@@ -40,7 +41,8 @@ class ControllerManager:
     them.
 
     `lead` is leader election among several processes; None means that this process is alone. It begins when the caches
-    are full, so that a new leader starts warm. Leadership may be lost and won again.
+    are full, so that a new leader starts warm. Leadership may be lost and won again. `trim` returns the part of each
+    object that the caches keep.
     """
 
     def __init__(
@@ -52,12 +54,13 @@ class ControllerManager:
         lead: Lead | None = None,
         rng: random.Random | None = None,
         settings: Settings | None = None,
+        trim: Trim | None = None,
     ) -> None:
         if controllers is None:
             from kajitori.controllers.catalogue import CONTROLLERS
 
             controllers = CONTROLLERS
-        self.cache = Cache(client, clock, rng)
+        self.cache = Cache(client, clock, rng, trim=trim)
         self.context = Context(client, clock, self.cache, rng, settings)
         self.controllers: list[Loop[Any]] = []
         self._needed: dict[str, frozenset[Informer]] = {}

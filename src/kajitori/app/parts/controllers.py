@@ -31,6 +31,7 @@ from kajitori.cli.interface import PartOptions
 from kajitori.cli.option_table import renewed
 from kajitori.client.acting import ACTING
 from kajitori.client.cache import Cache
+from kajitori.client.informer import Trim, without_managers
 from kajitori.client.interface import Client
 from kajitori.controllers.accounts import ACCOUNTS
 from kajitori.controllers.catalogue import chosen
@@ -63,6 +64,11 @@ def _acts(options: PartOptions) -> bool:
     return not options.elsewhere or Flags(options.controllers).flag("use-service-account-credentials", False)
 
 
+def _trim(options: PartOptions) -> Trim | None:
+    """No part of ours reads managedFields, but the plugins and extenders of a scheduler's configuration may."""
+    return None if options.scheduler_config else without_managers
+
+
 async def _notify_when(synced: Awaitable[None]) -> None:
     await synced
     notify_ready()
@@ -86,12 +92,13 @@ async def run_controllers(options: PartOptions, stopping: asyncio.Event) -> None
     client = client_of(options, CONTROL_PLANE, clock, acts=_acts(options))
     services: list[Coroutine[Any, Any, None]] = []
     if "controllers" in options.disable:
-        manager = ControllerManager(client, clock, ())
+        manager = ControllerManager(client, clock, (), trim=_trim(options))
     else:
         settings, given = _settings(options)
         status = Status(client, "kube-controller-manager", given)
         elected = partial(keep_leading, options, client, clock, settings.lease, figures=status.figures)
-        manager = ControllerManager(client, clock, chosen(settings.choice), lead=elected, settings=settings.loops)
+        loops = chosen(settings.choice)
+        manager = ControllerManager(client, clock, loops, lead=elected, settings=settings.loops, trim=_trim(options))
         status.figures.register(*manager.context.figures)
         status.health.ready |= {loop.name: partial(manager.trouble, loop.name) for loop in manager.controllers}
         workers = {loop.name: settings.loops.workers.get(loop.name, loop.workers) for loop in manager.controllers}
@@ -110,6 +117,6 @@ async def run_controllers(options: PartOptions, stopping: asyncio.Event) -> None
 async def run_scheduler(options: PartOptions, stopping: asyncio.Event) -> None:
     """Run the scheduler alone, for any Kubernetes cluster."""
     clock = SystemClock()
-    cache = Cache(client_of(options, SCHEDULER, clock), clock)
+    cache = Cache(client_of(options, SCHEDULER, clock), clock, trim=_trim(options))
     scheduler = Scheduling(cache, clock, options).services(lead)
     await run_until(stopping, cache.run(), *scheduler, _notify_when(cache.synced()))

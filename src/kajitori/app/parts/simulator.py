@@ -10,6 +10,7 @@ from kajitori.app.record import require_record
 from kajitori.app.services import run_until
 from kajitori.cli.interface import PartOptions
 from kajitori.client.cache import Cache
+from kajitori.client.informer import without_managers
 from kajitori.kit.clock import SystemClock
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
 
@@ -19,7 +20,7 @@ async def run_simulator(options: PartOptions, stopping: asyncio.Event) -> None:
     record = require_record(Layout(options.data_dir))
     clock = SystemClock()
     client = client_of(options, SIMULATOR, clock)
-    cache = Cache(client, clock)
+    cache = Cache(client, clock, trim=without_managers)
     config = SimConfig(nodes=record.simulated_nodes, tainted=record.nodes > 0)
     nodes = SimulatedNodes(config, client, cache, clock)
 
