@@ -29,7 +29,8 @@ def namespace_of(obj: Object) -> str:
 
 
 def key_of(obj: Object) -> ObjectKey:
-    return ObjectKey(namespace_of(obj), name_of(obj))
+    meta = obj["metadata"]
+    return tuple.__new__(ObjectKey, (meta.get("namespace") or "", meta.get("name", "")))  # half of the usual cost
 
 
 def uid_of(obj: Object) -> str:
@@ -50,7 +51,11 @@ def is_deleting(obj: Object) -> bool:
 
 def controller_of(obj: Object) -> Object | None:
     """The owner reference that has `controller: true`, if any."""
-    return next((o for o in obj["metadata"].get("ownerReferences") or () if o.get("controller")), None)
+    owners: Iterable[Object] = obj["metadata"].get("ownerReferences") or ()
+    for owner in owners:
+        if owner.get("controller"):
+            return owner
+    return None
 
 
 def owner_reference(owner: Object, *, controller: bool = True) -> Object:
@@ -78,7 +83,10 @@ def object_reference(obj: Object) -> Object:
 
 def condition_of(obj: Object, kind: str) -> Object | None:
     conditions: Iterable[Object] = (obj.get("status") or {}).get("conditions") or ()
-    return next((c for c in conditions if c.get("type") == kind), None)
+    for condition in conditions:
+        if condition.get("type") == kind:
+            return condition
+    return None
 
 
 def condition_is(obj: Object, kind: str, status: str = "True") -> bool:

@@ -56,6 +56,8 @@ def is_available(pod: Object, min_ready_s: int, now_s: float) -> bool:
 
 def next_available_s(pods: Iterable[Object], min_ready_s: int, now_s: float) -> float | None:
     """Seconds until the next of these ready pods becomes available; None when there is nothing to wait for."""
+    if not min_ready_s:
+        return None
     waits = (available_in_s(pod, min_ready_s, now_s) for pod in pods)
     return min((wait for wait in waits if wait), default=None)
 

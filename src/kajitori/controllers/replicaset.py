@@ -43,11 +43,12 @@ def status_of(
     template_labels = from_label_set((owner["spec"]["template"].get("metadata") or {}).get("labels"))
     min_ready_s = owner["spec"].get("minReadySeconds") or 0
     old = owner.get("status") or {}
+    ready = [pod for pod in pods if is_ready(pod)]
     status: Object = {
         "replicas": len(pods),
         "fullyLabeledReplicas": sum(template_labels.matches(labels_of(pod)) for pod in pods),
-        "readyReplicas": sum(is_ready(pod) for pod in pods),
-        "availableReplicas": sum(is_available(pod, min_ready_s, now_s) for pod in pods),
+        "readyReplicas": len(ready),
+        "availableReplicas": sum(is_available(pod, min_ready_s, now_s) for pod in ready) if min_ready_s else len(ready),
     }
     if terminating is not None:
         status["terminatingReplicas"] = terminating

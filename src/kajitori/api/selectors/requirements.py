@@ -72,7 +72,10 @@ class LabelSelector:
         found = labels or {}
         if self._together is not None:
             return self._together.of_labels(found)
-        return all(requirement.matches(found) for requirement in self.requirements)
+        for requirement in self.requirements:  # noqa: SIM110 - a generator doubles the cost
+            if not requirement.matches(found):
+                return False
+        return True
 
     def __str__(self) -> str:
         return ",".join(str(requirement) for requirement in self.requirements)
