@@ -174,7 +174,7 @@ class FakeClient:
         await asyncio.sleep(0)
         self._called("delete", resource, None, name)
         obj = copy.deepcopy(self._find(resource, name, namespace or ""))
-        if uid and uid != obj["metadata"]["uid"]:
+        if uid not in ("", obj["metadata"]["uid"]) or resource_version not in ("", obj["metadata"]["resourceVersion"]):
             raise Conflict.modified(resource.group, resource.plural, name)
         finalizers = obj["metadata"].setdefault("finalizers", [])
         wanted = {"Foreground": "foregroundDeletion", "Orphan": "orphan"}.get(propagation)

@@ -221,3 +221,21 @@ def test_a_kind_that_cannot_be_listed_does_not_hold_up_the_others_for_ever(loops
         assert names(loops, SECRET) == []
 
     loops.run(LOOPS, scenario)
+
+
+def test_an_object_that_found_a_new_owner_stays_although_the_cache_lags(loops: Any) -> None:
+    loops.api.kinds = KINDS
+
+    async def scenario() -> None:
+        for name in ("first", "second"):
+            loops.api.put(CONFIG_MAP, make(name))
+        loops.api.put(SECRET, make("kept", owner("first")))
+        await loops.settle()
+        loops.api.hold(SECRET)
+        loops.api.edit(SECRET, "kept", lambda obj: obj["metadata"].update(ownerReferences=[owner("second")]))
+        loops.api.remove(CONFIG_MAP, "first")
+        await loops.settle(30)
+        assert names(loops, SECRET) == ["kept"]
+        assert [verb for verb, plural, _ in loops.api.calls if plural == "secrets"][-2:] == ["delete", "get"]
+
+    loops.run(LOOPS, scenario)

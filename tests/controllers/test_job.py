@@ -397,3 +397,20 @@ def test_a_job_with_a_million_ended_indexes_is_left_and_told(loops: Any) -> None
 
     loops.run([JobController], scenario)
     assert any(event.startswith("TooManyIndexes: The status names more than 1,000,000") for event in loops.api.events())
+
+
+def test_a_longer_time_to_live_counts_although_the_cache_lags(loops: Any) -> None:
+    async def scenario() -> None:
+        ended = {"type": "Complete", "status": "True", "lastTransitionTime": loops.now()}
+        loops.api.put(JOB, {**make_job(ttlSecondsAfterFinished=60), "status": {"conditions": [ended]}})
+        await loops.settle(50)
+        loops.api.hold(JOB)
+        loops.api.edit(JOB, "work", lambda job: job["spec"].update(ttlSecondsAfterFinished=600))
+        await loops.settle(30)
+        loops.api.release(JOB)
+        await loops.settle(500)
+        assert "deletionTimestamp" not in loops.api.one(JOB, "work")["metadata"]
+        await loops.settle(30)
+        assert "deletionTimestamp" in loops.api.one(JOB, "work")["metadata"]
+
+    loops.run([TtlAfterFinishedController], scenario)

@@ -1,4 +1,4 @@
-"""Runs the garbage collector: watches every kind, and asks the server before it deletes."""
+"""Runs the garbage collector: watches every kind, and deletes the objects whose owners are gone."""
 
 from collections import OrderedDict
 from typing import Any
@@ -18,6 +18,7 @@ from kajitori.controllers.garbage.graph import (
     Node,
     OwnerRef,
     Uid,
+    is_same_node,
     judge,
     node_of,
     owner_refs,
@@ -51,11 +52,16 @@ class GarbageCollector(Loop[Uid]):
         await self.kinds.ready()
         await super().run()
 
-    def _changed(self, resource: Resource, kind: WatchEventType, obj: Object, _old: Object | None) -> None:
+    def _changed(self, resource: Resource, kind: WatchEventType, obj: Object, old: Object | None) -> None:
         if kind is WatchEventType.DELETED:
             look = self.graph.remove(uid_of(obj))
+        elif old is not None and is_same_node(obj, old):
+            return
         else:
-            look = self.graph.put(node_of(resource, obj))
+            node = node_of(resource, obj)
+            look = self.graph.put(node)
+            if not node.deleting and self._is_held(node):
+                look.discard(node.uid)
         for uid in look:
             self.queue.add(uid)
 
@@ -85,9 +91,9 @@ class GarbageCollector(Loop[Uid]):
                 self.queue.add(dependent.uid)
 
     async def _collect(self, node: Node) -> None:
-        if all(self._holds(node, owner) for owner in node.owners):
+        if self._is_held(node):
             return
-        obj = await self._live(node)
+        obj = self._cached(node) or await self._live(node)
         if obj is None or is_deleting(obj):
             return
         owners = owner_refs(obj)
@@ -105,9 +111,22 @@ class GarbageCollector(Loop[Uid]):
         known = self.graph.get(owner.uid)
         return known if known is not None and known.key.namespace in ("", node.key.namespace) else None
 
-    def _holds(self, node: Node, owner: OwnerRef) -> bool:
-        known = self._known(node, owner)
-        return known is not None and not (owner.blocks and known.waits_for_dependents)
+    def _is_held(self, node: Node) -> bool:
+        """Whether all owners exist, and none of them waits for the object's end."""
+        for owner in node.owners:
+            known = self._known(node, owner)
+            if known is None or (owner.blocks and known.waits_for_dependents):
+                return False
+        return True
+
+    def _cached(self, node: Node) -> Object | None:
+        """The object for a first attempt. The write names its resourceVersion, so an old state causes a conflict and
+        no harm. Only built-in kinds qualify: the server of an aggregated API may ignore that condition."""
+        informer = self.kinds.cached(node.resource)
+        if informer is None or not node.resource.definition or self.queue.failures(node.uid):
+            return None
+        obj = informer.get(node.key)
+        return obj if obj is not None and uid_of(obj) == node.uid else None
 
     async def _live(self, node: Node) -> Object | None:
         """The object on the server; None when it is gone, or another object has its name."""
@@ -183,7 +202,7 @@ class GarbageCollector(Loop[Uid]):
         return await self._patch_metadata(node, obj, {"ownerReferences": references}) or obj
 
     async def _drop_finalizer(self, node: Node, finalizer: str) -> None:
-        obj = await self._live(node)
+        obj = self._cached(node) or await self._live(node)
         if obj is None:
             return
         finalizers = obj["metadata"].get("finalizers") or []

@@ -6,6 +6,7 @@ asks the server before it treats an owner as absent.
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, uid_of
 from kajitori.api.resource import Resource
@@ -15,8 +16,7 @@ Uid = str
 FOREGROUND, ORPHAN = "foregroundDeletion", "orphan"
 
 
-@dataclass(frozen=True, slots=True)
-class OwnerRef:
+class OwnerRef(NamedTuple):
     uid: Uid
     api_version: str
     kind: str
@@ -24,8 +24,7 @@ class OwnerRef:
     blocks: bool
 
 
-@dataclass(frozen=True, slots=True)
-class Node:
+class Node(NamedTuple):
     resource: Resource
     key: ObjectKey
     uid: Uid
@@ -48,6 +47,16 @@ def node_of(resource: Resource, obj: Object) -> Node:
         deleting and FOREGROUND in finalizers,
         deleting and ORPHAN in finalizers,
         deleting,
+    )
+
+
+def is_same_node(new: Object, old: Object) -> bool:
+    """Whether a change of an object leaves its node as it is, as almost all do."""
+    now, before = new["metadata"], old["metadata"]
+    return (
+        now.get("ownerReferences") == before.get("ownerReferences")
+        and now.get("deletionTimestamp") is None
+        and before.get("deletionTimestamp") is None
     )
 
 

@@ -4,7 +4,6 @@ from collections.abc import Iterable
 
 from kajitori.api.batch import JOB
 from kajitori.api.core import POD
-from kajitori.api.errors import NotFound
 from kajitori.api.meta import Object, ObjectKey, condition_of, is_deleting, key_of, name_of, uid_of
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.api.times import parse_timestamp
@@ -123,12 +122,7 @@ class TtlAfterFinishedController(Controller):
         if left_s > 0:
             return left_s
         # Someone may just have set a longer time to live.
-        try:
-            newest = await self.client.get(JOB, key.name, key.namespace)
-        except NotFound:
-            return None
-        if expires_at_s(newest) == due_s:
-            await self.writes.delete(JOB, newest, propagation="Foreground")
+        await self.writes.delete(JOB, job, propagation="Foreground", if_unchanged=True)
         return None
 
 
