@@ -292,3 +292,32 @@ def test_a_type_with_a_decoder_of_its_own_is_refused_before_others() -> None:
     spec["versions"] = []
     with pytest.raises(BadRequest, match=r"CustomResourceDefinitionSpec\.spec\.group of type string"):
         conform(CUSTOM_RESOURCE_DEFINITION, {"metadata": {}, "spec": spec})
+
+
+def stored_deployment() -> dict[str, Any]:
+    template = {"spec": {"containers": [{"name": "c", "image": "i"}]}}
+    owner = {"apiVersion": "v1", "kind": "Pod", "name": "p", "uid": "u", "controller": True}
+    stored = {
+        "metadata": {"name": "a", "ownerReferences": [owner], "labels": {"a": "b"}},
+        "spec": {"replicas": 1, "template": template},
+        "status": {"replicas": 1},
+    }
+    assert conform(DEPLOYMENT, stored) == []
+    return stored
+
+
+@pytest.mark.parametrize("part", ["metadata", "spec", "status"])
+def test_an_update_conforms_as_it_would_without_the_stored_object(part: str) -> None:
+    stored = stored_deployment()
+    sent = copy.deepcopy(stored)
+    sent[part]["unheard"] = 1
+    assert conform(DEPLOYMENT, sent, stored=stored) == [f"{part}.unheard"]
+    assert repr(sent) == repr(stored) == repr(stored_deployment())
+
+
+@pytest.mark.parametrize("replicas", [True, 1.0])
+def test_a_value_of_another_type_does_not_pass_for_the_stored_one(replicas: Any) -> None:
+    sent = stored_deployment()
+    sent["spec"]["replicas"] = replicas
+    with pytest.raises(BadRequest, match=r"spec\.replicas of type int32"):
+        conform(DEPLOYMENT, sent, stored=stored_deployment())

@@ -6,7 +6,7 @@ from kajitori.api import apps, dynamic_resources, events, scheduling, storage
 
 
 def refused(resource, new, old):
-    rule = resource.revalidate or resource.validate_update
+    rule = resource.validate_update or resource.revalidate
     return [str(error) for error in rule(new, old)]
 
 

@@ -8,7 +8,7 @@ message.
 import re
 from base64 import b64encode
 from copy import deepcopy
-from typing import Any
+from typing import Any, NamedTuple
 
 import orjson
 
@@ -57,17 +57,20 @@ def _mismatch(at: Place, value: Any, node: Node) -> _Mismatch:
     return _Mismatch(decode_errors.wrong_type(at, value, node), decode_errors.conversion(at, value, node))
 
 
-def conform(resource: Resource, obj: Object, *, keep_nulls: bool = False) -> list[str]:
+def conform(resource: Resource, obj: Object, *, keep_nulls: bool = False, stored: Object | None = None) -> list[str]:
     """Returns the paths of the unknown fields, which it removes from `obj`. Raises BadRequest.
 
     A custom resource is pruned by its own schema; `structural` has its defaults and validation. `keep_nulls` keeps
-    nulls that the schema does not allow, so that validation can refuse them.
+    nulls that the schema does not allow, so that validation can refuse them. `stored` is the object that `obj` is to
+    replace: its parts conform already, so equal ones are not walked again.
     """
     if resource.schema is not None:
         unknown = _conform_custom(resource, resource.schema, obj)
         if not keep_nulls:
             structural.drop_nulls(resource.schema, obj)
         return unknown
+    if stored is not None:
+        return _conform_changes(resource, obj, stored)
     spec = obj.get("spec")
     if type(spec) is not dict:
         return conform_definition(resource.definition, obj, kind=resource.kind, version=resource.version)
@@ -76,6 +79,29 @@ def conform(resource: Resource, obj: Object, *, keep_nulls: bool = False) -> lis
     if empty:
         obj["spec"][resource.admits_empty] = {}
     return unknown
+
+
+class _Conforming(NamedTuple):
+    """Stands in a document for a value that conforms already. The walk puts the value back."""
+
+    value: Any
+
+
+_LARGE_PARTS, _LARGE_METADATA = ("spec", "status"), ("managedFields", "ownerReferences")
+
+
+def _conform_changes(resource: Resource, obj: Object, stored: Object) -> list[str]:
+    _set_aside(obj, stored, _LARGE_PARTS)
+    if type(metadata := obj.get("metadata")) is dict:
+        _set_aside(metadata, stored["metadata"], _LARGE_METADATA)
+    return conform(resource, obj)
+
+
+def _set_aside(new: Object, old: Object, names: tuple[str, ...]) -> None:
+    """Equal values are compared as JSON too, because Python takes `true` and `1.0` for 1."""
+    for name in names:
+        if (value := new.get(name)) and value == old.get(name) and orjson.dumps(value) == orjson.dumps(old[name]):
+            new[name] = _Conforming(value)
 
 
 _REMEMBERED, _REMEMBERED_BYTES_MAX = 512, 8192
@@ -202,8 +228,11 @@ def _struct(node: Node, obj: Object, at: Place | None, unknown: list[str]) -> No
             if field.omit_empty and not value:
                 del obj[key]
             continue
+        if type(value) is _Conforming:
+            obj[key] = value.value
+            continue
         new = _value(child, value, (at, key, definition), unknown)
-        if new is None or (field.omit_empty and _is_empty(new)):
+        if new is None or (field.omit_empty and not new):
             del obj[key]
         elif new is not value:
             obj[key] = new
@@ -220,10 +249,6 @@ def _empty(node: Node) -> Object:
     if node.kind == STRUCT:
         _struct(node, made, None, [])
     return made
-
-
-def _is_empty(value: Any) -> bool:
-    return value is None or value is False or value == "" or value == 0 or value == {} or value == []
 
 
 def _value(node: Node, value: Any, at: Place, unknown: list[str]) -> Any:

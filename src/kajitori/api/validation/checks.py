@@ -201,3 +201,8 @@ def relative_path(path: str, value: str) -> Errors:
 def no_backsteps(path: str, value: str) -> Errors:
     if ".." in re.split("/", value):
         yield invalid(path, value, "must not contain '..'")
+
+
+def keeps_spec(new: Object, old: Object) -> bool:
+    """Whether an update leaves the spec as it was when it was checked. Most writes change the status alone."""
+    return new.get("spec") == old.get("spec")

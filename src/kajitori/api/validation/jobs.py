@@ -20,6 +20,7 @@ from kajitori.api.validation.checks import (
     Errors,
     domain_prefixed_path,
     each,
+    keeps_spec,
     label_selector,
     must,
     not_negative,
@@ -175,8 +176,10 @@ def _condition_pattern(path: str, pattern: Object) -> Errors:
 
 def revalidate_job(new: Object, old: Object) -> list[FieldError]:
     """Validates an update. As upstream does, it validates the new spec twice, so each error has two causes."""
+    if keeps_spec(new, old):
+        return []
     update = _job_update(new["spec"], old["spec"], old.get("status") or {})
-    return [*_generated_labels(new, old), *_job(new, old["spec"]), *_job(new, old["spec"]), *update]
+    return [*_generated_labels(new, old), *list(_job(new, old["spec"])) * 2, *update]
 
 
 def _generated_labels(new: Object, old: Object) -> Errors:

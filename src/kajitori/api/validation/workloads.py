@@ -7,7 +7,6 @@ from kajitori.api.errors import StatusError
 from kajitori.api.field_errors import FieldError, InOrder, forbidden, invalid, required
 from kajitori.api.formats import label_errors, percent_errors
 from kajitori.api.meta import Object
-from kajitori.api.remembering import remembering_valid
 from kajitori.api.selectors import LabelSelector, from_label_selector, label_key_errors, label_value_errors
 from kajitori.api.validation.checks import (
     Errors,
@@ -16,6 +15,7 @@ from kajitori.api.validation.checks import (
     at_most_all,
     each,
     is_empty_selector,
+    keeps_spec,
     label_selector,
     labels,
     not_negative,
@@ -93,16 +93,11 @@ def _replicated_template(spec: Object) -> Errors:
 
 
 def validate_deployment(deployment: Object) -> list[FieldError]:
-    return _of_deployment(deployment.get("spec") or {})
+    return list(_deployment(deployment.get("spec") or {}))
 
 
-_remembering = remembering_valid(entries_max=2048, bytes_max=64 * 1024)
-"""Most writes of a Deployment or ReplicaSet change the status alone, and its spec is validated each time."""
-
-
-@_remembering
-def _of_deployment(spec: Object) -> list[FieldError]:
-    return list(_deployment(spec))
+def revalidate_deployment(new: Object, old: Object) -> list[FieldError]:
+    return [] if keeps_spec(new, old) else validate_deployment(new)
 
 
 def _deployment(spec: Object) -> Errors:
@@ -155,12 +150,11 @@ def _is_zero(amount: int | str) -> bool:
 
 
 def validate_replica_set(replica_set: Object) -> list[FieldError]:
-    return _of_replica_set(replica_set.get("spec") or {})
+    return list(_replica_set(replica_set.get("spec") or {}))
 
 
-@_remembering
-def _of_replica_set(spec: Object) -> list[FieldError]:
-    return list(_replica_set(spec))
+def revalidate_replica_set(new: Object, old: Object) -> list[FieldError]:
+    return [] if keeps_spec(new, old) else validate_replica_set(new)
 
 
 def _replica_set(spec: Object) -> Errors:

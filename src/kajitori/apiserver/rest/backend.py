@@ -47,7 +47,7 @@ class Backend:
         return self.hooks.get((stored.group, stored.plural), ())
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Current:
     """The state of an object: its stored bytes with resourceVersion, and its revision. `shown` is the same document in
     the version of the request, where a webhook converts it."""
@@ -55,6 +55,8 @@ class Current:
     body: bytes
     revision: int
     shown: bytes | None = None
+    decoded: Object | None = None
+    """The result of `decode`, where a request needed it before its first attempt."""
 
     def decode(self, resource: Resource) -> Object:
         """A private copy in the given version."""

@@ -33,7 +33,7 @@ class Facade:
         request.object, request.old = self.show(new), self.show(old)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Change:
     """`edit` turns the current object (a private copy, with its resourceVersion) into the wanted one. It is pure,
     because large objects are edited in another thread, and raises StatusError. `manager` owns the changed fields; None
@@ -44,5 +44,5 @@ class Change:
     manager: str | None
     subresource: str = ""
     facade: Facade | None = None
-    replaces: bool = False
-    """Whether `edit` takes no notice of the current object, so that no copy has to be made for it."""
+    copies: bool = False
+    """Whether `edit` neither changes the current object nor shares a part with it, so that it needs no private copy."""

@@ -25,12 +25,12 @@ _remembered: dict[tuple[Resource, bytes], bytes] = {}
 a ReplicaSet's pods."""
 
 
-def decode_object(resource: Resource, context: RequestContext, validation: str) -> Object:
-    """The object of a create or update. Raises BadRequest, UnsupportedMediaType."""
+def decode_object(resource: Resource, context: RequestContext, validation: str, stored: Object | None = None) -> Object:
+    """The object of a create, or of an update of `stored`. Raises BadRequest, UnsupportedMediaType."""
     sent, warned = (resource, context.body), len(context.warnings)
     alike = resource.schema is None and context.headers.get("content-type") == JSON and validation != IGNORE
-    if not alike or len(context.body) > _REMEMBERED_BYTES_MAX:
-        return _decode(resource, context, validation)
+    if not alike or stored is not None or len(context.body) > _REMEMBERED_BYTES_MAX:
+        return _decode(resource, context, validation, stored)
     if (known := _remembered.get(sent)) is not None:
         decoded: Object = orjson.loads(known)
         return decoded
@@ -40,7 +40,7 @@ def decode_object(resource: Resource, context: RequestContext, validation: str) 
     return decoded
 
 
-def _decode(resource: Resource, context: RequestContext, validation: str) -> Object:
+def _decode(resource: Resource, context: RequestContext, validation: str, stored: Object | None = None) -> Object:
     content_type = context.headers.get("content-type", "")
     if not context.body.strip():
         raise unrecognized(resource, "couldn't get version/kind; json parse error: unexpected end of JSON input", b"")
@@ -60,7 +60,7 @@ def _decode(resource: Resource, context: RequestContext, validation: str) -> Obj
     if resource.schema is not None and context.attributes.subresource == "status" and _says_type(document):
         document["kind"] = resource.kind  # the endpoint takes the status alone, whatever the kind
     obj = check_kind(resource, document, context.body)
-    conform_object(resource, obj, validation, context.warnings, Repeated(duplicates, repeated, context.body))
+    conform_object(resource, obj, validation, context.warnings, Repeated(duplicates, repeated, context.body), stored)
     return obj
 
 
@@ -170,12 +170,18 @@ _NOTHING_REPEATED = Repeated()
 
 
 def conform_object(
-    resource: Resource, obj: Object, validation: str, warnings: list[str], repeated: Repeated = _NOTHING_REPEATED
+    resource: Resource,
+    obj: Object,
+    validation: str,
+    warnings: list[str],
+    repeated: Repeated = _NOTHING_REPEATED,
+    stored: Object | None = None,
 ) -> None:
-    """Remove fields that the schema does not know, and warn or refuse as `validation` asks (KEP-2885)."""
+    """Remove fields that the schema does not know, and warn or refuse as `validation` asks (KEP-2885). `stored` is
+    the object that `obj` is to replace."""
     metadata = obj["metadata"]
     resets = resource.schema is None and isinstance(metadata, dict) and metadata.get("managedFields") == []
-    unknown = conform(resource, obj)
+    unknown = conform(resource, obj, stored=stored)
     if resets:  # an empty list clears the managers, an absent one does not
         metadata["managedFields"] = []
     if not (unknown or repeated.paths or repeated.lines or repeated.of_patch) or validation == IGNORE:

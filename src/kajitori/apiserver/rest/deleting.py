@@ -22,6 +22,7 @@ from kajitori.apiserver.rest.backend import (
     in_version,
     newest,
     not_found,
+    put,
     shown_bytes,
     stored_bytes,
 )
@@ -168,7 +169,7 @@ async def _attempt(backend: Backend, deletion: Deletion, current: Current) -> De
     if with_revision(value, current.revision) == current.body or write.dry_run:
         await confirm(backend, resource, deletion.namespace, deletion.name, current.revision)
         return await shown(current.revision)
-    revision = await backend.storage.commit(stores.Put(key, value), expect=current.revision)
+    revision = await put(backend, resource, key, value, marked, current.revision)
     for hook in hooks:
         hook.after_update(marked, old)
     return await shown(revision)

@@ -44,3 +44,8 @@ def _identical(new: Any, old: Any) -> bool:
     if isinstance(new, list):
         return len(new) == len(old) and all(map(_identical, new, old))
     return bool(new == old)
+
+
+def content_of(obj: Object) -> Object:
+    """The object without its metadata and status."""
+    return {key: value for key, value in obj.items() if key not in ("metadata", "status")}

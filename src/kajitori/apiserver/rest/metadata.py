@@ -22,6 +22,7 @@ SYSTEM_FIELDS = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGrace
 """Fields that only the server sets. A create drops them before anything else looks."""
 
 _KEPT = (*SYSTEM_FIELDS, "generation")
+_ALWAYS = ("name", "namespace")
 _GRACE = "deletionGracePeriodSeconds"
 _OF_DELETION = ("deletionTimestamp", _GRACE)
 _SUBRESOURCE_BYTES_MAX = 256
@@ -68,9 +69,11 @@ def said_of_deletion(metadata: Object) -> Object:
     return {field: metadata[field] for field in _OF_DELETION if field in metadata}
 
 
-def validate(resource: Resource, metadata: Object) -> list[FieldError]:
+def validate(resource: Resource, metadata: Object, stored: Object | None = None) -> list[FieldError]:
     """The errors in upstream's order: generateName, name, namespace, labels, annotations, ownerReferences,
-    finalizers."""
+    finalizers. Fields that an update leaves as they are in `stored` were checked when they were written."""
+    if stored is not None:
+        metadata = {key: value for key, value in metadata.items() if key in _ALWAYS or value != stored.get(key)}
     errors: list[FieldError] = []
     if generate := metadata.get("generateName"):
         errors += [invalid("metadata.generateName", generate, e) for e in name_errors(resource, generate, prefix=True)]

@@ -14,6 +14,7 @@ from kajitori.apiserver.rest import creating, deleting, updating
 from kajitori.apiserver.rest import metadata as object_meta
 from kajitori.apiserver.rest.backend import Backend, Current, cached, in_version, newest, not_found
 from kajitori.apiserver.rest.deletion_options import DeleteOptions
+from kajitori.apiserver.rest.generations import content_of
 from kajitori.apiserver.store.documents import with_revision
 from kajitori.storage.interface import Conflict
 
@@ -99,7 +100,7 @@ class ObjectStore:
                 continue
             object_meta.keep_server_fields(new, old)
             counts = resource.counts_generation and not keep_generation
-            if counts and _apart_from_status(new) != _apart_from_status(old):
+            if counts and content_of(new) != content_of(old):
                 new["metadata"]["generation"] = old["metadata"].get("generation", 0) + 1
             try:
                 return await updating.commit(self._backend, resource, new, old, current, WriteContext(SERVER))
@@ -129,7 +130,3 @@ class ObjectStore:
     def end_watches(self, resource: Resource) -> None:
         for watcher in self._backend.cache.kind(resource).watchers():
             watcher.close()
-
-
-def _apart_from_status(obj: Object) -> Object:
-    return {key: value for key, value in obj.items() if key not in ("metadata", "status")}

@@ -46,6 +46,8 @@ def write_options(query: Query, kind: str = "CreateOptions") -> WriteOptions:
 
 def patch_options(query: Query, *, apply: bool) -> WriteOptions:
     """The options of a patch. Server-side apply must name a manager and may use force. Raises Invalid."""
+    if not apply and not query.text:
+        return _DEFAULT
     errors: list[FieldError] = []
     if apply and not query.get("fieldManager"):
         errors.append(required("fieldManager", "is required for apply patch"))

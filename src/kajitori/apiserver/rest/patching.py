@@ -46,7 +46,9 @@ async def patch(backend: Backend, context: RequestContext) -> tuple[int, bytes]:
     def edit(current: Object) -> Object:
         return patched(resource, media, current, document, options, context)
 
-    return 200, await change_object(backend, resource, context, Change(edit, options, manager, subresource))
+    return 200, await change_object(
+        backend, resource, context, Change(edit, options, manager, subresource, copies=True)
+    )
 
 
 def _tell_repeated_keys(context: RequestContext, repeated: list[str], validation: str) -> None:
@@ -152,7 +154,7 @@ def result_of_patch(
         raise refusals.bad_result(wanted, refusals.not_registered(kind, api_version))
     try:
         check_kind(resource, wanted)
-        conform_object(resource, wanted, options.field_validation, context.warnings, Repeated(of_patch=told))
+        conform_object(resource, wanted, options.field_validation, context.warnings, Repeated(of_patch=told), current)
     except Undecodable as error:
         if media == STRATEGIC_PATCH:
             raise refusals.bad_strategic_result(document, error.conversion) from None

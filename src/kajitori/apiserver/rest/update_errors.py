@@ -13,6 +13,7 @@ from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest import metadata as object_meta
 from kajitori.apiserver.rest.decoding import shown_as_sent
+from kajitori.apiserver.rest.generations import content_of
 from kajitori.apiserver.store.documents import stored_resource
 
 _BY_BOTH_SHARED_RULES = (
@@ -42,11 +43,15 @@ def check_update(
 
 
 def _errors(resource: Resource, new: Object, old: Object, subresource: str) -> list[FieldError]:
-    errors = object_meta.validate(resource, new["metadata"])
+    errors = object_meta.validate(resource, new["metadata"], old["metadata"])
     errors += object_meta.validate_update(resource, new["metadata"], old["metadata"])
     if errors:
         errors = each_time(resource, errors, subresource)
     own, changes = _own_errors(resource, new, old), []
+    if own and resource.schema is None and content_of(new) == content_of(old):
+        # An earlier version may have stored what is refused now. Its status must still move, and its finalizers go.
+        stored = _own_errors(resource, old, old)
+        own = [error for error in own if error not in stored]
     if (validate_update := resource.validate_update_of(subresource)) is not None:
         changes = validate_update(new, old)
     return errors + ([*changes, *own] if resource.writes.changes_first else [*own, *changes])

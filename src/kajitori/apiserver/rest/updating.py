@@ -52,8 +52,11 @@ async def update(backend: Backend, context: RequestContext) -> tuple[int, bytes]
     resource, subresource = context.resource, context.attributes.subresource
     assert resource is not None
     options = write_options(context.query, "UpdateOptions")
-    decode = backend.aside.run(len(context.body), decode_object, resource, context, options.field_validation)
-    obj = await decode
+    current = _cached(backend, resource, context)
+    stored = None
+    if current is not None and resource.schema is None:
+        stored = current.decoded = current.decode(resource)
+    obj = await backend.aside.run(len(context.body), decode_object, resource, context, options.field_validation, stored)
     tell_audit(resource, context, obj, resource.default)
     check_path(resource, obj["metadata"], context)
 
@@ -67,8 +70,12 @@ async def update(backend: Backend, context: RequestContext) -> tuple[int, bytes]
         made["metadata"].pop("resourceVersion", None)
         return made
 
-    change = Change(lambda current: obj, options, manager, subresource, replaces=True)
-    return await change_or_create(backend, resource, context, change, new if creates else None)
+    change = Change(lambda current: obj, options, manager, subresource, copies=True)
+    return await change_or_create(backend, resource, context, change, new if creates else None, current)
+
+
+def _cached(backend: Backend, resource: Resource, context: RequestContext) -> Current | None:
+    return cached(backend, resource, context.namespace if resource.namespaced else "", context.name)
 
 
 async def change_or_create(
@@ -77,13 +84,15 @@ async def change_or_create(
     context: RequestContext,
     change: Change,
     new: Callable[[], Awaitable[Object]] | None,
+    current: Current | None = None,
 ) -> tuple[int, bytes]:
     """The status and the answer's bytes. `new` makes the object to create when there is none; None: the request fails
-    then."""
+    then. `current` is the cached state, if the caller has it."""
     for _ in range(_CREATE_ATTEMPTS):
         try:
-            return 200, await change_object(backend, resource, context, change)
+            return 200, await change_object(backend, resource, context, change, current)
         except Missing:
+            current = None
             if new is None:
                 raise
             made = await new()
@@ -94,10 +103,12 @@ async def change_or_create(
     raise Conflict.modified(resource.group, resource.plural, context.name)
 
 
-async def change_object(backend: Backend, resource: Resource, context: RequestContext, change: Change) -> bytes:
+async def change_object(
+    backend: Backend, resource: Resource, context: RequestContext, change: Change, current: Current | None = None
+) -> bytes:
     """The answer's bytes. The first attempt takes the cached state, and the store's own follows when that is stale."""
     namespace = context.namespace if resource.namespaced else ""
-    current, fresh = cached(backend, resource, namespace, context.name), False
+    current, fresh = current or _cached(backend, resource, context), False
     for _ in range(PATCH_ATTEMPTS):
         if current is None:
             current, fresh = await newest(backend, resource, namespace, context.name), True
@@ -130,8 +141,8 @@ async def _attempt(
 ) -> bytes:
     options, subresource, facade = change.options, change.subresource, change.facade
     size, aside = max(len(context.body), len(current.body)) + resource.weight_bytes, backend.aside
-    old = current.decode(resource)
-    wanted = await aside.run(size, change.edit, old if change.replaces else current.decode(resource))
+    old = current.decoded or current.decode(resource)
+    wanted = await aside.run(size, change.edit, old if change.copies else current.decode(resource))
     wanted = {**wanted, "metadata": {**wanted["metadata"]}}
     if (uid := wanted["metadata"].get("uid")) and uid != old["metadata"]["uid"]:
         actual = old["metadata"]["uid"]
