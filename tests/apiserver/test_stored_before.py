@@ -36,3 +36,27 @@ def test_a_field_that_a_default_removes_is_no_change_by_the_client() -> None:
     with pytest.raises(Invalid, match="pod updates may not change fields") as refused:
         check_update(POD, new, old)
     assert "podGroupName" not in str(refused.value)
+
+
+def test_a_value_that_is_refused_now_holds_up_neither_the_status_nor_the_end() -> None:
+    old = stored_pod()
+    old["spec"]["runtimeClassName"] = ""
+    new = deepcopy(old)
+    new["status"] = {"phase": "Succeeded"}
+    check_update(POD, new, old, "status")
+    new = deepcopy(old)
+    new["metadata"]["finalizers"] = []
+    check_update(POD, new, old)
+    new["spec"]["containers"][0]["image"] = "j"
+    with pytest.raises(Invalid, match=r'spec\.runtimeClassName: Invalid value: ""'):
+        check_update(POD, new, old)
+
+
+def test_a_new_error_is_refused_beside_one_that_was_stored() -> None:
+    old = stored_pod()
+    old["spec"]["runtimeClassName"] = ""
+    new = deepcopy(old)
+    new["metadata"]["annotations"] = {"kubernetes.io/config.mirror": "x"}
+    with pytest.raises(Invalid, match=r"must set spec\.nodeName") as refused:
+        check_update(POD, new, old)
+    assert "runtimeClassName" not in str(refused.value)

@@ -290,3 +290,41 @@ def test_the_group_of_a_backend_is_a_domain():
 def test_a_second_source_of_a_volume_is_refused_in_upstreams_words(second, expected):
     spec = {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "hostPath": {"path": "/x"}, **second}
     assert messages(core.PERSISTENT_VOLUME, spec=spec) == expected
+
+
+def _pod(**spec):
+    return {"spec": {"containers": CONTAINERS, **spec}}
+
+
+_REFERENCE = {"apiGroup": "", "kind": "K", "name": "n"}
+_ISCSI = {"targetPortal": "p", "iqn": "iqn.2026-01.test.a:b", "lun": 0, "initiatorName": ""}
+_SUBSET = {"addresses": [{"ip": "10.0.0.1"}], "ports": [{"port": 80, "appProtocol": ""}]}
+
+
+@pytest.mark.parametrize(
+    ("resource", "fields", "refused"),
+    [
+        (core.POD, _pod(runtimeClassName=""), {"spec.runtimeClassName"}),
+        (core.POD, _pod(volumes=[{"name": "v", "iscsi": _ISCSI}]), {"spec.volumes[0].iscsi.initiatorname"}),
+        (core.ENDPOINTS, {"subsets": [_SUBSET]}, {"subsets[0].ports[0].appProtocol"}),
+        (
+            networking.INGRESS,
+            {"spec": {"defaultBackend": {"resource": _REFERENCE}}},
+            {"spec.defaultBackend.resource.apiGroup"},
+        ),
+        (
+            networking.INGRESS_CLASS,
+            {"spec": {"controller": "a.test/c", "parameters": _REFERENCE}},
+            {"spec.parameters.apiGroup"},
+        ),
+        (storage.STORAGE_CLASS, {"provisioner": "a.test/p", "reclaimPolicy": ""}, set()),
+    ],
+)
+def test_an_empty_text_is_a_value_where_upstream_tells_it_from_none(resource, fields, refused):
+    assert {message.partition(":")[0] for message in messages(resource, **fields)} == refused
+
+
+@pytest.mark.parametrize("policy", ["Always", ""])
+def test_a_debug_container_has_no_restart_policy(policy):
+    found = messages(core.POD, **_pod(ephemeralContainers=[{"name": "e", "image": "i", "restartPolicy": policy}]))
+    assert "spec.ephemeralContainers[0].restartPolicy: Forbidden: cannot be set for an Ephemeral Container" in found

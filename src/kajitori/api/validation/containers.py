@@ -86,7 +86,16 @@ def init_containers(path: str, containers: Sequence[Object], context: PodContext
                     yield forbidden(f"{at}.{probe}", "may not be set for init containers without restartPolicy=Always")
 
 
-_NOT_EPHEMERAL = ("ports", "livenessProbe", "readinessProbe", "startupProbe", "lifecycle", "resizePolicy")
+_NOT_EPHEMERAL = (
+    "ports",
+    "livenessProbe",
+    "readinessProbe",
+    "startupProbe",
+    "lifecycle",
+    "resizePolicy",
+    "restartPolicy",
+    "restartPolicyRules",
+)
 
 
 def ephemeral_containers(path: str, containers: Sequence[Object], context: PodContext) -> Errors:
@@ -98,7 +107,7 @@ def ephemeral_containers(path: str, containers: Sequence[Object], context: PodCo
         if target and target not in context.names:
             yield not_found(f"{at}.targetContainerName", target)
         for name in _NOT_EPHEMERAL:
-            if container.get(name):
+            if container.get(name) not in (None, []):
                 yield forbidden(f"{at}.{name}", "cannot be set for an Ephemeral Container")
         if any((container.get("resources") or {}).values()):
             yield forbidden(f"{at}.resources", "cannot be set for an Ephemeral Container")

@@ -109,7 +109,7 @@ def _backend(path: str, backend: Object) -> Errors:
     if service is not None and resource is not None:
         yield invalid(path, "", "cannot set both resource and service backends")
     elif resource is not None:
-        yield from when_given(f"{path}.resource.apiGroup", resource.get("apiGroup"), subdomain_errors)
+        yield from when_present(f"{path}.resource.apiGroup", resource.get("apiGroup"), subdomain_errors)
         yield from must_be_given(f"{path}.resource.kind", resource.get("kind"))
         yield from must_be_given(f"{path}.resource.name", resource.get("name"))
     elif service is None:
@@ -139,6 +139,7 @@ def _ingress_class(spec: Object) -> Errors:
     parameters = spec.get("parameters")
     if parameters is None:
         return
+    yield from when_present("spec.parameters.apiGroup", parameters.get("apiGroup"), subdomain_errors)
     yield from must_be_given("spec.parameters.kind", parameters.get("kind"))
     yield from must_be_given("spec.parameters.name", parameters.get("name"))
     scope = parameters.get("scope")

@@ -16,6 +16,7 @@ from kajitori.api.validation.checks import (
     one_of,
     optional_one_of,
     when_given,
+    when_present,
     within,
 )
 from kajitori.api.validation.containers import (
@@ -136,7 +137,7 @@ def pod_spec(path: str, spec: Object, pod_name: str = "") -> Errors:
     yield from tolerations(path, spec)
     yield from _host_aliases(path, spec)
     yield from when_given(f"{path}.priorityClassName", spec.get("priorityClassName"), subdomain_errors)
-    yield from when_given(f"{path}.runtimeClassName", spec.get("runtimeClassName"), subdomain_errors)
+    yield from when_present(f"{path}.runtimeClassName", spec.get("runtimeClassName"), subdomain_errors)
     policy = spec.get("preemptionPolicy")
     yield from optional_one_of(f"{path}.preemptionPolicy", policy, ("PreemptLowerPriority", "Never"))
     for name, quantity in (spec.get("overhead") or {}).items():

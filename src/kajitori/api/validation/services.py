@@ -82,9 +82,7 @@ def _ports(spec: Object, *, several: bool) -> Errors:
         yield from port_number(f"{at}.port", port.get("port", 0))
         yield from one_of(f"{at}.protocol", port.get("protocol"), _PROTOCOLS)
         yield from port_number_or_name(f"{at}.targetPort", port.get("targetPort", 0))
-        protocol = port.get("appProtocol")
-        if protocol is not None:
-            yield from must(f"{at}.appProtocol", protocol, label_key_errors(protocol))
+        yield from _app_protocol(at, port)
 
 
 def _affinity(spec: Object) -> Errors:
@@ -153,7 +151,8 @@ def _load_balancer(spec: Object, kind: str) -> Errors:
     if balancer_class is not None:
         if kind != "LoadBalancer":
             yield forbidden("spec.loadBalancerClass", "may only be used when `type` is 'LoadBalancer'")
-        yield from must("spec.loadBalancerClass", balancer_class, label_key_errors(balancer_class))
+        else:
+            yield from must("spec.loadBalancerClass", balancer_class, label_key_errors(balancer_class))
 
 
 def _traffic_policies(spec: Object, kind: str) -> Errors:
@@ -234,6 +233,11 @@ def _endpoints(endpoints: Object) -> Errors:
             yield from when_given(f"{at}.name", port.get("name"), label_errors)
             yield from port_number(f"{at}.port", port.get("port", 0))
             yield from one_of(f"{at}.protocol", port.get("protocol"), _PROTOCOLS)
+            yield from _app_protocol(at, port)
+
+
+def _app_protocol(path: str, port: Object) -> Errors:
+    return when_present(f"{path}.appProtocol", port.get("appProtocol"), label_key_errors)
 
 
 def validate_endpoint_slice(endpoint_slice: Object) -> list[FieldError]:
@@ -262,8 +266,7 @@ def _endpoint_slice(endpoint_slice: Object) -> Errors:
             yield duplicate(f"{at}.name", name)
         names.add(name)
         yield from one_of(f"{at}.protocol", port.get("protocol"), _PROTOCOLS)
-        if (protocol := port.get("appProtocol")) is not None:
-            yield from must(f"{at}.appProtocol", protocol, label_key_errors(protocol))
+        yield from _app_protocol(at, port)
 
 
 def _full_name(path: str, name: str) -> Errors:

@@ -34,7 +34,7 @@ def _storage_class(storage_class: Object) -> Errors:
     else:
         yield from must("provisioner", provisioner.lower(), label_key_errors(provisioner.lower()))
     yield from _parameters(storage_class)
-    policy = storage_class.get("reclaimPolicy")
+    policy = storage_class.get("reclaimPolicy") or None  # an empty text is allowed here
     yield from optional_one_of("reclaimPolicy", policy, ("Delete", "Retain"))
     mode = storage_class.get("volumeBindingMode")
     if mode is None:

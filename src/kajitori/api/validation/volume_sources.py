@@ -51,7 +51,7 @@ def _iscsi_of(*, cluster: bool) -> SourceCheck:
 
     def check(path: str, source: Object) -> Errors:
         yield from needs("targetPortal", "iqn")(path, source)
-        yield from _initiator(f"{path}.iqn", source.get("iqn") or "", detail)
+        yield from _initiator(f"{path}.iqn", source.get("iqn") or None, detail)
         if not 0 <= source.get("lun", 0) <= 255:
             yield invalid(f"{path}.lun", source["lun"], "must be between 0 and 255, inclusive")
         secret = source.get("secretRef")
@@ -59,13 +59,13 @@ def _iscsi_of(*, cluster: bool) -> SourceCheck:
             yield required(f"{path}.secretRef")
         if cluster and secret is not None and not secret.get("name"):
             yield required(f"{path}.secretRef.name")
-        yield from _initiator(f"{path}.initiatorname", source.get("initiatorName") or "", detail)
+        yield from _initiator(f"{path}.initiatorname", source.get("initiatorName"), detail)
 
     return check
 
 
-def _initiator(path: str, name: str, unknown: str) -> Errors:
-    if not name:
+def _initiator(path: str, name: str | None, unknown: str) -> Errors:
+    if name is None:
         return
     pattern = _QUALIFIED_INITIATORS.get(name[:3])
     if pattern is None:
