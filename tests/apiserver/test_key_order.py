@@ -26,6 +26,7 @@ def test_it_is_a_sorted_list(keys, rng, start, end):
     left = sorted(set(keys) - set(gone))
     assert list(order.between()) == left
     assert list(order.between(start, end)) == [k for k in left if k >= start and (end is None or k < end)]
+    assert order.count(start, end) == len(list(order.between(start, end)))
 
 
 @pytest.mark.parametrize("descending", [True, False])

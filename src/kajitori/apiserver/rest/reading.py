@@ -240,7 +240,7 @@ def _from_cache(
             if next(entries, None) is not None:
                 metadata["continue"] = _token(selection, revision, entry.namespace, entry.name)
                 if plain:
-                    metadata["remainingItemCount"] = 1 + sum(1 for _ in entries)
+                    metadata["remainingItemCount"] = kind.count(selection.namespace, start) - len(found)
             break
     return found, metadata
 

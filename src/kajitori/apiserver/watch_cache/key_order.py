@@ -45,6 +45,14 @@ class KeyOrder:
 
     def between(self, start: str = "", end: str | None = None) -> Iterator[str]:
         """Keys from `start` on and before `end`. Do not change the set while iterating."""
+        for chunk, low, high in self._spans(start, end):
+            yield from chunk[low:high]
+
+    def count(self, start: str = "", end: str | None = None) -> int:
+        """The number of keys from `start` on and before `end`."""
+        return sum(high - low for _, low, high in self._spans(start, end) if high > low)
+
+    def _spans(self, start: str, end: str | None) -> Iterator[tuple[list[str], int, int]]:
         first = self._position(start)
         for position in range(first, len(self._chunks)):
             if end is not None and self._firsts[position] >= end:
@@ -52,4 +60,4 @@ class KeyOrder:
             chunk = self._chunks[position]
             low = bisect_left(chunk, start) if position == first else 0
             high = len(chunk) if end is None or chunk[-1] < end else bisect_left(chunk, end)
-            yield from chunk[low:high]
+            yield chunk, low, high

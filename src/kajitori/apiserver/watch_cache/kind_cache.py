@@ -63,6 +63,10 @@ class WatchEvents:
         self.bytes += watchers * size
 
 
+def _bounds(namespace: str, start: str) -> tuple[str, str | None]:
+    return (max(start, f"{namespace}/"), f"{namespace}0") if namespace else (start, None)  # "0" follows "/"
+
+
 _BySelection = dict[Selection, dict[Watcher, None]]
 """Watchers by selection: an event is matched once for all watchers with the same selection."""
 
@@ -107,9 +111,11 @@ class KindCache:
 
     def range(self, namespace: str = "", start: str = "") -> Iterator[Entry]:
         """Entries in key order, of one namespace or all, from a key on. Do not change the cache while iterating."""
-        prefix = f"{namespace}/" if namespace else ""
-        end = f"{namespace}0" if namespace else None  # "0" follows "/"
-        return (self._entries[key] for key in self._order.between(max(start, prefix), end))
+        return (self._entries[key] for key in self._order.between(*_bounds(namespace, start)))
+
+    def count(self, namespace: str = "", start: str = "") -> int:
+        """The number of entries in `range`."""
+        return self._order.count(*_bounds(namespace, start))
 
     def since(self, revision: int) -> list[CachedEvent]:
         """Events after a revision, oldest first. Raises TooOld."""
