@@ -147,15 +147,15 @@ class Pipeline:
             paths = extension.anonymous_paths
             if paths is not None and user is ANONYMOUS and request.path not in paths:
                 raise Unauthorized()
-            if trail is not None:
-                trail.received(user, info)
+            if trail is not None and not trail.received(user, info):
+                trail = request.trail = None
             if impersonates:
                 own = attributes_of(user, info, request.query)
                 user, constraint = await impersonated(own, request.headers, extension.authorizer)
                 if trail is not None and user is not own.user:
                     trail.impersonated(user, constraint)
-        elif trail is not None:
-            trail.received(user, info)
+        elif trail is not None and not trail.received(user, info):
+            trail = request.trail = None
         query = request.query
         attributes = attributes_of(user, info, request.query)
         flow = self._flow.flow_of(attributes)

@@ -132,4 +132,5 @@ class EventLog:
 
 
 def _size(event: Event) -> int:
-    return sum(len(record.value) for record in (event.record, event.previous) if record is not None)
+    record, previous = event.record, event.previous
+    return (0 if record is None else len(record.value)) + (0 if previous is None else len(previous.value))

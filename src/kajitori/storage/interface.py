@@ -8,6 +8,9 @@ StorageError
   CannotOpen  in use by another process, of another format, damaged
   Unavailable  the store cannot serve now (disk full, lost quorum); nothing was written
     Unanswered  the store did not answer: the write may have been applied, or may yet be
+
+Records, changes and events are never changed. They are not frozen, because a frozen dataclass takes four times as long
+to make, and every write makes several.
 """
 
 from collections.abc import AsyncIterator, Sequence
@@ -62,7 +65,7 @@ class Unanswered(Unavailable):
     """The store did not answer. The write may or may not have been applied; read the key to find out."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Record:
     key: Key
     value: bytes
@@ -80,13 +83,13 @@ class Page:
     remaining: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Put:
     key: Key
     value: bytes
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Delete:
     key: Key
 
@@ -94,7 +97,7 @@ class Delete:
 Change = Put | Delete
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Event:
     """One committed change. `record` is None for a deletion; `previous` is the record before it, None for a creation.
 

@@ -40,7 +40,7 @@ WRITES_A_STEP = STEP_REVISIONS // 2
 QUIET_S = 0.02
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Commit:
     change: Change
     expect: Revision | None
@@ -51,7 +51,7 @@ class Compact:
     before: Revision
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Outcome:
     """The result of a request: the revision to return or the error to raise, and the event, if there is one."""
 

@@ -12,11 +12,11 @@ import orjson
 from kajitori.api.errors import InternalError
 from kajitori.api.meta import Object
 from kajitori.apiserver.audit.event import Facts, Stage, tells
-from kajitori.apiserver.audit.policy import COMPLETE, PANIC, RECEIVED, STARTED, Level, Policy
+from kajitori.apiserver.audit.policy import COMPLETE, PANIC, RECEIVED, STARTED, Decision, Level, Policy
 from kajitori.apiserver.audit.sinks import Entry, Sink
 from kajitori.apiserver.metrics.requests import Metrics
 from kajitori.apiserver.requests.info import RequestInfo, attributes_of, is_long_running
-from kajitori.apiserver.requests.interfaces import User, Verdict
+from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict
 from kajitori.apiserver.requests.types import CONNECTION_TAKEN, Query, Request, Response, Source
 from kajitori.apiserver.requests.types import Sink as ChunkSink
 from kajitori.kit.clock import Clock
@@ -96,12 +96,17 @@ class RequestTrail:
     def shows_bodies(self) -> bool:
         return self._facts is not None and self._facts.decision.level >= Level.REQUEST
 
-    def received(self, user: User, info: RequestInfo) -> None:
+    def received(self, user: User, info: RequestInfo) -> bool:
         """Raises InternalError when the log is strict and cannot be written."""
-        self._facts = self._gathered(user, info)
+        asked = attributes_of(user, info, self._request.query)
+        decision = self._auditor.policy.decide(asked)
+        if decision.level is Level.NONE:
+            return False
+        self._facts = self._gathered(asked, decision)
         if not self._put(Stage(RECEIVED, self._received_s)):
             self._auditor.rejected += 1
             raise InternalError("failed to store audit event")
+        return True
 
     def impersonated(self, user: User, constraint: str) -> None:
         if self._facts is not None:  # queued events keep the facts of their time
@@ -137,7 +142,8 @@ class RequestTrail:
     def ended(self, response: Response, info: RequestInfo) -> Response:
         """Returns the answer with its Audit-ID. The trail of a streamed answer ends when the stream does."""
         if self._facts is None:  # authentication failed
-            self._facts = self._gathered(_NOBODY, info)
+            asked = attributes_of(_NOBODY, info, self._request.query)
+            self._facts = self._gathered(asked, self._auditor.policy.decide(asked))
             self._over = True
             self._put(self._answered(STARTED, response))
         if response is CONNECTION_TAKEN:
@@ -176,10 +182,8 @@ class RequestTrail:
             stage = replace(stage, body=b"")  # no event shows it
         return self._auditor.put(Entry(facts, stage, dict(self.annotations)))
 
-    def _gathered(self, user: User, info: RequestInfo) -> Facts:
+    def _gathered(self, asked: Attributes, decision: Decision) -> Facts:
         request = self._request
-        asked = attributes_of(user, info, request.query)
-        decision = self._auditor.policy.decide(asked)
         kept = decision.level >= Level.METADATA and asked.is_resource and asked.verb == "patch"
         uri = request.raw_path or request.path
         return Facts(

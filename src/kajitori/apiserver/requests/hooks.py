@@ -6,7 +6,7 @@ from kajitori.api.meta import Object
 from kajitori.apiserver.requests.interfaces import User
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class WriteContext:
     """The facts about a write that a hook gets. With `dry_run` a hook must leave no trace outside the object."""
 

@@ -19,7 +19,8 @@ class Trail(Protocol):
     def shows_bodies(self) -> bool:
         """Whether more of a body will be looked at than its metadata."""
 
-    def received(self, user: User, info: "RequestInfo") -> None: ...
+    def received(self, user: User, info: "RequestInfo") -> bool:
+        """Whether the request is logged; if not, the trail ends here."""
 
     def impersonated(self, user: User, constraint: str) -> None: ...
 
