@@ -27,6 +27,7 @@ from bench.node import measure_idle, measure_pods, measure_start
 from bench.servers import measure_servers
 
 SINGLE = (
+    "beside",
     "chores",
     "deployments",
     "exposed",

@@ -9,21 +9,22 @@ plane's processes for each pod, Job or object.
 
 import argparse
 import asyncio
-import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import asynccontextmanager, contextmanager
+from collections.abc import AsyncIterator, Awaitable, Mapping
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 import uvloop
 
-from bench.cluster import cpu_s, running
+from bench import control_planes
+from bench.work import Meter, Outcome, until
 from bench.workloads import CLIENTS, PODS_PER_NODE, create, deployment, each, end
 from kajitori.api.apps import DEPLOYMENT
 from kajitori.api.batch import JOB
 from kajitori.api.core import CONFIG_MAP, NAMESPACE
-from kajitori.api.errors import NotFound
+from kajitori.api.errors import AlreadyExists, NotFound
 from kajitori.client.cache import Cache
 from kajitori.client.http import HttpClient
+from kajitori.client.informer import without_managers
 from kajitori.client.interface import PatchType
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.client.transport import TransportSettings
@@ -31,30 +32,11 @@ from kajitori.kit.clock import SystemClock
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
 
 REPLICAS = 100
-LOOK_EVERY_S = 0.5
 PLACE = "bench-chores"
 
 
-class Work:
-    """Requests to one control plane, all in one namespace."""
-
-    def __init__(self, client: HttpClient, pids: Sequence[int]) -> None:
-        self.client = client
-        self._pids = pids
-
-    async def until(self, holds: Callable[[], Awaitable[bool]]) -> None:
-        while not await holds():  # noqa: ASYNC110 - a watch would cost the server more
-            await asyncio.sleep(LOOK_EVERY_S)
-
-    async def timed(self, name: str, size: int, deed: Callable[[], Awaitable[None]]) -> None:
-        began_s, before_s = time.monotonic(), sum(map(cpu_s, self._pids))
-        await deed()
-        took_s, spent_s = time.monotonic() - began_s, sum(map(cpu_s, self._pids)) - before_s
-        print(f"| {name} | {size:,} | {size / took_s:,.0f}/s | {spent_s / size * 1e3:.2f} ms |", flush=True)
-
-
-async def is_rolled_out(work: Work) -> bool:
-    found = (await work.client.list(DEPLOYMENT, PLACE)).items
+async def is_rolled_out(client: HttpClient) -> bool:
+    found = (await client.list(DEPLOYMENT, PLACE)).items
     counts = ("replicas", "updatedReplicas", "readyReplicas")
     return all(
         found_one["status"].get("observedGeneration") == found_one["metadata"]["generation"]
@@ -63,59 +45,59 @@ async def is_rolled_out(work: Work) -> bool:
     )
 
 
-async def roll_out(work: Work, pods: int) -> None:
+async def roll_out(client: HttpClient, meter: Meter, pods: int) -> Outcome:
     count = pods // REPLICAS
-    await create(work.client, PLACE, DEPLOYMENT, [deployment(REPLICAS, number) for number in range(count)])
-    await work.until(lambda: is_rolled_out(work))
+    await create(client, PLACE, DEPLOYMENT, [deployment(REPLICAS, number) for number in range(count)])
+    await until(lambda: is_rolled_out(client))
     image = {"spec": {"template": {"spec": {"containers": [{"name": "c", "image": "app:2"}]}}}}
 
     async def update() -> None:
         def change(number: int) -> Awaitable[object]:
-            return work.client.patch(DEPLOYMENT, f"bench-{number}", image, PLACE, patch_type=PatchType.STRATEGIC)
+            return client.patch(DEPLOYMENT, f"bench-{number}", image, PLACE, patch_type=PatchType.STRATEGIC)
 
         await each(count, change)
-        await work.until(lambda: is_rolled_out(work))
+        await until(lambda: is_rolled_out(client))
 
-    await work.timed("pods replaced by rolling updates", pods, update)
+    return await meter.timed("pods replaced by rolling updates", pods, update)
 
 
-async def finish_jobs(work: Work, jobs: int) -> None:
+async def finish_jobs(client: HttpClient, meter: Meter, jobs: int) -> Outcome:
     template = {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "app:1"}]}}
 
     async def all_gone() -> bool:
-        return not (await work.client.list(JOB, PLACE, limit=1)).items
+        return not (await client.list(JOB, PLACE, limit=1)).items
 
     async def run() -> None:
         job = {"spec": {"ttlSecondsAfterFinished": 0, "template": template}}
-        await create(work.client, PLACE, JOB, [job] * jobs)
-        await work.until(all_gone)
+        await create(client, PLACE, JOB, [job] * jobs)
+        await until(all_gone)
 
-    await work.timed("Jobs run and collected", jobs, run)
+    return await meter.timed("Jobs run and collected", jobs, run)
 
 
-async def end_namespace(work: Work, objects: int) -> None:
-    await create(work.client, PLACE, CONFIG_MAP, [{"data": {"key": "x" * 200}}] * objects)
+async def end_namespace(client: HttpClient, meter: Meter, objects: int) -> Outcome:
+    await create(client, PLACE, CONFIG_MAP, [{"data": {"key": "x" * 200}}] * objects)
 
     async def is_gone() -> bool:
         try:
-            await work.client.get(NAMESPACE, PLACE)
+            await client.get(NAMESPACE, PLACE)
         except NotFound:
             return True
         return False
 
     async def delete() -> None:
-        await work.client.delete(NAMESPACE, PLACE)
-        await work.until(is_gone)
+        await client.delete(NAMESPACE, PLACE)
+        await until(is_gone)
 
-    await work.timed("objects deleted with their namespace", objects, delete)
+    return await meter.timed("objects deleted with their namespace", objects, delete)
 
 
 @asynccontextmanager
-async def nodes(kubeconfig: Path, pods: int) -> AsyncIterator[HttpClient]:
+async def nodes(kubeconfig: Path, count: int) -> AsyncIterator[HttpClient]:
     clock = SystemClock()
     client = HttpClient(read_kubeconfig(kubeconfig), clock, settings=TransportSettings(connections=2 * CLIENTS))
-    cache = Cache(client, clock)
-    simulated = SimulatedNodes(SimConfig(nodes=2 * pods // PODS_PER_NODE + 2), client, cache, clock)
+    cache = Cache(client, clock, trim=without_managers)
+    simulated = SimulatedNodes(SimConfig(nodes=count), client, cache, clock)
     parts = [asyncio.ensure_future(part.run()) for part in (cache, simulated)]
     try:
         await simulated.ready.wait()
@@ -125,21 +107,24 @@ async def nodes(kubeconfig: Path, pods: int) -> AsyncIterator[HttpClient]:
         await client.close()
 
 
-async def measure(kubeconfig: Path, pids: Sequence[int], size: int) -> None:
-    async with nodes(kubeconfig, size) as client:
-        work = Work(client, pids)
-        await client.create(NAMESPACE, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": PLACE}})
-        print("| work | size | rate | CPU each |\n|---|--:|--:|--:|", flush=True)
-        await finish_jobs(work, size)
-        await roll_out(work, size)
-        await end_namespace(work, size)
+CASES = {"jobs": finish_jobs, "rollout": roll_out, "namespace": end_namespace}
 
 
-@contextmanager
-def own() -> Iterator[tuple[Path, Mapping[str, int]]]:
-    with running(("--nodes", "0")) as (cluster, _):
-        parts = ("apiserver", "controllers")
-        yield cluster.data_dir / "kubeconfig", {part: cluster.pid_of(part) for part in parts}
+async def measure(kubeconfig: Path, pids: Mapping[str, int], size: int, case: str) -> Outcome:
+    count = 2 * size // PODS_PER_NODE + 2
+    async with nodes(kubeconfig, count) as client:
+
+        async def revision() -> int:
+            return int((await client.list(NAMESPACE, limit=1)).resource_version)
+
+        with suppress(AlreadyExists):
+            await client.create(NAMESPACE, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": PLACE}})
+        return await CASES[case](client, Meter(revision, pids, count), size)
+
+
+def show(kubeconfig: Path, pids: Mapping[str, int], size: int) -> None:
+    for case in CASES:
+        print(uvloop.run(measure(kubeconfig, pids, size, case)), flush=True)
 
 
 def main() -> None:
@@ -151,10 +136,10 @@ def main() -> None:
     parser.add_argument("--size", type=int, default=10_000, help="pods, Jobs and objects (default 10000)")
     arguments = parser.parse_args()
     if arguments.kubeconfig:
-        uvloop.run(measure(arguments.kubeconfig, arguments.pid, arguments.size))
+        show(arguments.kubeconfig, {str(pid): pid for pid in arguments.pid}, arguments.size)
         return
-    with own() as (kubeconfig, pids):
-        uvloop.run(measure(kubeconfig, list(pids.values()), arguments.size))
+    with control_planes.own(schedules=True) as plane:
+        show(plane.kubeconfig, plane.pids, arguments.size)
 
 
 if __name__ == "__main__":

@@ -7,6 +7,8 @@ from collections.abc import Callable
 from typing import cast
 from urllib.parse import urlsplit
 
+from kajitori.client.kubeconfig import ClusterAccess
+
 _LAST_CHUNK = b"\r\n0\r\n\r\n"
 
 
@@ -17,6 +19,7 @@ class Target:
         url = urlsplit(server)
         self.host, self.port = url.hostname or "127.0.0.1", url.port or 443
         self._head = f"Host: {url.netloc}\r\nAuthorization: Bearer {token}\r\nAccept: application/json\r\n"
+        self.access = ClusterAccess(server=server, token=token, insecure_skip_tls_verify=True)
         self.tls = ssl.create_default_context()
         self.tls.check_hostname, self.tls.verify_mode = False, ssl.CERT_NONE
 

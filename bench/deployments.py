@@ -3,74 +3,62 @@
     ./run bench deployments                                         one of our own, without nodes or scheduler
     ./run bench deployments --server URL --token T --pid P --pid P  any other; P are its processes on this machine
 
-The load costs the same for every server. A write is a revision of the store; later ones, such as those of events, are
-waited for and counted too. CPU time is that of the given processes, because a busy machine changes it less than the
-rate.
+The load costs the same for every server. CPU time is that of the given processes, because a busy machine changes it
+less than the rate.
 """
 
 import argparse
-import asyncio
-import time
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
 
 import orjson
 import uvloop
 
-from bench.cluster import cpu_s, running
+from bench import control_planes
 from bench.connection import Clients, Target
-from bench.load import fetch, held
+from bench.load import size_of
+from bench.work import Meter, Outcome, until
 from bench.workloads import deployment
+from kajitori.api.meta import Object
+from kajitori.client.http import HttpClient
+from kajitori.kit.clock import SystemClock
 
 CLIENTS = 16
 REPLICAS = 10
-LOOK_EVERY_S = 0.5
-SETTLED_WRITES, SETTLED_WRITES_WITHIN_S = 10, 2.0
-"""Beyond these writes of leases in this time, the last statuses and events count as written."""
 NAMESPACE = "bench-deployments"
 _PODS = f"/api/v1/namespaces/{NAMESPACE}/pods"
 _DEPLOYMENTS = f"/apis/apps/v1/namespaces/{NAMESPACE}/deployments"
 
 
-@dataclass(frozen=True, slots=True)
-class Creation:
-    """The result. `cpu_s` maps the name of a process to its CPU time."""
-
-    pods: int
-    took_s: float
-    writes: int
-    cpu_s: Mapping[str, float]
-
-    def row(self) -> str:
-        each = ", ".join(f"{name} {spent_s / self.pods * 1e3:.2f}" for name, spent_s in self.cpu_s.items())
-        return (
-            f"{self.pods} pods: {self.pods / self.took_s:,.0f}/s, {self.writes / self.pods:.2f} writes each; "
-            f"ms of CPU each: {each or 'unknown'}"
-        )
-
-
-async def measure(target: Target, pids: Mapping[str, int], count: int) -> Creation:
+async def measure(target: Target, pids: Mapping[str, int], count: int) -> Outcome:
     """Create `count` Deployments in a namespace of their own, which must not exist yet."""
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}
     await _create(target, "/api/v1/namespaces", [orjson.dumps(namespace)])
-    await asyncio.sleep(1)  # the objects that come with a namespace are not counted
     bodies = [
         orjson.dumps({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": f"bench-{number}"}} | made)
         for number, made in enumerate(deployment(REPLICAS, number) for number in range(count))
     ]
-    before, spent = await _revision(target), {name: cpu_s(pid) for name, pid in pids.items()}
-    began_s = time.perf_counter()
-    await _create(target, _DEPLOYMENTS, bodies)
-    while await held(target, _PODS) < count * REPLICAS:  # noqa: ASYNC110 - a watch would cost the server more
-        await asyncio.sleep(LOOK_EVERY_S)
-    took_s = time.perf_counter() - began_s
-    after = before
-    while (now := await _revision(target)) - after > SETTLED_WRITES:
-        after = now
-        await asyncio.sleep(SETTLED_WRITES_WITHIN_S)
-    spent = {name: cpu_s(pid) - spent[name] for name, pid in pids.items()}
-    return Creation(count * REPLICAS, took_s, now - before, spent)
+
+    client = HttpClient(target.access, SystemClock())
+
+    async def first_page() -> Object:
+        _, _, body = await client.raw("GET", f"{_PODS}?limit=1")
+        page: Object = orjson.loads(body)
+        return page
+
+    async def all_exist() -> bool:
+        return size_of(await first_page()) >= count * REPLICAS
+
+    async def revision() -> int:
+        return int((await first_page())["metadata"]["resourceVersion"])
+
+    async def create() -> None:
+        await _create(target, _DEPLOYMENTS, bodies)
+        await until(all_exist)
+
+    try:
+        return await Meter(revision, pids).timed("pods created for Deployments", count * REPLICAS, create)
+    finally:
+        await client.close()
 
 
 async def _create(target: Target, path: str, bodies: Sequence[bytes]) -> None:
@@ -79,16 +67,6 @@ async def _create(target: Target, path: str, bodies: Sequence[bytes]) -> None:
     await clients.run(lambda: next(requests, None))
     if clients.statuses != {201: len(bodies)}:
         raise SystemExit(f"bench: POST {path} answered with {clients.statuses} (status: how often) instead of 201")
-
-
-async def _revision(target: Target) -> int:
-    return int(orjson.loads(await fetch(target, "GET", f"{_PODS}?limit=1"))["metadata"]["resourceVersion"])
-
-
-@contextmanager
-def _own() -> Iterator[tuple[Target, dict[str, int]]]:
-    with running(("--nodes", "0", "--disable", "scheduler")) as (cluster, _):
-        yield cluster.target(), {name: cluster.pid_of(name) for name in ("apiserver", "controllers")}
 
 
 def main() -> None:
@@ -106,10 +84,10 @@ def main() -> None:
         if not arguments.token:
             parser.error("--server needs --token: a bearer token of an administrator of that cluster")
         pids = {str(pid): pid for pid in arguments.pid}
-        print(uvloop.run(measure(Target(arguments.server, arguments.token), pids, arguments.count)).row())
+        print(uvloop.run(measure(Target(arguments.server, arguments.token), pids, arguments.count)))
         return
-    with _own() as (target, pids):
-        print(uvloop.run(measure(target, pids, arguments.count)).row())
+    with control_planes.own(schedules=False) as plane:
+        print(uvloop.run(measure(plane.target, plane.pids, arguments.count)))
 
 
 if __name__ == "__main__":

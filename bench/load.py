@@ -194,7 +194,11 @@ async def fetch(target: Target, method: str, path: str, body: bytes = b"") -> by
 
 async def held(target: Target, path: str) -> int:
     """The number of objects in a collection."""
-    page = orjson.loads(await fetch(target, "GET", f"{path}?limit=1"))
+    return size_of(orjson.loads(await fetch(target, "GET", f"{path}?limit=1")))
+
+
+def size_of(page: Object) -> int:
+    """The number of objects in the collection that begins with this page."""
     return len(page["items"]) + int(page["metadata"].get("remainingItemCount", 0))
 
 

@@ -6,7 +6,6 @@ FOLDER is what KUBEBUILDER_ASSETS names: the start of upstream's etcd and kube-a
 """
 
 import argparse
-import socket
 import ssl
 import subprocess
 import sys
@@ -16,6 +15,7 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from bench.cluster import free_port
 from kajitori.testing.nursery import Nursery
 
 _CONFIG_MAP = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}
@@ -58,12 +58,6 @@ def _measure(clusters: int) -> None:
 # --- envtest
 
 
-def _free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
-
-
 def _wait(url: str, program: subprocess.Popen[bytes]) -> None:
     context = ssl._create_unverified_context() if url.startswith("https") else None
     while program.poll() is None:
@@ -81,7 +75,7 @@ def _envtest_start_s(assets: Path) -> float:
         key, certificate = Path(folder) / "sa.key", Path(folder) / "sa.crt"
         request = ("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=x", "-days", "1")
         subprocess.run((*request, "-keyout", key, "-out", certificate), check=True, capture_output=True)
-        etcd, port = f"http://127.0.0.1:{_free_port()}", _free_port()
+        etcd, port = f"http://127.0.0.1:{free_port()}", free_port()
         own = (
             f"--listen-client-urls={etcd}",
             f"--advertise-client-urls={etcd}",

@@ -11,21 +11,21 @@ import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from bench.cluster import administrator_token
+from bench.control_planes import STARTED_MAX_S, TOKEN, server_options
 from bench.machines import ROOT, several_servers
 from bench.servers_client import Side
 
 if TYPE_CHECKING:
     from machines import Machine
 
-UPSTREAM_PORT, UPSTREAM_TOKEN = 6500, "upstream"
-STARTED_MAX_S = 300.0
+UPSTREAM_PORT = 6500
 _PKI = "/var/lib/kajitori/pki"
 
 
@@ -73,13 +73,11 @@ def _pid_of(machine: "Machine", words: str) -> int:
 def _upstream(program: Path, machines: Sequence["Machine"]) -> Iterator[Side]:
     """One of upstream's API servers on each machine, over the etcd there."""
     with tempfile.TemporaryDirectory(prefix="kajitori-upstream-") as folder, ExitStack() as ends:
-        key = Path(folder, "sa.key")
-        subprocess.run(("openssl", "genrsa", "-out", key, "2048"), check=True, capture_output=True)
-        Path(folder, "tokens.csv").write_text(f"{UPSTREAM_TOKEN},admin,1,system:masters\n")
+        rights = server_options(Path(folder))
         processes, pids = [], list[int]()
         for machine in machines:
             with Path(folder, f"{machine.name}.log").open("wb") as log:
-                command = machine.command(str(program), *_options(machine, Path(folder)))
+                command = machine.command(str(program), *_options(machine, Path(folder), rights))
                 processes.append(subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log))
         for machine, process in zip(machines, processes, strict=True):
             _wait_until_ready(machine, process, Path(folder))
@@ -87,10 +85,10 @@ def _upstream(program: Path, machines: Sequence["Machine"]) -> Iterator[Side]:
             pids.append(_pid_of(machine, f"{program} "))
             ends.callback(os.kill, pids[-1], signal.SIGKILL)
         urls = [f"https://{machine.address}:{UPSTREAM_PORT}" for machine in machines]
-        yield Side("upstream", urls, UPSTREAM_TOKEN, pids)
+        yield Side("upstream", urls, TOKEN, pids)
 
 
-def _options(machine: "Machine", folder: Path) -> Iterator[str]:
+def _options(machine: "Machine", folder: Path, rights: Mapping[str, object]) -> Iterator[str]:
     options = {
         "etcd-servers": "https://127.0.0.1:2379",
         "etcd-cafile": f"{_PKI}/etcd/ca.crt",
@@ -99,12 +97,7 @@ def _options(machine: "Machine", folder: Path) -> Iterator[str]:
         "secure-port": UPSTREAM_PORT,
         "advertise-address": machine.address,
         "cert-dir": folder / machine.name,
-        "authorization-mode": "RBAC",
-        "service-cluster-ip-range": "10.96.0.0/16",
-        "service-account-issuer": "https://kubernetes.default.svc",
-        "service-account-key-file": folder / "sa.key",
-        "service-account-signing-key-file": folder / "sa.key",
-        "token-auth-file": folder / "tokens.csv",
+        **rights,
     }
     return (f"--{name}={value}" for name, value in options.items())
 
@@ -115,7 +108,7 @@ def _wait_until_ready(machine: "Machine", process: "subprocess.Popen[bytes]", fo
     def ready() -> bool:
         if process.poll() is not None:
             sys.exit(f"bench: kube-apiserver ended: {Path(folder, f'{machine.name}.log').read_text()[-500:]}")
-        ask = ("curl", "-sk", "-H", f"Authorization: Bearer {UPSTREAM_TOKEN}")
+        ask = ("curl", "-sk", "-H", f"Authorization: Bearer {TOKEN}")
         return machine.run(*ask, f"https://127.0.0.1:{UPSTREAM_PORT}/readyz", check=False).stdout == "ok"
 
     eventually(ready, f"upstream's API server on {machine.name}", STARTED_MAX_S)
