@@ -23,7 +23,7 @@ STARTED_MAX_S = 300.0
 _UNLIMITED = {"kube-api-qps": 10_000, "kube-api-burst": 10_000, "leader-elect": "false", "secure-port": 0}
 _LOOPS = ("deployment", "replicaset", "job", "gc", "namespace")
 _WORKERS = 20
-"""As many as our loops have; upstream's default is 5."""
+"""Our loops have as many workers; upstream's default is 5."""
 
 
 @dataclass(frozen=True, slots=True)
