@@ -48,6 +48,13 @@ class Laws:
         self._failed: dict[str, set[str]] = {}
         self._evictions: list[float] = []
         self._requests: deque[Asked] = deque()
+        self._completions: dict[str, int] = {}
+        """The size of each Job when it succeeded. An indexed Job may be resized later, which changes nothing."""
+        self.objects.subscribe(JOB, self._job_changed)
+
+    def _job_changed(self, _type: str, job: Object) -> None:
+        if condition_is(job, "SuccessCriteriaMet") or condition_is(job, "Complete"):
+            self._completions.setdefault(uid_of(job), job["spec"]["completions"])
 
     def _break(self, law: str) -> None:
         if law not in self._told:
@@ -143,5 +150,5 @@ class Laws:
             self._break(f"job counts {status['succeeded']} successes, {len(succeeded)} pods have succeeded")
         if status.get("failed", 0) > len(failed):
             self._break(f"job counts {status['failed']} failures, {len(failed)} pods have failed")
-        if condition_is(job, "Complete") and status.get("succeeded", 0) < job["spec"]["completions"]:
-            self._break(f"job is complete with {status.get('succeeded', 0)} of {job['spec']['completions']} successes")
+        if condition_is(job, "Complete") and status.get("succeeded", 0) < self._completions[uid]:
+            self._break(f"job is complete with {status.get('succeeded', 0)} of {self._completions[uid]} successes")

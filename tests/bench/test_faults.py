@@ -12,6 +12,7 @@ import pytest
 from bench.faults.laws import REQUESTS_PER_MINUTE_MAX, Laws
 from bench.faults.users import PLAY
 
+from kajitori.api.batch import JOB
 from kajitori.testing.cluster import ControlPlane
 from kajitori.testing.faults import Asked
 
@@ -75,6 +76,20 @@ def test_a_success_too_many_is_told() -> None:
         laws.check()
 
     assert "job counts 1 successes, 0 pods have succeeded" in judge(scenario)[0]
+
+
+@pytest.mark.parametrize(("completions", "told"), [(0, []), (3, ["job is complete with 0 of 3 successes"])])
+def test_a_complete_job_is_judged_by_the_size_that_it_had_then(completions: int, told: list[str]) -> None:
+    async def scenario(plane: ControlPlane, laws: Laws) -> None:
+        template = {"spec": {"restartPolicy": "Never", "containers": TEMPLATE["spec"]["containers"]}}
+        spec = {"completionMode": "Indexed", "completions": completions, "template": template}
+        job = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "work", "namespace": PLAY}, "spec": spec}
+        await plane.add({**job, "status": {"conditions": [{"type": "Complete", "status": "True"}]}})
+        await plane.client.patch(JOB, "work", {"spec": {"completions": 6, "parallelism": 6}}, PLAY)
+        await plane.settle()
+        laws.check()
+
+    assert [law.partition(": ")[2] for law in judge(scenario)] == told
 
 
 def test_a_loop_without_rest_is_told() -> None:
