@@ -197,7 +197,7 @@ class Informer:
 
 
 def without_managers(obj: Object) -> Object:
-    """A `Trim` that drops managedFields, which are half of most objects. An update without them keeps the stored
+    """A `Trim` that drops managedFields, which are a third of a pod. An update without them keeps the stored
     ones."""
     obj["metadata"].pop("managedFields", None)
     return obj
