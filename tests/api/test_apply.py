@@ -494,3 +494,13 @@ def test_an_item_has_one_name_however_its_number_is_written_and_a_wrong_key_is_s
     assert problem_of(kind, {"l": [{"port": 1}, {"port": 1.0}]}) == ".spec.l: duplicate entries for key [port=1]"
     assert problem_of(kind, {"l": [{"port": [{}]}]}).startswith(".spec.l[port=[]].port: expected numeric")
     assert problem_of(kind, {"l": [{"port": {"a": 1}}]}).startswith(".spec.l[port=a=1].port: expected numeric")
+
+
+def test_kubectl_is_told_only_of_conflicts_with_what_it_did_not_apply_itself() -> None:
+    created = config_map(a="1")
+    update(CONFIG_MAP, created, None, "creator", T1)
+    live = config_map({"annotations": {LAST_APPLIED: orjson.dumps(config_map(b="1")).decode()}}, a="1", b="1")
+    update(CONFIG_MAP, live, created, "kubectl-client-side-apply", T1)
+    with pytest.raises(Conflict) as refused:
+        applied(live, config_map(a="2", b="2"), "kubectl")
+    assert refused.value.message == 'Apply failed with 1 conflict: conflict with "creator" using v1: .data.a'

@@ -78,7 +78,10 @@ def apply(
     # Values are compared as written, not by meaning: 1024Mi conflicts with 1Gi.
     wanted = written_here(resource, subresource, literal.added | literal.modified)
     conflicts = [] if force else _conflicts(managers, owner, wanted)
-    if conflicts and not (manager == KUBECTL and _was_applied_before(node, before, conflicts)):
+    if conflicts and manager == KUBECTL:
+        its_own = _applied_before(node, before)
+        conflicts = [(other, path) for other, path in conflicts if path not in its_own]
+    if conflicts:
         raise _conflict(conflicts)
     merged: Object = orjson.loads(orjson.dumps(said))
     merged.setdefault("metadata", {})
@@ -173,18 +176,17 @@ def _shown_owner(owner: Owner) -> str:
     return f"{name} using {owner.api_version}" if owner.operation == UPDATE else name
 
 
-def _was_applied_before(node: Node, live: Object, conflicts: list[tuple[Owner, Path]]) -> bool:
-    """Whether kubectl's client-side apply set all conflicting fields and they have not changed since."""
+def _applied_before(node: Node, live: Object) -> FieldSet:
+    """The fields that kubectl's client-side apply set and that have not changed since. They are no conflicts for it."""
     annotation = (live["metadata"].get("annotations") or {}).get(LAST_APPLIED)
     if not annotation:
-        return False
+        return EMPTY
     try:
         last_applied = orjson.loads(annotation)
         changes = compare(node, merge(node, live, last_applied), live)
-        unchanged = field_set(node, last_applied) - changes.modified - changes.removed
+        return field_set(node, last_applied) - changes.modified - changes.removed
     except (orjson.JSONDecodeError, InvalidList, AttributeError):
-        return False
-    return all(path in unchanged for _, path in conflicts)
+        return EMPTY
 
 
 def _sync_last_applied(merged: Object, config: Object) -> None:
