@@ -113,7 +113,7 @@ def arguments_of(command: str, namespace: str) -> list[str]:
     return [word.replace("NAMESPACE", namespace) for word in shlex.split(command)]
 
 
-async def tell(story: Object, sides: list[Side], ignored: str) -> int:
+async def tell(story: Object, sides: list[Side], ignored: list[str]) -> int:
     """Run one story on both sides. Returns the total number of lines that differ."""
     namespace = f"story-{uuid.uuid4().hex[:8]}"
     told = [f"== {story['story']}"]
@@ -125,7 +125,7 @@ async def tell(story: Object, sides: list[Side], ignored: str) -> int:
         if not step.get("quiet_s", QUIET_S):
             continue
         ours, theirs = await asyncio.gather(*(side.settled(namespace, step.get("quiet_s", QUIET_S)) for side in sides))
-        found = [line for line in differences(ours, theirs) if not ignored or ignored not in line]
+        found = [line for line in differences(ours, theirs) if not any(text in line for text in ignored)]
         said = [{line for line in plain(side.said, side.names).splitlines() if not LOG.match(line)} for side in sides]
         found += [f"+ says {line}" for line in sorted(said[0] - said[1])]
         found += [f"- says {line}" for line in sorted(said[1] - said[0])]
@@ -200,7 +200,10 @@ def main() -> None:
     parser.add_argument("theirs", type=Path)
     parser.add_argument("--story", default="", help="only stories with this text in their names")
     parser.add_argument(
-        "--ignore", default="", help="leave out lines with this text, as of a distribution's own objects"
+        "--ignore",
+        action="append",
+        default=[],
+        help="leave out lines with this text, as of a distribution's own objects; may be repeated",
     )
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--chance", type=int, default=0, help="this many stories made up by chance, and no others")
