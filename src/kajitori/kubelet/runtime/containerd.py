@@ -94,11 +94,15 @@ class Containerd:
         identity = identify(self._child.pid)
         if identity is None:
             self._reap()
-            last = config.log_file.read_text(errors="replace").strip().rpartition("\n")[2]
-            raise ContainerdError(f"containerd ended at once: {last or 'it said nothing'}; see {config.log_file}")
+            raise self._ended_at_once()
         write_identity(config.pid_file, identity)
         logger.info("containerd started (pid %d)", identity.pid)
         return identity
+
+    def _ended_at_once(self) -> ContainerdError:
+        log_file = self._config.log_file
+        last = log_file.read_text(errors="replace").strip().rpartition("\n")[2]
+        return ContainerdError(f"containerd ended at once: {last or 'it said nothing'}; see {log_file}")
 
     def _reap(self) -> None:
         if self._child is not None:
@@ -118,6 +122,8 @@ class Containerd:
 
     async def _answers(self, runtime: Runtime) -> None:
         while True:
+            if self._child is not None and self._child.returncode is not None:
+                raise self._ended_at_once()
             try:
                 if self._config.socket.exists():
                     await runtime.version()
