@@ -48,6 +48,8 @@ class PodNetworkConfig:
     plugins: Path = Path("/usr/lib/cni")
     network: ClusterNetwork = field(default_factory=ClusterNetwork)
     tracking: ConnectionTracking = field(default_factory=ConnectionTracking)
+    sysctl_record: Path | None = None
+    """Where original sysctl values are recorded; None in a network namespace that is deleted with the node."""
 
 
 BANDWIDTH = "bandwidth"
@@ -155,7 +157,7 @@ class PodNetwork:
             await close_ipv6(self._config.network)
         await open_firewall(self._config.network, machines)
         # Last: the settings of connection tracking exist only once the kernel tracks connections.
-        await apply_sysctls(self._config.tracking, self._config.network.families)
+        await apply_sysctls(self._config.tracking, self._config.network.families, self._config.sysctl_record)
 
     async def _sync(self) -> None:
         name, network = self._config.node_name, self._config.network

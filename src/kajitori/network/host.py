@@ -13,7 +13,8 @@ from kajitori.network.layout import POD_BRIDGE, VXLAN_DEVICE, ClusterNetwork, ne
 from kajitori.network.links import given_addresses
 from kajitori.network.netns import netns_names
 from kajitori.network.netns_mounts import tidy_netns_mounts
-from kajitori.network.sysctl import apply_sysctls
+from kajitori.network.sysctl import apply_sysctls, begin_record
+from kajitori.network.sysctl_record import RECORD
 
 Links = Mapping[str, frozenset[str]]
 """Names of links with their addresses in CIDR form."""
@@ -24,7 +25,8 @@ async def prepare_host(network: ClusterNetwork, nodes: int = 1, vacant: Collecti
 
     Existing ones are kept, so this may be called again.
     """
-    await apply_sysctls(families=network.families)
+    await begin_record(network)
+    await apply_sysctls(families=network.families, record=RECORD)
     tidy_netns_mounts()
     links = await read_links()
     if clash := find_clash(links, network):

@@ -1,4 +1,4 @@
-"""Removes everything that the network parts have made on this machine. It is found by name, so no record is needed."""
+"""Removes everything that the network parts have made on this machine. It is found by name."""
 
 import asyncio
 import contextlib
@@ -29,19 +29,24 @@ from kajitori.network.layout import (
 from kajitori.network.netns import netns_names
 from kajitori.network.netns_mounts import forget_netns_mount, tidy_netns_mounts
 from kajitori.network.pod_routes import PROTOCOL
+from kajitori.network.sysctl import restore_sysctls
+from kajitori.network.sysctl_record import RECORD
 
 POD_NETNS_PREFIX = "cni-"
 """The prefix of the namespaces that containerd makes for its sandboxes."""
 _HOSTPORT_CHAINS = ("CNI-HOSTPORT-DNAT", "CNI-HOSTPORT-SETMARK", "CNI-HOSTPORT-MASQ")
 
 
-async def remove_all(network: ClusterNetwork | None = None) -> None:
-    """Delete namespaces, links, routes, nftables tables and the remains of CNI plugins. Missing ones are no error.
+async def remove_all(network: ClusterNetwork | None = None) -> str:
+    """Restore sysctls, then delete namespaces, links, routes, nftables tables and the remains of CNI plugins. Missing
+    ones are no error. Returns a note for the user about what stays, or "".
 
     Stop the containers first: a namespace lives on, unnamed, while a process is in it. A failure does not keep the rest
-    from being removed; all failures are raised at the end, as a group.
+    from being removed; all failures are raised at the end, as a group. Only if sysctls cannot be restored is
+    nothing removed, because the tables protect the host while they are changed.
     """
     network = network or ClusterNetwork()
+    note = await restore_sysctls(network, has_rules=bool(await _tables()))
     steps = (
         _remove_links(network),
         _remove_namespaces(network),
@@ -59,6 +64,8 @@ async def remove_all(network: ClusterNetwork | None = None) -> None:
             failures.append(error)
     if failures:
         raise ExceptionGroup("the network", failures)
+    RECORD.unlink(missing_ok=True)
+    return note
 
 
 async def remove_node_network(number: int) -> None:
@@ -108,10 +115,15 @@ async def _is_inside(netns: str, pods: Iterable[Network]) -> bool:
     return True
 
 
+async def _tables() -> list[tuple[str, str]]:
+    try:
+        return find_tables(json.loads(await run("nft", "-json", "list", "tables"))["nftables"])
+    except CommandMissing:
+        return []
+
+
 async def _remove_tables() -> None:
-    with contextlib.suppress(CommandMissing):
-        listing = json.loads(await run("nft", "-json", "list", "tables"))["nftables"]
-        await nft("".join(f"delete table {family} {name}\n" for family, name in find_tables(listing)))
+    await nft("".join(f"delete table {family} {name}\n" for family, name in await _tables()))
 
 
 def find_tables(listing: Iterable[Mapping[str, Any]]) -> list[tuple[str, str]]:

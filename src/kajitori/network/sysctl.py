@@ -1,13 +1,25 @@
 """Kernel settings of the current network namespace that a node needs."""
 
 import contextlib
+import json
 import os
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.network.command import run
+from kajitori.network.command import nft, run
 from kajitori.network.errors import CommandFailed, CommandMissing, NetworkError
+from kajitori.network.layout import POD_BRIDGE, TABLE_PREFIX, ClusterNetwork
+from kajitori.network.sysctl_record import (
+    FORWARDING,
+    LOCALNET,
+    RECORD,
+    UNRECORDED,
+    SysctlRecord,
+    plan_restore,
+    read_record,
+    write_record,
+)
 
 _ROOT = Path("/proc/sys")
 _IPV6_ROUTES = Path("/proc/net/ipv6_route")
@@ -15,10 +27,20 @@ _ADVERTISED_GATEWAY = 0x40002
 """RTF_ADDRCONF and RTF_GATEWAY of linux/ipv6_route.h and linux/route.h."""
 
 WANTED: Mapping[str, str] = {
-    "net/ipv4/ip_forward": "1",
-    # Node ports answer on 127.0.0.1 too; the proxy's own rules keep neighbours away from loopback.
-    "net/ipv4/conf/all/route_localnet": "1",
+    FORWARDING: "1",
+    LOCALNET: "1",  # node ports are served on 127.0.0.1 too
 }
+_LOOPBACK_GUARD = f"""\
+table ip {TABLE_PREFIX}loopback
+flush table ip {TABLE_PREFIX}loopback
+table ip {TABLE_PREFIX}loopback {{
+  chain prerouting {{
+    type filter hook prerouting priority raw; policy accept;
+    iif != "lo" ip daddr 127.0.0.0/8 drop
+  }}
+}}
+"""
+"""Keeps other hosts away from 127.0.0.0/8 while the Service proxy, which has the same rule, is starting or disabled."""
 WANTED_IPV6: Mapping[str, str] = {
     "net/ipv6/conf/lo/disable_ipv6": "0",
     "net/ipv6/conf/default/disable_ipv6": "0",
@@ -112,26 +134,66 @@ def _read(name: str) -> str | None:
         return None
 
 
-async def apply_sysctls(tracking: ConnectionTracking | None = None, families: Collection[int] = (4,)) -> None:
+async def begin_record(network: ClusterNetwork, path: Path = RECORD) -> None:
+    """Start the record of the host's sysctls, unless there is one. Call this before the cluster's bridge is made."""
+    if read_record(path) is None:
+        own, others = await _bridges(network)
+        write_record(path, UNRECORDED if own else SysctlRecord(bridges=others))
+
+
+async def restore_sysctls(network: ClusterNetwork, *, has_rules: bool, path: Path = RECORD) -> str:
+    """Undo `apply_sysctls` on the host. Returns a note about what stays, or "". Raises NetworkError.
+
+    `has_rules` says whether nftables tables of a cluster exist, which shows that one ran since the host booted.
+    """
+    own, others = await _bridges(network)
+    record = read_record(path) or (UNRECORDED if own or has_rules else SysctlRecord())
+    plan, note = plan_restore(record, _read, others)
+    for name, value in plan.items():
+        _write(name, value)
+    return note
+
+
+async def _bridges(network: ClusterNetwork) -> tuple[set[str], set[str]]:
+    """The cluster's bridges, and those of other programs."""
+    links = json.loads(await run("ip", "-json", "link", "show", "type", "bridge") or "[]")
+    names = {link["ifname"] for link in links if "ifname" in link}
+    own = names & {network.bridge, POD_BRIDGE}
+    return own, names - own
+
+
+def _write(name: str, value: str) -> None:
+    try:
+        (_ROOT / name).write_text(value)
+    except OSError as error:
+        dotted = name.replace("/", ".")
+        raise NetworkError(
+            f"cannot set {dotted}={value}: {error.strerror}; run as root: sysctl -w {dotted}={value}"
+        ) from None
+
+
+async def apply_sysctls(
+    tracking: ConnectionTracking | None = None, families: Collection[int] = (4,), record: Path | None = None
+) -> None:
     """Set what is missing in this process's network namespace, and load the bridge's netfilter hook.
 
     Settings of connection tracking may fail: they exist only once something tracks connections, and some machines do
-    not allow them.
+    not allow them. The original values are added to `record`, if one is given.
     """
     if 6 in families and not (_ROOT / "net/ipv6").is_dir():
         raise NetworkError(
             "the kernel has no IPv6, which this cluster needs; boot without ipv6.disable=1, or make a cluster of IPv4"
         )
     links = _learning_links() if 6 in families else ()
-    for name, value in plan_sysctls(_read, families, links).items():
-        try:
-            (_ROOT / name).write_text(value)
-        except OSError as error:
-            dotted = name.replace("/", ".")
-            raise NetworkError(
-                f"cannot set {dotted}={value}: {error.strerror}; run as root: sysctl -w {dotted}={value}"
-            ) from None
-    for name, value in plan_connection_tracking(_read, os.cpu_count() or 1, tracking).items():
+    needed = plan_sysctls(_read, families, links)
+    optional = plan_connection_tracking(_read, os.cpu_count() or 1, tracking)
+    if record is not None and (needed or optional):
+        write_record(record, (read_record(record) or UNRECORDED).with_changes(needed | optional, _read))
+    if LOCALNET in needed:
+        await nft(_LOOPBACK_GUARD)
+    for name, value in needed.items():
+        _write(name, value)
+    for name, value in optional.items():
         with contextlib.suppress(OSError):
             (_ROOT / name).write_text(value)
     if not (_ROOT / "net/bridge").is_dir():

@@ -23,6 +23,7 @@ from kajitori.network.ingress.controller import IngressConfig
 from kajitori.network.ingress.envoy import Envoy, EnvoyConfig
 from kajitori.network.ingress.listeners import ListenConfig
 from kajitori.network.ingress.metrics_port import ENVOY_METRICS_PORT
+from kajitori.network.sysctl_record import RECORD
 
 
 def containerd_config(layout: Layout, node: str) -> ContainerdConfig:
@@ -60,6 +61,7 @@ def pod_network_config(layout: Layout, record: ClusterRecord, node: str) -> PodN
         plugins=cni_folder() or CNI_FOLDERS[0],
         network=cluster_network(record),
         tracking=read_settings(record.proxy).tracking,
+        sysctl_record=RECORD if record.number_of(node) == 1 else None,
     )
 
 

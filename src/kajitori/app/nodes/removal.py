@@ -3,6 +3,8 @@
 import asyncio
 import shutil
 
+import click
+
 from kajitori.app.cluster_network import cluster_network
 from kajitori.app.layout import Layout
 from kajitori.app.nodes.configurations import containerd_config, envoy, ingress_config, kubelet_config
@@ -46,4 +48,5 @@ async def remove_node_traces(layout: Layout, node: str) -> None:
 
 
 async def remove_network(record: ClusterRecord) -> None:
-    await remove_all(cluster_network(record))
+    if note := await remove_all(cluster_network(record)):
+        click.echo(note, err=True)
