@@ -1,24 +1,22 @@
 """The fixture that `kajitori.testing` provides, as users use it."""
 
-import subprocess
-from pathlib import Path
-
 import pytest
-from real_cluster import LIMIT_S, ROOT, TIMEOUT
+from real_cluster import ROOT, TIMEOUT
 
-from kajitori.app.kubectl import kubectl_path
-
-pytest_plugins = ["kajitori.testing.fixtures"]
+pytest_plugins = ["pytester"]
 pytestmark = pytest.mark.e2e
 
 
-def _kubectl(kubeconfig: Path, *arguments: str) -> str:
-    command = [str(kubectl_path()), "--kubeconfig", str(kubeconfig), *arguments]
-    return subprocess.run(command, capture_output=True, text=True, check=True, timeout=LIMIT_S).stdout
+def test_an_application_becomes_available_on_simulated_nodes(pytester: pytest.Pytester) -> None:
+    # In a process of its own, because the shared cluster stays the default cluster until pytest ends.
+    pytester.makepyfile(f"""
+        def test_application(kubeconfig, shared_cluster):
+            def kubectl(*arguments):
+                return shared_cluster.kubectl("--kubeconfig", str(kubeconfig), *arguments)
 
-
-def test_an_application_becomes_available_on_simulated_nodes(kubeconfig: Path) -> None:
-    _kubectl(kubeconfig, "apply", "-f", str(ROOT / "examples" / "hello" / "app.yaml"))
-    _kubectl(kubeconfig, "rollout", "status", "deployment/hello", TIMEOUT)
-    nodes = _kubectl(kubeconfig, "get", "pods", "-o", "jsonpath={.items[*].spec.nodeName}").split()
-    assert sorted(nodes) == ["simulated-1", "simulated-2", "simulated-3"]
+            kubectl("apply", "-f", "{ROOT / "examples" / "hello" / "app.yaml"}")
+            kubectl("rollout", "status", "deployment/hello", "{TIMEOUT}")
+            nodes = kubectl("get", "pods", "-o", "jsonpath={{.items[*].spec.nodeName}}").split()
+            assert sorted(nodes) == ["simulated-1", "simulated-2", "simulated-3"]
+    """)
+    pytester.runpytest_subprocess("-p", "kajitori.testing.fixtures").assert_outcomes(passed=1)

@@ -2,13 +2,37 @@
 
 import pytest
 
+from kajitori.testing.nursery import Nursery
+
 pytest_plugins = ["pytester"]
+
+MANY = """
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: caches.example.com}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {plural: caches, kind: Cache}
+  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
+---
+{apiVersion: example.com/v1, kind: Cache, metadata: {name: mine}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: many}
+spec:
+  replicas: 12
+  selector: {matchLabels: {app: many}}
+  template: {metadata: {labels: {app: many}}, spec: {containers: [{name: web, image: "web:1"}]}}
+"""
 
 
 def test_a_failed_test_reports_events_and_changes(pytester: pytest.Pytester):
     pytester.makeconftest('pytest_plugins = ["kajitori.testing.fixtures"]')
     pytester.makepyfile("""
         import os
+        from pathlib import Path
 
         import pytest
 
@@ -21,7 +45,11 @@ def test_a_failed_test_reports_events_and_changes(pytester: pytest.Pytester):
             cluster.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": rules})
             spec = {"containers": [{"name": "main", "image": "i"}]}
             cluster.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web"}, "spec": spec})
-            raise ValueError
+            cluster.until("pod", "web", "Ready")
+            cluster.apply(Path("many.yaml"))
+            cluster.until("deployment", "many", "Available")
+            cluster.kubectl("apply", "-f", "secret.yaml")
+            cluster.apply(Path("invalid-secret.yaml"))
 
         @pytest.fixture
         def operator(cluster):
@@ -31,8 +59,11 @@ def test_a_failed_test_reports_events_and_changes(pytester: pytest.Pytester):
         def test_without_its_operator(operator):
             pass
     """)
-    result = pytester.runpytest_subprocess("-p", "no:cacheprovider", "--cluster-seed=7")
+    secret = "{apiVersion: v1, kind: Secret, metadata: {name: %s}, stringData: {password: hunter2}}"
+    pytester.makefile(".yaml", many=MANY, secret=secret % "db", **{"invalid-secret": secret % "DB"})
+    result = pytester.runpytest_subprocess("-p", "no:cacheprovider", "--cluster-seed=7", "-Werror", "--showlocals")
     result.assert_outcomes(failed=1, errors=1)
+    result.stdout.no_fnmatch_line("*ResourceWarning*")
     result.stdout.fnmatch_lines(
         [
             "*ERROR at setup of test_without_its_operator*",
@@ -44,6 +75,88 @@ def test_a_failed_test_reports_events_and_changes(pytester: pytest.Pytester):
             "default/web:",
             "no database",
             "*changes since*",
+            "+++ Cache default/mine",
             "+++ ConfigMap default/left",
+            "+++ Secret default/db",
+            "+  password: <redacted>",
+            "+++ Deployment default/many",
+            "+++ Pod default/many-*",
         ]
     )
+    assert "hunter2" not in result.stdout.str() and "aHVudGVyMg" not in result.stdout.str()
+
+
+def test_no_client_reaches_another_cluster_in_any_scope(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch):
+    pytester.makepyfile("""
+        import asyncio, multiprocessing, os, subprocess, sys, time
+        from pathlib import Path
+
+        import kr8s, lightkube, pytest
+        from kubernetes import client, config
+        from kubernetes.aio import client as aio_client, config as aio_config
+
+        config.load_kube_config()
+        EARLY, BEFORE = client.CoreV1Api(), dict(os.environ)
+
+        def check(cluster):
+            server = cluster.client.access.server
+            assert "KUBERNETES_SERVICE_HOST" not in os.environ and "HELM_KUBEAPISERVER" not in os.environ
+            assert client.CoreV1Api().api_client.configuration.host == server
+            config.load_config()
+            assert client.Configuration.get_default_copy().host == server
+            asyncio.run(aio_config.load_kube_config())
+            assert aio_client.Configuration.get_default_copy().host == server
+            assert lightkube.Client().config.cluster.server == server
+            assert lightkube.Client(trust_env=False).config.cluster.server == server
+            KEPT.append(kr8s.api())
+            assert KEPT[-1].auth.server == server
+
+        KEPT = []
+
+        @pytest.fixture
+        def unaware():
+            return os.environ["KUBECONFIG"]
+
+        def test_own(unaware, cluster, nursery):
+            assert unaware == str(cluster.kubeconfig)
+            with nursery.cluster():
+                check(cluster)
+            with pytest.raises(Exception, match="the API server of another cluster than the test's"):
+                EARLY.list_namespace()
+            kajitori = Path(sys.executable).parent / "kajitori"
+            assert cluster.client.access.server in subprocess.getoutput(f"{kajitori} kubectl config view")
+
+        def test_afterwards():
+            assert os.environ | {"PYTEST_CURRENT_TEST": ""} == BEFORE | {"PYTEST_CURRENT_TEST": ""}
+            assert client.Configuration.get_default_copy().host == EARLY.api_client.configuration.host
+
+        @pytest.fixture(scope="session")
+        def operator(shared_cluster):
+            check(shared_cluster)
+            yield
+            check(shared_cluster)
+
+        class TestTogether:
+            @pytest.fixture(scope="class")
+            @classmethod
+            def cluster(cls, nursery):
+                with nursery.cluster() as found:
+                    yield found
+
+            def test_of_the_class(self, cluster):
+                check(cluster)
+
+            def test_shared(self, operator, shared_cluster):
+                check(shared_cluster)
+
+            def test_of_the_class_again(self, cluster):
+                check(cluster)
+                multiprocessing.get_context("fork").Process(target=time.sleep, args=(600,), daemon=True).start()
+    """)
+    with Nursery() as nursery, nursery.cluster() as other:
+        for name, value in other.environment.items():
+            monkeypatch.setenv(name, value)
+        monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1")
+        monkeypatch.setenv("KUBERNETES_SERVICE_PORT", other.client.access.server.rpartition(":")[2])
+        monkeypatch.setenv("HELM_KUBEAPISERVER", other.client.access.server)
+        pytester.runpytest_subprocess("-p", "kajitori.testing.fixtures").assert_outcomes(passed=5)

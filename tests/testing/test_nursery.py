@@ -11,6 +11,7 @@ import pytest
 from kajitori.app.kubectl import kubectl_path
 from kajitori.client.blocking import ApiFailure, BlockingClient
 from kajitori.testing.nursery import Cluster, Nursery
+from kajitori.testing.waiting import holds
 
 WEB = """
 apiVersion: apps/v1
@@ -67,6 +68,16 @@ def test_a_wait_without_success_says_what_was_awaited_and_what_is(nursery):
             cluster.until("pod", "none", "Ready", within_s=0)
 
 
+@pytest.mark.parametrize(
+    ("of_condition", "of_status", "expected"), [(1, 2, False), (None, 1, False), (2, 1, True), (None, None, True)]
+)
+def test_a_condition_of_an_earlier_generation_does_not_count(of_condition, of_status, expected):
+    condition = {"type": "Ready", "status": "True"} | ({"observedGeneration": of_condition} if of_condition else {})
+    found = {"metadata": {"generation": 2}, "status": {"observedGeneration": of_status, "conditions": [condition]}}
+    assert holds("Ready", found) == holds("ready=true", found) == expected
+    assert not holds("Ready=False", found)
+
+
 def test_a_wait_for_a_deletion_names_what_holds_it_up(nursery):
     held = {"name": "held", "finalizers": ["example.com/backup"]}
     with nursery.cluster() as cluster:
@@ -90,6 +101,8 @@ def test_a_file_is_applied_and_what_is_no_manifest_is_named(nursery, tmp_path):
     (tmp_path / "web.yaml").write_text(WEB)
     with nursery.cluster() as cluster:
         assert len(cluster.apply(tmp_path / "web.yaml")) == 2
+        one = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "one"}}
+        assert len(cluster.apply([tmp_path, str(tmp_path / "web.yaml"), one, WEB])) == 7
         with pytest.raises(ValueError, match=r"needs apiVersion and kind, which this lacks: web\.yaml"):
             cluster.apply("web.yaml")
 
@@ -223,6 +236,23 @@ def test_a_command_gets_a_cluster_and_its_exit_code_counts():
     )
     done = kajitori("test", "--", "sh", "-c", script, str(Path(sys.executable).parent / "kajitori"))
     assert (done.returncode, done.stderr) == (7, "")
+
+
+def test_a_command_reaches_no_other_cluster(nursery, monkeypatch: pytest.MonkeyPatch):
+    with nursery.cluster() as other:
+        monkeypatch.setenv("KAJITORI_DATA_DIR", str(other.kubeconfig.parent))
+        monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1")
+        script = 'test -z "$KUBERNETES_SERVICE_HOST" && $0 kubectl create configmap mine && $0 down --purge'
+        done = kajitori("test", "--", "sh", "-c", script, str(Path(sys.executable).parent / "kajitori"))
+        assert done.stdout == "configmap/mine created\n" and "there is no cluster in" in done.stderr
+        assert not other.all("configmaps", fieldSelector="metadata.name=mine")
+
+
+def test_a_command_and_its_directory_go_when_kajitori_is_killed(monkeypatch: pytest.MonkeyPatch, tmp_path: Path):
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    assert kajitori("test", "--", "sh", "-c", "kill -KILL $PPID; exec sleep 3000").returncode == -9
+    while list(tmp_path.iterdir()):  # the test's timeout ends this
+        os.sched_yield()
 
 
 def test_a_command_finds_the_bundled_kubectl(monkeypatch: pytest.MonkeyPatch, tmp_path: Path):

@@ -1,12 +1,15 @@
-"""The difference between a cluster's objects at two of its revisions (resourceVersions)."""
+"""The difference between a cluster's objects at two of its revisions (resourceVersions), without the data of
+Secrets."""
 
 import difflib
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.app.layout import Layout
+from kajitori.app.redaction import redacted
 from kajitori.cli.interface import CommandError
 from kajitori.client.blocking import ApiFailure, BlockingClient, Kind
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
@@ -19,15 +22,53 @@ Objects = Mapping[tuple[str, str], Mapping[str, Any]]
 """Objects of a kind by namespace and name."""
 
 
-def changes(client: BlockingClient, since: str, until: str = "", kinds: Iterable[str] = ()) -> Iterator[str]:
-    """A unified diff for each object that was created, changed or deleted. Raises ApiFailure for forgotten
-    revisions."""
+@dataclass(frozen=True, slots=True)
+class Change:
+    """An object that was created (`old` is None), changed or deleted (`new` is None)."""
+
+    kind: Kind
+    name: str
+    old: Mapping[str, Any] | None
+    new: Mapping[str, Any] | None
+
+    @property
+    def is_custom(self) -> bool:
+        return _is_custom(self.kind.api_version)
+
+    @property
+    def is_derived(self) -> bool:
+        """Whether a built-in object owns it."""
+        owners = (self.new or self.old or {})["metadata"].get("ownerReferences") or ()
+        return any(not _is_custom(owner["apiVersion"]) for owner in owners)
+
+    def diff(self) -> str:
+        name = f"{self.kind.kind} {self.name}"
+        labels = (name if self.old else "absent", name if self.new else "absent")
+        old, new = self._shown(self.old), self._shown(self.new)
+        return "".join(difflib.unified_diff(_lines(redacted(old)), _lines(redacted(new, old)), *labels, n=2))
+
+    def _shown(self, obj: Mapping[str, Any] | None) -> dict[str, Any] | None:
+        """With its kind, which the items of a list lack, and without managedFields."""
+        if obj is None:
+            return None
+        metadata = {name: value for name, value in obj["metadata"].items() if name != "managedFields"}
+        return {"apiVersion": self.kind.api_version, "kind": self.kind.kind, **obj, "metadata": metadata}
+
+
+def _is_custom(api_version: str) -> bool:
+    from kajitori.api.registry import BUILT_IN_GROUPS  # slow to import, and only the report of a failure needs it
+
+    return api_version.rpartition("/")[0] not in ("", *BUILT_IN_GROUPS)
+
+
+def object_changes(client: BlockingClient, since: str, until: str = "", kinds: Iterable[str] = ()) -> Iterator[Change]:
+    """Raises ApiFailure for compacted revisions."""
     for kind in _chosen(client, tuple(kinds)):
         before, after = _at(client, kind, since), _at(client, kind, until)
         for key in sorted(before.keys() | after.keys()):
             old, new = before.get(key), after.get(key)
             if old is None or new is None or _revision(old) != _revision(new):
-                yield _difference(kind, key, old, new)
+                yield Change(kind, "/".join(filter(None, key)), old, new)
 
 
 def _chosen(client: BlockingClient, names: tuple[str, ...]) -> list[Kind]:
@@ -50,18 +91,8 @@ def _revision(obj: Mapping[str, Any]) -> str:
     return str(obj["metadata"].get("resourceVersion", ""))
 
 
-def _difference(kind: Kind, key: tuple[str, str], old: Mapping[str, Any] | None, new: Mapping[str, Any] | None) -> str:
-    name = f"{kind.kind} {'/'.join(filter(None, key))}"
-    labels = (name if old else "absent", name if new else "absent")
-    return "".join(difflib.unified_diff(_lines(old), _lines(new), *labels, n=2))
-
-
 def _lines(obj: Mapping[str, Any] | None) -> list[str]:
-    """The object as people read it: without the record of who owns which field."""
-    if obj is None:
-        return []
-    metadata = {name: value for name, value in obj["metadata"].items() if name != "managedFields"}
-    return dump_yaml({**obj, "metadata": metadata}).decode().splitlines(keepends=True)
+    return [] if obj is None else dump_yaml(obj).decode().splitlines(keepends=True)
 
 
 def history(data_dir: Path, kubeconfig: Path | None, since: str, until: str, kinds: Iterable[str]) -> Iterator[str]:
@@ -71,7 +102,7 @@ def history(data_dir: Path, kubeconfig: Path | None, since: str, until: str, kin
         if not since:
             yield client.request("GET", "/api/v1/namespaces?limit=1")["metadata"]["resourceVersion"] + "\n"
             return
-        yield from changes(client, since, until, kinds)
+        yield from map(Change.diff, object_changes(client, since, until, kinds))
     except KubeconfigError as error:
         raise CommandError(str(error)) from error
     except LookupError as error:

@@ -46,7 +46,7 @@ def add_testing_commands(cli: click.Group, application: Application, data_dir: C
     def history(since: str, until: str, kubeconfig: Path | None, kinds: tuple[str, ...]) -> None:
         """Show which objects were created, changed or deleted between two revisions, as differences.
 
-        Without KINDS all are compared but Leases and Events.
+        Without KINDS, all kinds but Leases and Events are compared. The values of Secrets are redacted.
         """
         for text in application.history(data_dir(), kubeconfig, since, until, kinds):
             click.echo(text, nl=False)

@@ -7,17 +7,18 @@ server.get("deployment", "web")["status"]
 
 import http.client
 import json
+import os
+import select
 import ssl
 import tempfile
 import threading
 import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
-from kajitori.api.manifests import objects_in
+from kajitori.api.manifests import Manifests, objects_in
 from kajitori.client.kubeconfig import ClusterAccess
 
 _DISCOVERY = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
@@ -25,6 +26,8 @@ _KIND_SERVED_WITHIN_S = 10.0
 """The time to wait for a kind whose definition has just been created."""
 _BETWEEN_LOOKS_S = 0.02
 TIMEOUT_S = 60.0
+__tracebackhide__ = True
+"""Keeps pytest from printing the arguments of these functions, which may be Secrets."""
 
 
 class ApiFailure(Exception):
@@ -62,7 +65,8 @@ class BlockingClient:
         self._url = urlsplit(access.server)
         self._context = _context_of(access) if self._url.scheme == "https" else None
         self._kinds: list[Kind] = []
-        self._own = threading.local()
+        self._connections: dict[tuple[int, int], http.client.HTTPConnection] = {}
+        """The connections by process and thread."""
 
     # --- requests
 
@@ -84,7 +88,7 @@ class BlockingClient:
     def _exchange(
         self, method: str, path: str, data: bytes | None, headers: dict[str, str]
     ) -> tuple[http.client.HTTPResponse, bytes]:
-        """Reading is repeated once on a new connection, because the server may have closed the idle one."""
+        """A GET is repeated once, because the server may close an idle connection at any moment."""
         for is_last in (method != "GET", True):
             connection = self._connection()
             try:
@@ -92,27 +96,29 @@ class BlockingClient:
                 response = connection.getresponse()
                 return response, response.read()
             except (OSError, http.client.HTTPException):
-                self.close()
+                connection.close()
                 if is_last:
                     raise
         raise AssertionError("the last attempt returns or raises")
 
     def _connection(self) -> http.client.HTTPConnection:
-        found: http.client.HTTPConnection | None = getattr(self._own, "connection", None)
+        key = (os.getpid(), threading.get_ident())
+        found = self._connections.get(key)
         if found is None:
             host, port = self._url.hostname or "", self._url.port
             if self._context is None:
                 found = http.client.HTTPConnection(host, port, timeout=TIMEOUT_S)
             else:
                 found = http.client.HTTPSConnection(host, port, timeout=TIMEOUT_S, context=self._context)
-            self._own.connection = found
+            self._connections[key] = found
+        elif found.sock is not None and _is_readable(found.sock.fileno()):
+            found.close()  # the server has closed it; the request opens it again
         return found
 
     def close(self) -> None:
-        """Close this thread's connection; the next request opens another."""
-        if (found := getattr(self._own, "connection", None)) is not None:
-            found.close()
-            self._own.connection = None
+        """Close the connections of all threads; the next request opens another."""
+        for connection in list(self._connections.values()):
+            connection.close()
 
     # --- kinds
 
@@ -160,10 +166,9 @@ class BlockingClient:
     def delete(self, kind: str, name: str, namespace: str = "default") -> None:
         self.request("DELETE", self.kind(kind).path(namespace, name))
 
-    def apply(self, manifests: str | Path, namespace: str = "default", manager: str = "test") -> list[dict[str, Any]]:
-        """Server-side apply of every YAML or JSON document of a text or a file, lists included. Raises ValueError for
-        one that is no object."""
-        return [self._apply(obj, namespace, manager) for obj in objects_in(manifests)]
+    def apply(self, manifests: Manifests, namespace: str = "default", manager: str = "test") -> list[dict[str, Any]]:
+        """Server-side apply of all objects. Raises ValueError, before any is applied, if a document is no object."""
+        return [self._apply(obj, namespace, manager) for obj in list(objects_in(manifests))]
 
     def _apply(self, obj: Mapping[str, Any], namespace: str, manager: str) -> dict[str, Any]:
         kind, metadata = self.kind(obj["kind"], obj["apiVersion"]), obj["metadata"]
@@ -171,6 +176,12 @@ class BlockingClient:
         query = urlencode({"fieldManager": manager, "force": "true"})
         applied: dict[str, Any] = self.request("PATCH", f"{path}?{query}", obj, "application/apply-patch+yaml")
         return applied
+
+
+def _is_readable(descriptor: int) -> bool:
+    poll = select.poll()
+    poll.register(descriptor, select.POLLIN)
+    return bool(poll.poll(0))
 
 
 def _kinds_of(group: Mapping[str, Any]) -> Iterator[Kind]:

@@ -7,26 +7,51 @@ def test_rollout(cluster):
     cluster.until("deployment", "web", "Available")
 
 `@pytest.mark.cluster(nodes=3)` says how many nodes a test needs. When a test fails, its report shows the events, what
-pods have logged, and every object that has changed since its cluster began.
+pods have logged, and every object that has changed since the test began.
 """
 
-import sys
-from collections.abc import Generator, Iterator
+from collections.abc import Generator, Iterable, Iterator
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from random import randrange
 from typing import Any
 
 import pytest
 
-from kajitori.app.history import changes
+from kajitori.client.blocking import ApiFailure
+from kajitori.testing.isolation import DEFAULTS
 from kajitori.testing.nursery import Cluster, Nursery
+from kajitori.testing.report import sections
 
-_READ_ONCE = {"kubernetes.config.kube_config", "kubernetes_asyncio.config.kube_config"}
-"""Modules that look at KUBECONFIG when they are imported, and never again."""
-_LINES_MAX = 400
-"""The length of a section in the report of a failed test."""
 _CLUSTER = pytest.StashKey[Cluster]()
 """The cluster of a test, which its report needs also when another fixture fails."""
+_BEGAN_AT = pytest.StashKey[dict[Cluster, str]]()
+"""The revisions of shared clusters when a test began."""
+
+
+class _IsolatingNursery(Nursery):
+    """Each of its clusters is the default of this process while it runs, whatever the scope of its fixture."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.running: list[Cluster] = []
+
+    @contextmanager
+    def cluster(self, *options: Any, **named: Any) -> Iterator[Cluster]:
+        with super().cluster(*options, **named) as found:
+            # A further cluster of a test does not replace the one of its fixture `cluster`.
+            first = not any(other in _OWN for other in self.running)
+            self.running.append(found)
+            try:
+                with DEFAULTS.claimed(found.kubeconfig, found.client.access.server, first=first):
+                    yield found
+            finally:
+                self.running.remove(found)
+
+
+_OWN: set[Cluster] = set()
+"""The cluster of the running test, if it has one for itself."""
+_NURSERIES: list[_IsolatingNursery] = []
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -40,20 +65,28 @@ def pytest_configure(config: pytest.Config) -> None:
 @pytest.fixture(scope="session")
 def nursery() -> Iterator[Nursery]:
     """The process from which clusters fork; each worker of pytest-xdist has its own."""
-    with Nursery() as found:
+    with _IsolatingNursery() as found:
+        _NURSERIES.append(found)
         yield found
+        _NURSERIES.remove(found)
 
 
 @pytest.fixture
-def cluster(nursery: Nursery, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
+def cluster(nursery: Nursery, request: pytest.FixtureRequest) -> Iterator[Cluster]:
     """A new cluster. KUBECONFIG names it, so that kopf, kr8s, lightkube and programs find it by themselves."""
     marker = request.node.get_closest_marker("cluster")
     with nursery.cluster(*(marker.args if marker else ()), **(marker.kwargs if marker else {})) as found:
         request.node.stash[_CLUSTER] = found
-        monkeypatch.setenv("KUBECONFIG", str(found.kubeconfig))
-        for name in _READ_ONCE & sys.modules.keys():
-            monkeypatch.setattr(sys.modules[name], "KUBE_CONFIG_DEFAULT_LOCATION", str(found.kubeconfig))
+        _OWN.add(found)
         yield found
+        _OWN.discard(found)
+
+
+@pytest.fixture(autouse=True)
+def _cluster_first(request: pytest.FixtureRequest) -> None:
+    """Start the test's cluster before its other fixtures, which would otherwise find the developer's cluster."""
+    if {"cluster", "nursery"} <= set(request.fixturenames):
+        request.getfixturevalue("cluster")
 
 
 @pytest.fixture
@@ -79,12 +112,13 @@ def kubeconfig(shared_cluster: Cluster) -> Path:
 
 
 @pytest.fixture
-def kubernetes_client(cluster: Cluster) -> Any:
+def kubernetes_client(cluster: Cluster) -> Iterator[Any]:
     """An ApiClient of the package `kubernetes` for the test's cluster."""
     from kubernetes import config
 
     new_client: Any = config.new_client_from_config  # the package has no types
-    return new_client(str(cluster.kubeconfig))
+    with closing(new_client(str(cluster.kubeconfig))) as client:
+        yield client
 
 
 @pytest.fixture
@@ -103,40 +137,56 @@ def kr8s_client(cluster: Cluster) -> Any:
     return kr8s.api(kubeconfig=str(cluster.kubeconfig))
 
 
+def _prefer(values: Iterable[object]) -> None:
+    """Make the cluster among the arguments of a fixture or a test the default, unless the test has its own."""
+    found = next((value for value in (*_OWN, *values) if isinstance(value, Cluster)), None)
+    if found is not None:
+        DEFAULTS.prefer(found.client.access.server)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_fixture_setup(
+    fixturedef: pytest.FixtureDef[Any], request: pytest.FixtureRequest
+) -> Generator[None, object, object]:
+    if not _NURSERIES:
+        return (yield)
+    arguments = [request.getfixturevalue(name) for name in fixturedef.argnames]
+    _prefer(arguments)
+    try:
+        return (yield)
+    finally:
+        request.addfinalizer(lambda: _prefer(arguments))  # runs before the fixture's own teardown
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    # The shared cluster starts first, for the reason that `_cluster_first` gives.
+    getattr(item, "fixturenames", []).sort(key=lambda name: name != "shared_cluster")
+    began_at = item.stash[_BEGAN_AT] = {}
+    for found in (found for nursery in _NURSERIES for found in nursery.running):
+        with suppress(OSError, ApiFailure):  # the tests that use it will report that
+            began_at[found] = found.revision()
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_call(item: pytest.Item) -> None:
+    _prefer(_arguments(item))
+
+
+def _arguments(item: pytest.Item) -> list[object]:
+    """The values of a test's fixtures, that of `cluster` first."""
+    used = getattr(item, "funcargs", None) or {}
+    return [item.stash.get(_CLUSTER, None), used.get("cluster"), *used.values()]
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     report = yield
-    used = getattr(item, "funcargs", {})
-    own = (value for value in used.values() if isinstance(value, Cluster))
-    found = item.stash.get(_CLUSTER, None) or next(own, None)
+    found = next((value for value in _arguments(item) if isinstance(value, Cluster)), None)
     if report.when != "teardown" and report.failed and found is not None:
-        if (seed := used.get("bad_day")) is not None:
+        if (seed := getattr(item, "funcargs", {}).get("bad_day")) is not None:
             found.disturb()
             report.sections.append(("cluster: faults", f"again: pytest '{item.nodeid}' --cluster-seed={seed}"))
-        report.sections += [(f"cluster: {title}", text) for title, text in _sections(found)]
+        since = item.stash.get(_BEGAN_AT, {}).get(found, found.began_at)
+        report.sections += [(f"cluster: {title}", text) for title, text in sections(found, since)]
     return report
-
-
-def _sections(cluster: Cluster) -> Iterator[tuple[str, str]]:
-    try:
-        yield "events", _shortened(cluster.events())
-        yield "logs of pods", _shortened(list(_logs(cluster)))
-        yield "changes since its start", _shortened(list(changes(cluster.client, cluster.began_at)))
-    except Exception as error:  # the report of the test itself matters more
-        yield "it does not answer", repr(error)
-
-
-def _logs(cluster: Cluster) -> Iterator[str]:
-    for pod in cluster.all("pods"):
-        namespace, name = pod["metadata"]["namespace"], pod["metadata"]["name"]
-        container = pod["spec"]["containers"][0]["name"]
-        if text := cluster.client.request(
-            "GET", f"/api/v1/namespaces/{namespace}/pods/{name}/log?container={container}"
-        ):
-            yield f"{namespace}/{name}:\n{text}"
-
-
-def _shortened(texts: list[str]) -> str:
-    lines = [line for text in texts for line in text.splitlines()]
-    left_out = len(lines) - _LINES_MAX
-    return "\n".join([*lines[:_LINES_MAX], *([f"... and {left_out} more lines"] if left_out > 0 else [])])

@@ -8,7 +8,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from kajitori.api.manifests import objects_in
+from kajitori.api.manifests import Manifests, objects_in
 from kajitori.api.meta import Object
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
@@ -59,9 +59,8 @@ class SimulatedCluster:
             if part.done():
                 part.result()
 
-    async def apply(self, manifests: str | Path) -> list[Object]:
-        """Apply every YAML document of a text or a file (server-side apply); objects without a namespace go to
-        `default`."""
+    async def apply(self, manifests: Manifests) -> list[Object]:
+        """Server-side apply of text, files, directories or objects; the namespace defaults to `default`."""
         return [await self._apply(obj) for obj in objects_in(manifests)]
 
     async def _apply(self, obj: Object) -> Object:

@@ -3,24 +3,59 @@
 import asyncio
 import gc
 import os
+import shutil
 import signal
+import sys
 import sysconfig
 import tempfile
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 
+from kajitori.app.readiness import end_with_parent
 from kajitori.app.scratch.cluster import Keys, scratch_cluster
+from kajitori.app.scratch.environment import KUBECONFIG, environment_for
 from kajitori.cli.interface import CannotRun
 from kajitori.storage.memory import MemoryStorage
+
+_POD_TOKEN = Path("/var/run/secrets/kubernetes.io/serviceaccount/token")
+_TOKEN_WARNING = (
+    "kajitori: this pod's service account token is mounted. A client that ignores KUBECONFIG for it, as kopf does "
+    "without the package `kubernetes`, reaches the pod's cluster: set automountServiceAccountToken: false\n"
+)
 
 
 def run_with_cluster(command: Sequence[str], nodes: int) -> int:
     """Returns the command's exit code; for a signal 128 and its number, as shells do. Raises CannotRun."""
     import uvloop
 
-    with tempfile.TemporaryDirectory(prefix="kajitori-") as folder:
-        return uvloop.run(_run(command, nodes, Path(folder)))
+    if os.access(_POD_TOKEN, os.R_OK):
+        sys.stderr.write(_TOKEN_WARNING)
+    with _temporary_directory() as folder:
+        return uvloop.run(_run(command, nodes, folder))
+
+
+@contextmanager
+def _temporary_directory() -> Iterator[Path]:
+    """A child process removes the directory, so that it goes even if this process is killed."""
+    folder = Path(tempfile.mkdtemp(prefix="kajitori-"))
+    watched, held = os.pipe()
+    if not (child := os.fork()):
+        try:
+            os.setsid()
+            os.dup2(watched, 0)
+            os.closerange(1, held + 1)
+            os.read(0, 1)
+            shutil.rmtree(folder, ignore_errors=True)
+        finally:
+            os._exit(0)
+    os.close(watched)
+    try:
+        yield folder
+    finally:
+        os.close(held)
+        os.waitpid(child, 0)
 
 
 async def _run(command: Sequence[str], nodes: int, folder: Path) -> int:
@@ -34,7 +69,8 @@ async def _run(command: Sequence[str], nodes: int, folder: Path) -> int:
 
     for number in (signal.SIGTERM, signal.SIGHUP):
         loop.add_signal_handler(number, pass_on, number)
-    keys, kubeconfig = Keys.made_in(folder / "pki", time.time()), folder / "kubeconfig"
+    keys, kubeconfig = Keys.made_in(folder / "pki", time.time()), folder / "cluster" / KUBECONFIG
+    kubeconfig.parent.mkdir()
     async with scratch_cluster(keys, MemoryStorage(), nodes=nodes) as cluster:
         gc.freeze()
         gc.enable()
@@ -44,7 +80,9 @@ async def _run(command: Sequence[str], nodes: int, folder: Path) -> int:
         if received:
             return 128 + received[0]
         try:
-            process = await asyncio.create_subprocess_exec(*command, env=_environment(kubeconfig))
+            process = await asyncio.create_subprocess_exec(
+                *command, env=_environment(kubeconfig), preexec_fn=end_with_parent
+            )
         except OSError as error:
             raise CannotRun(command[0], error) from error
         for early in received:  # while it started
@@ -56,4 +94,4 @@ async def _run(command: Sequence[str], nodes: int, folder: Path) -> int:
 def _environment(kubeconfig: Path) -> dict[str, str]:
     """Ours, where the bundled kubectl is found if there is no other."""
     path = os.pathsep.join(filter(None, (os.environ.get("PATH"), sysconfig.get_path("scripts"))))
-    return os.environ | {"KUBECONFIG": str(kubeconfig), "PATH": path}
+    return environment_for(kubeconfig, os.environ) | {"PATH": path}

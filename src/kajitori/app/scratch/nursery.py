@@ -8,7 +8,8 @@ Requests are lines on standard input, answers are lines on standard output, both
     {"id": 1, "nodes": 2, "port": 0}        ->  {"id": 1, "pid": 4711, "port": 40123, "kubeconfig": "..."}
                                                 {"id": 1, "error": "..."}
 
-A cluster ends when it gets SIGTERM, and all of them end with the nursery, which ends with its standard input.
+A cluster ends when it gets SIGTERM, and all of them end with the nursery, which ends at an empty line or with
+its standard input.
 """
 
 import asyncio
@@ -27,6 +28,7 @@ import uvloop
 from kajitori.app.failure import one_line
 from kajitori.app.readiness import end_with_parent
 from kajitori.app.scratch.cluster import Keys, scratch_cluster
+from kajitori.app.scratch.environment import KUBECONFIG
 from kajitori.kit import log
 from kajitori.storage.memory import MemoryStorage
 
@@ -45,7 +47,8 @@ async def _live(folder: Path, keys: Keys, storage: MemoryStorage, request: dict[
     stopping = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopping.set)
     async with scratch_cluster(keys, storage, nodes=request["nodes"], port=request.get("port", 0)) as cluster:
-        kubeconfig = folder / f"{request['id']}.kubeconfig"  # libraries remember clients by this name
+        kubeconfig = folder / str(request["id"]) / KUBECONFIG  # libraries remember clients by this name
+        kubeconfig.parent.mkdir()
         keys.write_kubeconfig(kubeconfig, cluster.port)
         _answer(id=request["id"], pid=os.getpid(), port=cluster.port, kubeconfig=str(kubeconfig))
         await stopping.wait()
@@ -85,6 +88,8 @@ def main() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # a Ctrl-C in the terminal is for the tests, which then end this
     clusters: set[int] = set()
     for line in sys.stdin:
+        if not line.strip():
+            break
         request = json.loads(line)
         nodes = request.setdefault("nodes", 1)
         if nodes not in ripe:

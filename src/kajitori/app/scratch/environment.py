@@ -1,0 +1,33 @@
+"""The environment variables that point programs at a test cluster and at no other. Imports nothing, so that tests start
+quickly."""
+
+from collections.abc import Mapping
+from pathlib import Path
+
+KUBECONFIG = "kubeconfig"
+"""The name of the administrator's kubeconfig in a test cluster's directory, as in a data directory."""
+CACHE = "cache"
+"""The subdirectory for kubectl's discovery cache."""
+
+_OVERRIDES = (
+    # in-cluster configuration, in every client library
+    *("KUBERNETES_SERVICE_", "KUBERNETES_PORT"),
+    # client-go and fabric8
+    *("KUBERNETES_MASTER", "KUBERNETES_AUTH_", "KUBERNETES_CERTS_", "KUBERNETES_NAMESPACE", "KUBERNETES_KUBECONFIG"),
+    # Helm, Ansible and Terraform
+    *("HELM_KUBE", "HELM_NAMESPACE", "K8S_AUTH_"),
+    *("KUBE_HOST", "KUBE_CONFIG_PATH", "KUBE_CTX", "KUBE_TOKEN", "KUBE_CLIENT_", "KUBE_CLUSTER_CA_"),
+)
+"""Prefixes of variables that clients prefer to KUBECONFIG."""
+
+
+def environment_for(kubeconfig: Path, base: Mapping[str, str]) -> dict[str, str]:
+    """`base` with this cluster as the only one. The `kajitori` commands take the kubeconfig's directory for their data
+    directory, so they cannot reach the machine's own cluster either."""
+    found = {name: value for name, value in base.items() if not name.startswith(_OVERRIDES)}
+    found |= {"KUBECONFIG": str(kubeconfig), "KAJITORI_DATA_DIR": str(kubeconfig.parent)}
+    if base.get("HTTPS_PROXY") or base.get("https_proxy"):
+        direct = base.get("no_proxy") or base.get("NO_PROXY") or ""
+        if direct != "*":  # a proxy would connect to its own loopback address
+            found["NO_PROXY"] = found["no_proxy"] = ",".join(filter(None, (direct, "127.0.0.1")))
+    return found | {"KUBECACHEDIR": str(kubeconfig.parent / CACHE)}

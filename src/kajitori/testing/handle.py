@@ -1,0 +1,173 @@
+"""A running test cluster, as a test sees it."""
+
+import asyncio
+import os
+import shutil
+import subprocess
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager
+from itertools import takewhile
+from pathlib import Path
+from typing import Any
+
+from kajitori.api.manifests import Manifests
+from kajitori.app.kubectl import kubectl_path
+from kajitori.app.scratch.environment import environment_for
+from kajitori.app.scratch.requests import UNDISTURBED
+from kajitori.client.blocking import ApiFailure, BlockingClient
+from kajitori.client.kubeconfig import read_kubeconfig
+from kajitori.testing.isolation import DEFAULTS
+from kajitori.testing.waiting import Condition, holds, state_of
+
+__tracebackhide__ = True
+"""Keeps pytest from printing the arguments of these functions, which may be Secrets."""
+
+BETWEEN_LOOKS_S = 0.02
+BAD_DAY: Sequence[Mapping[str, Any]] = (
+    {"on": "", "share": 0.02, "answer": 503},
+    {"on": "", "share": 0.02, "answer": 429},
+    {"on": "^(PUT|PATCH) ", "share": 0.02, "answer": 409},
+    {"on": "^(POST|PUT|PATCH|DELETE) ", "share": 0.02, "cut": "after"},
+    {"on": "^WATCH ", "share": 0.1, "answer": 410},
+    {"on": "^WATCH ", "share": 0.5, "late_s": 1.0},
+    {"on": "", "share": 0.3, "delay_s": 0.1},
+)
+"""The rules of `have_bad_day`. The first that applies to a request counts."""
+_STOOD_STILL = (
+    "\n  The test's event loop stood still meanwhile. If an operator runs there, write "
+    "`await asyncio.to_thread(cluster.until, ...)`"
+)
+
+
+class Cluster:
+    """A running cluster with the administrator's rights. `client` has all requests; the methods are for tests. Both
+    meet no faults."""
+
+    def __init__(self, kubeconfig: Path, pid: int = 0) -> None:
+        self.kubeconfig = kubeconfig
+        self.pid = pid
+        """The cluster's process; 0 for one that somebody else has started."""
+        self.client = BlockingClient(read_kubeconfig(kubeconfig), {UNDISTURBED: "true"})
+        self.began_at = self.revision()
+
+    @property
+    def environment(self) -> dict[str, str]:
+        """Variables for programs that are to use this cluster and no other."""
+        return environment_for(self.kubeconfig, os.environ)
+
+    def as_default(self) -> AbstractContextManager[None]:
+        """Within this context, the programs and client libraries of this process use this cluster and no other. The
+        pytest fixtures do that by themselves."""
+        return DEFAULTS.claimed(self.kubeconfig, self.client.access.server)
+
+    def close(self) -> None:
+        """Close the connections; the cluster keeps running."""
+        self.client.close()
+
+    def revision(self) -> str:
+        """The newest resourceVersion."""
+        found: str = self.client.request("GET", "/api/v1/namespaces?limit=1")["metadata"]["resourceVersion"]
+        return found
+
+    def apply(self, manifests: Manifests, namespace: str = "default") -> list[dict[str, Any]]:
+        """Apply YAML or JSON text, a file, a directory, an object or a list of these, as `kubectl apply --server-side`
+        does."""
+        return self.client.apply(manifests, namespace)
+
+    def get(self, kind: str, name: str, namespace: str = "default") -> dict[str, Any]:
+        return self.client.get(kind, name, namespace)
+
+    def all(self, kind: str, namespace: str = "", **query: str) -> list[dict[str, Any]]:
+        return self.client.all(kind, namespace, **query)
+
+    def delete(self, kind: str, name: str, namespace: str = "default") -> None:
+        self.client.delete(kind, name, namespace)
+
+    def until(
+        self, kind: str, name: str, condition: Condition, namespace: str = "default", within_s: float = 20.0
+    ) -> dict[str, Any]:
+        """Wait for a condition of an object, and return the object. A failure names what was awaited, and what was."""
+        deadline = time.monotonic() + within_s
+        while True:
+            found = self._found(kind, name, namespace)
+            if holds(condition, found):
+                return found or {}
+            if time.monotonic() > deadline:
+                wanted = condition if isinstance(condition, str) else getattr(condition, "__name__", "the condition")
+                raise AssertionError(
+                    f"{kind} {namespace}/{name} is not {wanted} after {within_s:g} s: {state_of(condition, found)}"
+                    + "".join(f"\n  {line}" for line in self.events(name, namespace)[-5:])
+                    + (_STOOD_STILL if _in_event_loop() else "")
+                )
+            time.sleep(BETWEEN_LOOKS_S)
+
+    def _found(self, kind: str, name: str, namespace: str) -> dict[str, Any] | None:
+        try:
+            return self.get(kind, name, namespace)
+        except ApiFailure as error:
+            if error.code == 404:
+                return None
+            raise
+
+    def events(self, name: str = "", namespace: str = "") -> list[str]:
+        """The events of one object or of all, one line each, the newest last."""
+        query = {"fieldSelector": f"involvedObject.name={name}"} if name else {}
+        found = self.all("event", namespace, **query)
+        found.sort(key=lambda event: int(event["metadata"]["resourceVersion"]))
+        return [_event_line(event) for event in found]
+
+    def disturb(self, *rules: Mapping[str, Any], seed: int = 0) -> None:
+        """Give clients faults by rules (`app/scratch/faults.py` has their fields); without any, the faults end."""
+        self.client.request("PUT", "/kajitori/faults", {"rules": rules, "seed": seed})
+
+    def have_bad_day(self, seed: int) -> None:
+        """Give clients some of every fault that real clusters have; the same seed makes the same choices."""
+        self.disturb(*BAD_DAY, seed=seed)
+
+    def restart_server(self, down_s: float = 1.0) -> None:
+        """Drop all connections, and refuse new ones for a while, as a restart of the API server does."""
+        self.client.request("PUT", f"/kajitori/outage?seconds={down_s:g}")
+
+    def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
+        """The output of the bundled kubectl. Raises AssertionError with its words when it fails."""
+        return self.run(str(kubectl_path()), *arguments, stdin=stdin)
+
+    def install_chart(self, chart: str | Path, release: str, *options: str, namespace: str = "default") -> str:
+        """Install a chart with the `helm` on PATH, and wait until it is ready."""
+        helm = shutil.which("helm")
+        if helm is None:
+            raise LookupError("helm is not on PATH: see https://helm.sh/docs/intro/install")
+        names = ("--namespace", namespace, "--create-namespace")
+        return self.run(helm, "upgrade", "--install", release, str(chart), *names, "--wait", *options)
+
+    def run(self, *command: str, stdin: str | None = None) -> str:
+        """Run a program that uses this cluster, and return its output."""
+        done = subprocess.run(
+            command, env=self.environment, input=stdin, capture_output=True, text=True, timeout=300, check=False
+        )
+        if done.returncode:
+            raise AssertionError(f"{_shown(command)} ended with {done.returncode}: {done.stderr or done.stdout}")
+        return done.stdout
+
+
+def _shown(command: Sequence[str]) -> str:
+    """A command line for an error message. One that is about a Secret is shown without values."""
+    if not any("secret" in word.lower() for word in command[1:]):
+        return " ".join(command)
+    words = [word.partition("=")[0] for word in command if word.startswith("-")]
+    return " ".join([*takewhile(lambda word: not word.startswith("-"), command), *words, "(values redacted)"])
+
+
+def _in_event_loop() -> bool:
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True
+
+
+def _event_line(event: Mapping[str, Any]) -> str:
+    about = event["involvedObject"]
+    name = f"{about.get('kind', '')} {about.get('namespace', '')}/{about.get('name', '')}"
+    return f"{event.get('type', '')} {event.get('reason', '')} {name}: {event.get('message', '')}"

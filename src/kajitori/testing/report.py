@@ -1,0 +1,64 @@
+"""The sections that the report of a failed test gets about its cluster. None contains the data of Secrets."""
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+
+from kajitori.app.history import Change, object_changes
+from kajitori.client.blocking import ApiFailure
+from kajitori.testing.handle import Cluster
+
+_LINES_MAX = 400
+"""The length of a section; its oldest lines are left out."""
+_DIFF_LINES_MAX, _DIFFS_LINES_MAX = 150, 1000
+"""The length of one object's diff, and of all diffs. Further objects are only named."""
+_NAMED_MAX = 400
+
+
+def sections(cluster: Cluster, since: str) -> Iterator[tuple[str, str]]:
+    """Titles and texts. `since` is the revision at which the test began."""
+    parts: dict[str, Callable[[], list[str]]] = {
+        "events": lambda: _newest(cluster.events()),
+        "logs of pods": lambda: _newest(list(_logs(cluster))),
+        "changes since the test began": lambda: _diffs(list(object_changes(cluster.client, since))),
+    }
+    for title, lines in parts.items():
+        try:
+            yield title, "\n".join(lines())
+        except ApiFailure as error:
+            yield title, f"not available: {error}"
+        except Exception as error:  # the report of the test itself matters more
+            yield "it does not respond", repr(error)
+            return
+
+
+def _logs(cluster: Cluster) -> Iterator[str]:
+    for pod in cluster.all("pods"):
+        namespace, name = pod["metadata"]["namespace"], pod["metadata"]["name"]
+        path = f"/api/v1/namespaces/{namespace}/pods/{name}/log?container={pod['spec']['containers'][0]['name']}"
+        with suppress(ApiFailure):  # its container has not started
+            if text := cluster.client.request("GET", path):
+                yield f"{namespace}/{name}:\n{text}"
+
+
+def _newest(texts: list[str]) -> list[str]:
+    lines = [line for text in texts for line in text.splitlines()]
+    left_out = len(lines) - _LINES_MAX
+    return [f"... {left_out} earlier lines", *lines[left_out:]] if left_out > 0 else lines
+
+
+def _importance(change: Change) -> int:
+    """Custom resources first, then what a test or an operator has written, then what built-in controllers derive."""
+    if change.is_custom:
+        return 0
+    return 2 if change.is_derived or change.kind.kind == "CustomResourceDefinition" else 1
+
+
+def _diffs(changes: list[Change]) -> list[str]:
+    lines: list[str] = []
+    for number, change in enumerate(sorted(changes, key=_importance)):
+        if number == _NAMED_MAX:
+            return [*lines, f"... and {len(changes) - number} more objects"]
+        diff = change.diff().splitlines()
+        shown = _DIFF_LINES_MAX if len(lines) < _DIFFS_LINES_MAX else 2
+        lines += [*diff[:shown], *([f"... and {len(diff) - shown} more lines"] if len(diff) > shown else [])]
+    return lines
