@@ -401,3 +401,16 @@ def test_a_claims_files_get_their_group_before_the_first_container_and_not_again
 def test_a_claim_that_cannot_be_used_says_why(claim, message):
     with pytest.raises(MissingPart, match=message):
         asyncio.run(persistent_volume(POD, {"persistentVolumeClaim": {"claimName": "data"}}, Objects(data=claim)))
+
+
+def test_a_volume_of_an_earlier_release_needs_its_directory(tmp_path):
+    objects = claimed(hostPath={"path": str(tmp_path / "pv"), "type": "DirectoryOrCreate"})
+    objects["pv"]["metadata"]["annotations"] = {"pv.kubernetes.io/provisioned-by": "kajitori.io/local-path"}
+    volume = {"persistentVolumeClaim": {"claimName": "data"}}
+    with pytest.raises(VolumeProblem, match="is missing on this node"):
+        set_up(tmp_path / "pod", volume, **objects)
+    (tmp_path / "pv").mkdir()
+    volumes = set_up(tmp_path / "pod", volume, **objects)
+    assert volumes.is_ready("v")
+    (tmp_path / "pv").rmdir()
+    assert not volumes.is_ready("v"), "a container that restarts must not get an empty directory"

@@ -5,6 +5,9 @@ puts `CLEANUP_FINALIZER` on it. The node agent named by `NODE_ANNOTATION` watche
 are its own: it removes the directory if `removes_data`, then takes the finalizer off. When the node itself has been
 deleted, the provisioner takes it off.
 
+A directory is created once. A new volume has `NEW_ANNOTATION`; its node creates the directory for the first pod and
+removes the annotation before that pod starts. Without the annotation, a missing directory means lost data.
+
 The cluster's class is named `standard`, which leaves `local-path` to the add-on that is known by this name. Claims of
 the first releases named `local-path`: the provisioner makes that class when a claim asks for it and nobody else has.
 """
@@ -15,6 +18,8 @@ PROVISIONER = "kajitori.io/local-path"
 CLEANUP_FINALIZER = "kajitori.io/local-path-cleanup"
 NODE_ANNOTATION = "kajitori.io/local-path-node"
 """Name of the node that holds the directory."""
+NEW_ANNOTATION = "kajitori.io/local-path-new"
+"""Present until the node has created the directory."""
 
 CLASS, FORMER_CLASS = "standard", "local-path"
 
@@ -48,6 +53,11 @@ def path_of(volume: Object) -> str:
 
 def node_of(volume: Object) -> str:
     return annotations_of(volume).get(NODE_ANNOTATION, "")
+
+
+def awaits_creation(volume: Object, node_name: str) -> bool:
+    """Whether this node has yet to create the volume's directory."""
+    return is_local_path(volume) and NEW_ANNOTATION in annotations_of(volume) and node_of(volume) == node_name
 
 
 def awaits_cleanup(volume: Object, node_name: str) -> bool:

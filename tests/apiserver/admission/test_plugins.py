@@ -341,6 +341,22 @@ def test_a_node_only_lets_go_of_volumes_that_it_has_cleaned_up() -> None:
         world.admit(core.PERSISTENT_VOLUME, cleaned, elsewhere, user=NODE)
 
 
+def test_a_node_only_reports_that_it_has_created_a_directory() -> None:
+    def volume(node: str, path: str = "/a", **more: str) -> dict[str, Any]:
+        annotations = {local_path.PROVISIONED_BY_ANNOTATION: local_path.PROVISIONER, local_path.NODE_ANNOTATION: node}
+        return {"metadata": {"name": "pv", "annotations": annotations | more}, "spec": {"hostPath": {"path": path}}}
+
+    world, new = World(), {local_path.NEW_ANNOTATION: "true"}
+    world.admit(core.PERSISTENT_VOLUME, volume("n1"), volume("n1", **new), user=NODE)
+    for after, before in (
+        (volume("n1", "/"), volume("n1", **new)),
+        (volume("n2"), volume("n2", **new)),
+        (volume("n1", **new), volume("n1")),
+    ):
+        with pytest.raises(Forbidden):
+            world.admit(core.PERSISTENT_VOLUME, after, before, user=NODE)
+
+
 def test_a_mirror_pod_is_its_nodes_and_names_nothing_of_the_api() -> None:
     world = World()
     uid = world.objects.put(core.NODE, {"metadata": {"name": "n1", "uid": "u"}})["metadata"]["uid"]

@@ -3,7 +3,7 @@
 from kajitori.api import core, local_path
 from kajitori.api.errors import NotFound
 from kajitori.api.machines import MACHINE_IP
-from kajitori.api.meta import Object, labels_of, name_of, uid_of
+from kajitori.api.meta import Object, annotations_of, labels_of, name_of, uid_of
 from kajitori.api.pod_references import kind_referenced
 from kajitori.api.pods import MIRROR
 from kajitori.apiserver.admission.certificates import common_name_of
@@ -215,8 +215,10 @@ class NodeRestriction(Plugin):
         raise refusal(request, f"can only {done} ResourceSlice with the same NodeName as the requesting node")
 
     def _volume(self, request: AdmissionRequest, node: str) -> None:
-        """A node may remove the finalizer of a local-path volume that it has cleaned up, and change nothing else."""
+        """A node may report that it has created or removed the directory of a local-path volume, and nothing else."""
         old, new = request.old, request.object
+        if old and new and local_path.node_of(old) == node and _is_creation_report(new, old):
+            return
         if old is None or new is None or not local_path.awaits_cleanup(old, node):
             raise refusal(request, f'node "{node}" can only update local-path volumes that await their clean-up by it')
         if _without_finalizers(new) != _without_finalizers(old):
@@ -267,6 +269,13 @@ _UNCOMPARED = ("finalizers", "managedFields", "resourceVersion")
 
 def _without_finalizers(volume: Object) -> Object:
     return {**volume, "metadata": {k: v for k, v in volume["metadata"].items() if k not in _UNCOMPARED}}
+
+
+def _is_creation_report(new: Object, old: Object) -> bool:
+    annotations = {key: value for key, value in annotations_of(old).items() if key != local_path.NEW_ANNOTATION}
+    wanted = {**old, "metadata": {**old["metadata"], "annotations": annotations}}
+    same_finalizers = new["metadata"].get("finalizers") == old["metadata"].get("finalizers")
+    return same_finalizers and _without_finalizers(new) == _without_finalizers(wanted)
 
 
 _GROWTH = ("capacity", "conditions", "allocatedResourceStatuses", "allocatedResources")

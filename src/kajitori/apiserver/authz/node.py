@@ -88,8 +88,8 @@ class NodeAuthorizer:
         return _no("cannot get subresource") if asked.subresource else self._related(node, asked)
 
     def _volume(self, node: str, asked: Attributes) -> _Answer:
-        # Not in upstream: the node may remove the finalizer. NodeRestriction checks that it changes nothing else.
-        if asked.verb == "patch" and not asked.subresource and self._graph.cleans_up(node, asked.name):
+        # Not in upstream: the node reports its work on a directory. NodeRestriction checks what it changes.
+        if asked.verb == "patch" and not asked.subresource and self._graph.has_work_on(node, asked.name):
             return _ALLOW
         return self._get(node, asked)
 

@@ -1,8 +1,8 @@
 """Tracks the objects that each node needs to read, because the pods bound to it refer to them.
 
 Pods refer to secrets, config maps, claims, service accounts and resource claims; a claim refers to its volume, a volume
-to its secrets. A deleted local-path volume refers to the node that must clean it up. Attachments and resource slices
-name their node.
+to its secrets. A new or deleted local-path volume refers to the node that must create or remove its directory.
+Attachments and resource slices name their node.
 """
 
 from collections import Counter
@@ -26,7 +26,7 @@ class NodeGraph:
         self._claim_of_volume: dict[str, Target] = {}
         self._volumes_of_secret: dict[Target, set[str]] = {}
         self._secrets_of_volume: dict[str, frozenset[Target]] = {}
-        self._cleaner_of_volume: dict[str, str] = {}
+        self._keeper_of_volume: dict[str, str] = {}
         self._node_of: dict[Target, str] = {}
         self._unsubscribe = [
             objects.subscribe(core.POD, self._pod_changed),
@@ -56,9 +56,9 @@ class NodeGraph:
         volumes = self._volumes_of_secret.get(target, ())
         return any(self._claim_of_volume.get(volume) in named for volume in volumes)
 
-    def cleans_up(self, node: str, volume: str) -> bool:
-        """Whether this node must clean up this deleted local-path volume."""
-        return self._cleaner_of_volume.get(volume) == node
+    def has_work_on(self, node: str, volume: str) -> bool:
+        """Whether this node must create or remove the directory of this local-path volume."""
+        return self._keeper_of_volume.get(volume) == node
 
     def _pod_changed(self, event: str, pod: Object) -> None:
         key = key_of(pod)
@@ -95,10 +95,11 @@ class NodeGraph:
         for secret in self._secrets_of_volume.pop(name, ()):
             self._volumes_of_secret[secret].discard(name)
         self._claim_of_volume.pop(name, None)
-        self._cleaner_of_volume.pop(name, None)
-        cleaner = local_path.node_of(volume)
-        if event != "DELETED" and cleaner and local_path.awaits_cleanup(volume, cleaner):
-            self._cleaner_of_volume[name] = cleaner
+        self._keeper_of_volume.pop(name, None)
+        node = local_path.node_of(volume)
+        has_work = local_path.awaits_creation(volume, node) or local_path.awaits_cleanup(volume, node)
+        if event != "DELETED" and node and has_work:
+            self._keeper_of_volume[name] = node
         claim = volume["spec"].get("claimRef")
         if event == "DELETED" or not claim:
             return

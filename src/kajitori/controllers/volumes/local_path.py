@@ -29,6 +29,7 @@ def make_volume(claim: Object, storage_class: Object, node: Object, volumes_dir:
             "annotations": {
                 local_path.PROVISIONED_BY_ANNOTATION: local_path.PROVISIONER,
                 local_path.NODE_ANNOTATION: name_of(node),
+                local_path.NEW_ANNOTATION: "true",
             },
             "finalizers": [VOLUME_FINALIZER, local_path.CLEANUP_FINALIZER],
         },
@@ -38,6 +39,7 @@ def make_volume(claim: Object, storage_class: Object, node: Object, volumes_dir:
             "persistentVolumeReclaimPolicy": storage_class.get("reclaimPolicy") or "Delete",
             "storageClassName": name_of(storage_class),
             "volumeMode": "Filesystem",
+            # The type is for other kubelets, which do not know the annotation.
             "hostPath": {"path": local_path.directory(volumes_dir, name), "type": "DirectoryOrCreate"},
             "nodeAffinity": {
                 "required": {

@@ -48,6 +48,7 @@ from kajitori.kubelet.probes.hooks import HookFailed, HookTarget, run_hook
 from kajitori.kubelet.runtime.interface import Resources, RuntimeFailure, RuntimeNotFound, UserRange
 from kajitori.kubelet.volumes.content import Downward
 from kajitori.kubelet.volumes.image import ImageMountFailed
+from kajitori.kubelet.volumes.local_directory import create_directory
 from kajitori.kubelet.volumes.pod_volumes import PodVolumes, VolumesNode
 from kajitori.kubelet.volumes.problems import VolumeProblem
 
@@ -80,7 +81,12 @@ class PodActions:
             context.contents,
             context.clock,
             self._mount_image,
-            VolumesNode(value(context.allocatable["memory"]), context.node, self._mounted),
+            VolumesNode(
+                value(context.allocatable["memory"]),
+                context.node,
+                self._mounted,
+                lambda volume: create_directory(context.client, volume),
+            ),
         )
         self.starter = ContainerStarter(context, state, self._volumes)
 

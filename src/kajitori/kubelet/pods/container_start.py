@@ -88,10 +88,10 @@ class ContainerStarter:
         return await self._create_and_start(pod, container, resolved, sandbox, tell)
 
     async def _set_up_late_volumes(self, pod: Object, container: Object, tell: Tell) -> None:
-        """A debug container may use volumes that no container used before it came."""
-        known = self._volumes.paths.keys() | self._volumes.devices.keys()
+        """A debug container may use volumes that no container used before it came, and a directory may have vanished
+        since the pod started."""
         used = {use["name"] for field in USES for use in container.get(field) or ()}
-        if used <= known:
+        if all(map(self._volumes.is_ready, used)):
             return
         try:
             await self._volumes.set_up(pod, Downward(self.field, self.resource))

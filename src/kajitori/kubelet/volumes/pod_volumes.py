@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.errors import StatusError
-from kajitori.api.local_path import is_local_path
-from kajitori.api.meta import Object, uid_of
+from kajitori.api.local_path import NEW_ANNOTATION, is_local_path
+from kajitori.api.meta import Object, annotations_of, uid_of
 from kajitori.api.pods import containers_of
 from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import Clock
@@ -19,6 +19,7 @@ from kajitori.kubelet.volumes.empty_dir import make_directory, make_empty_dir, m
 from kajitori.kubelet.volumes.host_mounts import READ_ONLY, mount_by_host, mount_device, nfs_source
 from kajitori.kubelet.volumes.host_path import WrongHostPath, settle_host_path
 from kajitori.kubelet.volumes.image import ImageMountFailed
+from kajitori.kubelet.volumes.local_directory import require_directory
 from kajitori.kubelet.volumes.nested_mounts import make_nested_mount_points
 from kajitori.kubelet.volumes.ownership import own_by_group
 from kajitori.kubelet.volumes.payload import MissingPart
@@ -58,6 +59,8 @@ class VolumesNode:
     """Returns the Node; None when it is not known."""
     took: Callable[[str, str, float], None] = lambda plugin, status, took_s: None
     """Called with the time that each volume took: its plugin, `success` or `fail-unknown`, and seconds."""
+    create: Callable[[Object], Awaitable[None]] | None = None
+    """Creates the directory of a new local-path volume."""
 
 
 class PodVolumes:
@@ -84,6 +87,8 @@ class PodVolumes:
         """Volumes that containers get as block devices."""
         self.read_only: set[str] = set()
         self.groups: tuple[int, ...] = ()
+        self._required: set[str] = set()
+        """Volumes whose path must exist."""
         self._lock = asyncio.Lock()
 
     async def set_up(self, pod: Object, downward: Downward) -> None:
@@ -107,6 +112,12 @@ class PodVolumes:
                 finally:
                     self._node.took(self._plugin_of(volume), status, self._clock.monotonic() - began_s)
             self.groups = tuple(groups)
+
+    def is_ready(self, name: str) -> bool:
+        """Whether a volume is set up and still there. The runtime would create a missing path as an empty directory."""
+        return name in self.devices or (
+            name in self.paths and (name not in self._required or self.paths[name].exists())
+        )
 
     def _plugin_of(self, volume: Object) -> str:
         """The plugin's name, as upstream has it; for a claim, that of the plugin by which its volume is mounted."""
@@ -133,6 +144,8 @@ class PodVolumes:
         """The place of a volume; None for a block device, which has no directory."""
         if (host := volume.get("hostPath")) is not None:
             settle_host_path(Path(host["path"]), host.get("type") or "")
+            if host.get("type"):
+                self._required.add(volume["name"])
             return Path(host["path"])
         if any(kind in volume for kind in CLAIMS):
             return await self._claimed(pod, volume, groups)
@@ -201,11 +214,14 @@ class PodVolumes:
             path = await self._local(name, path, found["spec"]["local"].get("fsType") or "ext4", options)
         elif found["spec"].get("mountOptions"):
             raise MissingPart("mount options are not supported for this volume type")
-        fresh = is_local_path(found) and not path.exists()
-        settle_host_path(path, kind)
-        if fresh:
-            # The container may run as any user; on the host, only root can enter the directories above.
-            path.chmod(0o777)
+        if is_local_path(found):
+            if NEW_ANNOTATION in annotations_of(found) and self._node.create is not None:
+                await self._node.create(found)
+            require_directory(found)
+        else:
+            settle_host_path(path, kind)
+        if kind:
+            self._required.add(name)
         if (extra := supplemental_group(found)) is not None:
             groups.append(extra)
         group = fs_group(pod)

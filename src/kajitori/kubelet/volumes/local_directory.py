@@ -1,0 +1,46 @@
+"""Creates the directory of a local-path volume, once (contract: `kajitori.api.local_path`)."""
+
+from pathlib import Path
+
+from kajitori.api import local_path
+from kajitori.api.core import PERSISTENT_VOLUME
+from kajitori.api.errors import Forbidden
+from kajitori.api.meta import Object, annotations_of, name_of
+from kajitori.client.interface import Client
+from kajitori.kubelet.volumes.payload import MissingPart
+
+
+async def create_directory(client: Client, volume: Object) -> None:
+    """Create a new volume's directory and record that in the API. Raises StatusError, Disconnected, OSError."""
+    name = name_of(volume)
+    # The given copy comes from a cache, which may be older than the first mount.
+    if not await _is_new(client, name):
+        return
+    _make(Path(local_path.path_of(volume)))
+    try:
+        await client.patch(PERSISTENT_VOLUME, name, {"metadata": {"annotations": {local_path.NEW_ANNOTATION: None}}})
+    except Forbidden:
+        # The permission ends with the annotation, which the mount for another pod may just have removed.
+        if await _is_new(client, name):
+            raise
+
+
+async def _is_new(client: Client, name: str) -> bool:
+    return local_path.NEW_ANNOTATION in annotations_of(await client.get(PERSISTENT_VOLUME, name))
+
+
+def _make(path: Path) -> None:
+    if not path.exists():
+        path.mkdir(parents=True)
+        # The container may run as any user; on the host, only root can enter the directories above.
+        path.chmod(0o777)
+
+
+def require_directory(volume: Object) -> None:
+    """Raises MissingPart if the directory is gone: an application must not start on an empty one."""
+    path = Path(local_path.path_of(volume))
+    if not path.is_dir():
+        raise MissingPart(
+            f"the directory {path} of PersistentVolume {name_of(volume)} is missing on this node: restore it from a "
+            f"backup; to start without its data, run `mkdir -p -m 777 {path}` on the node, or delete the claim"
+        )
