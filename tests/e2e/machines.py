@@ -37,6 +37,10 @@ OWN = ("/var/lib/kajitori", "/var/lib/cni", "/var/lib/kubelet", "/var/lib/etcd",
 INIT = """\
 set -e
 hostname {name}
+# The mounts of a cluster on the host would stay in this machine, hidden under its own folders.
+for folder in {own}; do
+    findmnt -rno TARGET | grep "^$folder/" | sort -r | xargs -r -n 1 umount -l || true
+done
 mount --make-rshared /
 mount -t proc proc /proc
 for folder in {shared}; do
@@ -217,6 +221,13 @@ class Machine:
 
     def plug(self) -> None:
         self._laboratory.inside("ip", "link", "set", f"port-{self.name}", "up")
+
+    def renumber(self, number: int) -> None:
+        """Give the machine another address on its link."""
+        old, self.address = self.address, f"{LINKS[self.link]}.{number}"
+        self.run("ip", "address", "delete", f"{old}/24", "dev", "eth0")
+        self.run("ip", "address", "add", f"{self.address}/24", "dev", "eth0")
+        self.run("ip", "route", "replace", "default", "via", f"{LINKS[self.link]}.1")
 
     def mute(self) -> None:
         """Drop everything that the machine sends, while it still hears all others."""
