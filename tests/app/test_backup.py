@@ -2,17 +2,20 @@
 
 import asyncio
 import io
+import os
 import tarfile
 from pathlib import Path
 
 import pytest
 
-from kajitori.app.backup import back_up, restore
+from kajitori.app.backup import back_up
 from kajitori.app.layout import Layout
+from kajitori.app.locks import lock_data_dir
 from kajitori.app.prepare import prepare
 from kajitori.app.record import ClusterRecord, read_record, write_record
+from kajitori.app.restore import restore
 from kajitori.cli.interface import CommandError
-from kajitori.storage.interface import Put
+from kajitori.storage.interface import Compacted, Put
 from kajitori.storage.sqlite import SqliteStorage
 
 RECORD = ClusterRecord(nodes=2, port=7443)
@@ -66,8 +69,8 @@ def test_nothing_is_overwritten(layout: Layout, tmp_path: Path) -> None:
     back_up(layout.root, archive)
     with pytest.raises(CommandError, match="already exists"):
         back_up(layout.root, archive)
-    with pytest.raises(CommandError, match=r"is not empty.*down --purge"):
-        restore(layout.root, archive)
+    with pytest.raises(CommandError, match="is no data directory"):
+        restore(tmp_path, archive)
 
 
 def test_what_only_memory_has_cannot_be_saved(layout: Layout, tmp_path: Path) -> None:
@@ -108,7 +111,7 @@ def test_a_server_that_had_joined_is_restored_at_the_new_machines_address(
     write_record(layout, ClusterRecord(joined_as="second", machine_ip="192.0.2.7"))
     asyncio.run(written(layout.store))
     back_up(layout.root, tmp_path / "backup.tar.gz")
-    for module in ("backup", "etcd.member"):
+    for module in ("restore", "etcd.member"):
         monkeypatch.setattr(f"kajitori.app.{module}.outside_addresses", lambda: ("2001:db8::9", "192.0.2.9"))
     restore(tmp_path / "new", tmp_path / "backup.tar.gz")
     record = read_record(Layout(tmp_path / "new"))
@@ -119,3 +122,107 @@ def test_a_machine_that_is_no_server_refuses_a_backup(layout: Layout, tmp_path: 
     write_record(layout, ClusterRecord(joined_as="worker", control_plane=False))
     with pytest.raises(CommandError, match="run this on a server"):
         back_up(layout.root, tmp_path / "backup.tar.gz")
+
+
+@pytest.fixture
+def archive(layout: Layout, tmp_path: Path) -> Path:
+    """A backup with the key /saved. The cluster has the key /later too, and a volume."""
+
+    async def write(key: str) -> None:
+        await (await written(layout.store, key)).close()
+
+    asyncio.run(write("/saved"))
+    back_up(layout.root, tmp_path / "backup.tar.gz")
+    asyncio.run(write("/later"))
+    (layout.volumes / "pvc-1").mkdir(parents=True)
+    (layout.volumes / "pvc-1" / "orders").write_text("42")
+    return tmp_path / "backup.tar.gz"
+
+
+def stored(store: Path) -> tuple[list[str], int]:
+    """The keys and the revision."""
+
+    async def read() -> tuple[list[str], int]:
+        storage = await SqliteStorage.open(store)
+        page = await storage.scan("/")
+        await storage.close()
+        return [record.key for record in page.records], page.revision
+
+    return asyncio.run(read())
+
+
+def test_a_restore_in_place_keeps_volumes_and_what_it_replaces(layout: Layout, archive: Path) -> None:
+    restore(layout.root, archive)
+    assert stored(layout.store)[0] == ["/saved"]
+    assert (layout.volumes / "pvc-1" / "orders").read_text() == "42"
+    (aside,) = layout.root.glob("before-restore.*")
+    assert stored(Layout(aside).store)[0] == ["/later", "/saved"]
+    assert layout.owns(aside.name)
+
+
+def test_clients_must_list_again_after_each_restore(layout: Layout, archive: Path) -> None:
+    async def watch(after: int) -> None:
+        storage = await SqliteStorage.open(layout.store)
+        try:
+            await anext(storage.watch("/", after))
+        finally:
+            await storage.close()
+
+    for _ in range(2):
+        known = stored(layout.store)[1]
+        restore(layout.root, archive)
+        with pytest.raises(Compacted):
+            asyncio.run(watch(known))
+
+
+def test_a_server_keeps_its_nodes_and_its_kind_of_store(layout: Layout, archive: Path) -> None:
+    present = ClusterRecord(joined_as="second", store="etcd", port=7443)
+    write_record(layout, present)
+    layout.etcd.data.mkdir(parents=True)
+    restore(layout.root, archive)
+    assert read_record(layout) == present
+    assert not layout.etcd.root.exists()
+
+
+def test_a_broken_record_is_restored(layout: Layout, archive: Path) -> None:
+    layout.record.write_text("{")
+    restore(layout.root, archive)
+    assert read_record(layout) == RECORD
+
+
+def test_volumes_may_be_there_before_the_restore(layout: Layout, archive: Path, tmp_path: Path) -> None:
+    new = Layout(tmp_path / "new")
+    new.root.mkdir()
+    layout.volumes.rename(new.volumes)
+    with pytest.raises(CommandError, match="is not a backup"):
+        restore(new.root, archive_with(tmp_path / "other.tar.gz", "notes.txt"))
+    restore(new.root, archive)
+    assert (new.volumes / "pvc-1" / "orders").read_text() == "42"
+
+
+def test_a_backup_with_another_ca_needs_force(layout: Layout, archive: Path, tmp_path: Path) -> None:
+    other = Layout(tmp_path / "other")
+    other.root.mkdir()
+    write_record(other, RECORD)
+    prepare(other, RECORD, 1_800_000_000.0)
+    with pytest.raises(CommandError, match="another CA"):
+        restore(other.root, archive)
+    assert not other.store.exists()
+    restore(other.root, archive, force=True)
+    assert (other.pki / "ca.key").read_bytes() == (layout.pki / "ca.key").read_bytes()
+
+
+def test_a_rejected_restore_changes_nothing(layout: Layout, archive: Path) -> None:
+    held = lock_data_dir(layout)
+    with pytest.raises(CommandError, match="is running"):
+        restore(layout.root, archive)
+    os.close(held)
+    before = sorted(layout.root.rglob("*"))
+    archive.write_bytes(archive.read_bytes()[: archive.stat().st_size // 2])
+    with pytest.raises(CommandError, match="or is incomplete"):
+        restore(layout.root, archive)
+    assert sorted(layout.root.rglob("*")) == before
+    assert stored(layout.store)[0] == ["/later", "/saved"]
+    write_record(layout, ClusterRecord(joined_as="worker", control_plane=False))
+    with pytest.raises(CommandError, match="on a server"):
+        restore(layout.root, archive)

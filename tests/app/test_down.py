@@ -176,3 +176,40 @@ def test_a_data_directory_of_another_user_becomes_one_s_own(tmp_path: Path) -> N
     os.chown(layout.root, 1000, 1000)
     data_dir.make(layout, with_runtime=False)
     assert layout.root.stat().st_uid == 0
+
+
+@pytest.fixture
+def volume(layout: Layout) -> Path:
+    (layout.volumes / "pvc-1").mkdir(parents=True)
+    (layout.volumes / "pvc-1" / "orders").touch()
+    return layout.volumes / "pvc-1"
+
+
+@pytest.mark.parametrize(
+    ("typed", "options", "kept"),
+    [("\n", (), True), ("n\n", ("--force",), True), ("y\n", (), False), ("", ("--yes",), False)],
+)
+def test_a_purge_on_a_terminal_names_volumes_and_asks(
+    layout: Layout, volume: Path, typed: str, options: tuple[str, ...], kept: bool
+) -> None:
+    user, terminal = os.openpty()
+    os.write(user, typed.encode())
+    command = [sys.executable, "-m", "kajitori", "down", "--purge", "--data-dir", str(layout.root), *options]
+    code = subprocess.run(command, stdin=terminal, stdout=terminal, stderr=terminal, timeout=60, check=False).returncode
+    shown = os.read(user, 4096).decode()
+    os.close(user)
+    os.close(terminal)
+    assert str(volume) in shown
+    assert (code, volume.exists(), layout.pki.exists()) == (int(kept), kept, kept)
+
+
+def test_a_purge_in_a_script_names_volumes(layout: Layout, volume: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    down(layout.root, purge=True)
+    assert str(volume) in capsys.readouterr().err
+    assert not layout.root.exists()
+
+
+def test_a_purge_can_keep_volumes_for_the_next_cluster(layout: Layout, volume: Path) -> None:
+    down(layout.root, purge=True, keep_volumes=True)
+    assert sorted(layout.root.rglob("*")) == [layout.volumes, volume, volume / "orders"]
+    refuse_foreign(layout)

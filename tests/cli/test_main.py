@@ -89,7 +89,7 @@ def test_the_data_directory_comes_from_the_environment(monkeypatch: pytest.Monke
     monkeypatch.setenv("KAJITORI_DATA_DIR", "/somewhere")
     application = Recorded()
     assert _run(monkeypatch, application, "down", "--purge") == 0
-    assert application.calls == [("down", (Path("/somewhere"), True, False))]
+    assert application.calls == [("down", (Path("/somewhere"), True, False, False, False))]
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,9 @@ from pathlib import Path
 
 import pytest
 from machines import Laboratory, Machine, laboratory
-from real_cluster import eventually
+from one_node import IMAGE, busybox_archive
+from own_namespace import obj
+from real_cluster import TIMEOUT, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="machines need root")]
 
@@ -123,3 +125,40 @@ def test_a_server_leaves_and_is_forgotten(servers: Laboratory) -> None:
     state = json.loads(servers["a2"].run("kajitori", "status", "-o", "json", check=False).stdout)
     assert state["members"] == {"node-1": "ok", "a2": "ok"}
     servers["a1"].kubectl("create", "configmap", "afterwards")
+
+
+def test_a_restore_keeps_volumes_even_at_new_addresses(servers: Laboratory) -> None:
+    first, second = servers["a1"], servers["a2"]
+    second.kajitori("image", "load", str(busybox_archive()))
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "8Mi"}}}
+    script = "echo started >> /data/log; exec sleep 1000"
+    mounts = [{"name": "data", "mountPath": "/data"}]
+    pod = {
+        "nodeSelector": {"kubernetes.io/hostname": "a2"},
+        "terminationGracePeriodSeconds": 0,
+        "containers": [{"name": "main", "image": IMAGE, "command": ["sh", "-c", script], "volumeMounts": mounts}],
+        "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}],
+    }
+    for each in (obj("PersistentVolumeClaim", "data", spec=claim), obj("Pod", "database", spec=pod)):
+        first.kubectl("apply", "-f", "-", stdin=json.dumps(each))
+    first.kubectl("wait", "--for=condition=Ready", "pod/database", TIMEOUT)
+    archive = str(first.disk / "backup.tar.gz")
+    second.kajitori("backup", archive)
+    first.kubectl("create", "configmap", "too-late")
+
+    first.kajitori("down")
+    assert "other servers are still running" in first.kajitori("restore", archive, check=False)
+    second.kajitori("down")
+    first.renumber(21)
+    second.renumber(22)
+    assert "kajitori store rejoin" in first.kajitori("restore", archive)
+    first.kajitori("up", "--detach")
+    second.kajitori("store", "rejoin", first.address)
+    second.kajitori("up", "--detach", "--wait")
+
+    names = second.kubectl("get", "configmaps", "-o", "name").split()
+    assert ("configmap/afterwards" in names, "configmap/too-late" in names) == (True, False)
+    eventually(
+        lambda: first.kubectl("exec", "database", "--", "cat", "/data/log", check=False) == "started\nstarted\n",
+        "the pod has started again on its data",
+    )

@@ -1,4 +1,4 @@
-"""`kajitori backup` and `kajitori restore` keep a cluster's objects, keys, settings and record in one archive.
+"""Backup archives: `kajitori backup` saves a cluster's objects, keys, settings and record in one file.
 
 Images, logs and the data of volumes are not included.
 """
@@ -7,20 +7,17 @@ import os
 import shutil
 import tarfile
 import tempfile
+import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import replace
 from pathlib import Path, PurePosixPath
 
 import apsw
 import click
 
-from kajitori.app import data_dir
-from kajitori.app.addresses import outside_addresses
-from kajitori.app.etcd.member import member_address
 from kajitori.app.failure import about_file
 from kajitori.app.layout import Layout
-from kajitori.app.record import ETCD, ClusterRecord, read_record, require_record, write_record
+from kajitori.app.record import ETCD, ClusterRecord, require_record
 from kajitori.cli.interface import CommandError
 from kajitori.storage.interface import StorageError
 from kajitori.storage.sqlite_file import open_reader, unavailable
@@ -39,7 +36,7 @@ def back_up(root: Path, archive: Path) -> None:
         raise CommandError(f"the cluster in {root} keeps its objects in memory, which cannot be backed up")
     if archive.exists():
         raise CommandError(f"{archive} already exists: choose another name, or remove it")
-    with _told(archive), _draft(archive) as draft:
+    with as_command_error(archive), _draft(archive) as draft:
         with tarfile.open(draft, "w:gz", compresslevel=_COMPRESSION) as file:
             for path in (layout.pki, layout.settings):
                 if path.exists():
@@ -55,38 +52,14 @@ def back_up(root: Path, archive: Path) -> None:
     click.echo(f"saved {root} in {archive} ({archive.stat().st_size / (1 << 20):.1f} MiB)", err=True)
 
 
-def restore(root: Path, archive: Path) -> None:
-    """Restore a cluster into an empty folder, where `kajitori up` can start it. Raises CommandError."""
-    layout = Layout(root)
-    if found := data_dir.entries(layout):
-        raise CommandError(
-            f"{root} is not empty (it has {found[0].name}): choose a new folder with --data-dir, or end the cluster "
-            f"there with `kajitori down --purge --data-dir {root}`"
-        )
-    with _told(root):
-        data_dir.make(layout, with_runtime=False)
-        try:
-            _unpack(layout, archive)
-            record = read_record(layout)
-            if record is None:
-                raise CommandError(f"{archive} is incomplete: it has no {layout.record.name}")
-            if record.machine_ip and record.machine_ip not in outside_addresses():
-                # The archive is from another machine, which had joined the cluster.
-                write_record(layout, replace(record, machine_ip=member_address(replace(record, machine_ip=""))))
-        except BaseException:
-            data_dir.remove(layout)
-            raise
-    click.echo(f"restored {archive} in {root}: start it with `kajitori up`", err=True)
-
-
-def _unpack(layout: Layout, archive: Path) -> None:
+def unpack(layout: Layout, archive: Path) -> None:
     """Extract only a cluster's plain files and folders, readable by their owner alone."""
     parts = (layout.pki.name, layout.settings.name, layout.store.name, layout.record.name)
     try:
         with tarfile.open(archive, "r:gz") as file:
             for member in file:
                 path = PurePosixPath(member.name)
-                if path.is_absolute() or ".." in path.parts or path.parts[0] not in parts:
+                if not path.parts or path.is_absolute() or ".." in path.parts or path.parts[0] not in parts:
                     raise CommandError(f"{archive} is not a backup of a cluster: it contains {member.name}")
                 target = layout.root / path
                 if member.isdir():
@@ -95,7 +68,7 @@ def _unpack(layout: Layout, archive: Path) -> None:
                     target.parent.mkdir(mode=0o700, exist_ok=True)
                     with open(target, "xb", opener=_private) as copy:
                         shutil.copyfileobj(content, copy, 1 << 20)
-    except (tarfile.TarError, EOFError) as error:
+    except (tarfile.TarError, EOFError, zlib.error) as error:
         raise CommandError(f"{archive} is not a backup, or is incomplete: {error}") from error
 
 
@@ -140,7 +113,8 @@ def _draft(archive: Path) -> Iterator[Path]:
 
 
 @contextmanager
-def _told(place: Path) -> Iterator[None]:
+def as_command_error(place: Path) -> Iterator[None]:
+    """Translate errors of files and stores."""
     try:
         yield
     except OSError as error:

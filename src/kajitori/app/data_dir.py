@@ -31,6 +31,11 @@ def entries(layout: Layout) -> list[Path]:
         raise CommandError(f"{layout.root} belongs to another user: run this as root (sudo)") from error
 
 
+def volume_directories(layout: Layout) -> list[Path]:
+    """The directories of this machine's PersistentVolumes. Raises CommandError."""
+    return entries(Layout(layout.volumes)) if layout.volumes.is_dir() else []
+
+
 def is_ours(layout: Layout) -> bool:
     """Whether a cluster was created here, even if its first `up` failed early."""
     return layout.record.exists() or (layout.pki / "ca.key").exists()
@@ -42,8 +47,11 @@ def has_run(layout: Layout) -> bool:
 
 
 def refuse_foreign(layout: Layout) -> None:
-    """Raises CommandError for a folder with files of other programs."""
-    if (found := entries(layout)) and not is_ours(layout):
+    """Raises CommandError for a folder with files of other programs. Volumes of an earlier cluster may be there."""
+    found = entries(layout)
+    if layout.volumes.is_dir() and all(path.name.startswith("pvc-") for path in volume_directories(layout)):
+        found.remove(layout.volumes)
+    if found and not is_ours(layout):
         raise CommandError(
             f"{layout.root} is not empty (it has {found[0].name}) and is no data directory of Kajitori: "
             "choose an empty or new folder with --data-dir"
@@ -109,7 +117,7 @@ def _keep_to_oneself(folder: Path) -> None:
         ) from error
 
 
-def remove(layout: Layout, *, keep_record: bool = False) -> list[str]:
+def remove(layout: Layout, *, keep_record: bool = False, keep_volumes: bool = False) -> list[str]:
     """Delete Kajitori's files, and the folder if it is then empty. Returns the names of other files, which are kept.
 
     A file that cannot be deleted does not stop the deletion of the others, above all of keys. Raises CommandError for
@@ -118,7 +126,8 @@ def remove(layout: Layout, *, keep_record: bool = False) -> list[str]:
     shutil.rmtree(layout.runtime, ignore_errors=True)
     failures: list[OSError] = []
     for path in sorted(entries(layout), key=lambda path: _turn(layout, path)):
-        if layout.owns(path.name) and not (path == layout.record and (failures or keep_record)):
+        is_kept = (path == layout.record and (failures or keep_record)) or (path == layout.volumes and keep_volumes)
+        if layout.owns(path.name) and not is_kept:
             try:
                 _remove_entry(path)
             except OSError as error:
@@ -129,8 +138,8 @@ def remove(layout: Layout, *, keep_record: bool = False) -> list[str]:
             f"{first.filename} could not be removed ({first.strerror}): end what uses it (`fuser -vm {layout.root}`), "
             "then run this again"
         ) from first
-    left = [path.name for path in entries(layout) if path != layout.record]
-    if not left and not keep_record:
+    left = [path.name for path in entries(layout) if path not in (layout.record, layout.volumes)]
+    if not entries(layout) and not keep_record:
         _remove_folder(layout.root)
     return left
 

@@ -12,6 +12,7 @@ from pathlib import Path
 import click
 
 from kajitori.app import data_dir
+from kajitori.app.confirmation import confirm
 from kajitori.app.failure import one_line
 from kajitori.app.layout import Layout
 from kajitori.app.locks import host_is_free, is_running, lock_data_dir, supervisor_of
@@ -21,7 +22,7 @@ from kajitori.app.service_unit import Service
 from kajitori.cli.interface import CommandError
 
 
-def down(root: Path, purge: bool, *, force: bool = False) -> None:
+def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, keep_volumes: bool = False) -> None:
     layout = Layout(root)
     began = time.monotonic()
     if not data_dir.entries(layout) or not data_dir.is_ours(layout):
@@ -30,6 +31,8 @@ def down(root: Path, purge: bool, *, force: bool = False) -> None:
     nodes = sorted({*layout.node_folders(), *record.node_names})
     if nodes and os.geteuid() != 0:
         raise CommandError(f"the nodes of {root} can be stopped by root only: sudo kajitori down --data-dir {root}")
+    if purge and not keep_volumes:
+        _confirm_loss_of_volumes(layout, yes=yes)
     if purge and record.store == ETCD and record.control_plane:
         from kajitori.app.etcd.departure import leave
 
@@ -51,14 +54,26 @@ def down(root: Path, purge: bool, *, force: bool = False) -> None:
             from kajitori.app.nodes.leaving import delete_itself
 
             delete_itself(layout, record)
-        left = data_dir.remove(layout, keep_record=bool(failure)) if purge else []
+        left = data_dir.remove(layout, keep_record=bool(failure), keep_volumes=keep_volumes) if purge else []
     finally:
         os.close(held)
     if failure:
         raise CommandError(f"not everything of {root} could be stopped: {failure}; run this again")
     click.echo(f"{'removed' if purge else 'stopped'} {root} in {time.monotonic() - began:.1f} s", err=True)
+    if purge and layout.volumes.exists():
+        click.echo(f"kept the data of PersistentVolumes in {layout.volumes}", err=True)
     if left:
         click.echo(f"kept in {root}, because it is not Kajitori's: {', '.join(left)}", err=True)
+
+
+def _confirm_loss_of_volumes(layout: Layout, *, yes: bool) -> None:
+    # A purge removes only the link to a directory elsewhere.
+    if layout.volumes.is_symlink() or not data_dir.volume_directories(layout):
+        return
+    from kajitori.app.volume_data import describe_volumes
+
+    warning = "--purge deletes the data of these PersistentVolumes (--keep-volumes keeps it):"
+    confirm("\n  ".join((warning, *describe_volumes(layout))), "Delete this data?", yes=yes)
 
 
 def _record(layout: Layout) -> ClusterRecord:

@@ -53,7 +53,7 @@ class EtcdLayout:
 
 
 _NAMES = frozenset({"cluster", "lock", "supervisor", "kubeconfig", "pki", "store", "logs", "volumes"})
-_NAMES |= {"parts", "identities", "nodes", "settings", "servers", "etcd", "apiserver"}
+_NAMES |= {"parts", "identities", "nodes", "settings", "servers", "etcd", "apiserver", "restore", "before-restore"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,6 +99,15 @@ class Layout:
     def moved_store(self) -> Path:
         """The store from before its objects were moved to etcd."""
         return self.root / "store.db.moved"
+
+    @property
+    def restore_draft(self) -> Path:
+        """Where a backup is unpacked and checked before it replaces anything."""
+        return self.root / ".restore"
+
+    def before_restore(self, stamp: str) -> Path:
+        """The files that one restore has replaced."""
+        return self.root / f"before-restore.{stamp}"
 
     @property
     def etcd(self) -> EtcdLayout:

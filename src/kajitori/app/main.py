@@ -42,10 +42,10 @@ class Kajitori:
 
         run_part(part, options)
 
-    def down(self, data_dir: Path, purge: bool, *, force: bool) -> None:
+    def down(self, data_dir: Path, purge: bool, *, force: bool, yes: bool, keep_volumes: bool) -> None:
         from kajitori.app.down import down
 
-        down(data_dir, purge, force=force)
+        down(data_dir, purge, force=force, yes=yes, keep_volumes=keep_volumes)
 
     def restart(self, data_dir: Path) -> None:
         from kajitori.app.restart import restart
@@ -57,10 +57,10 @@ class Kajitori:
 
         back_up(data_dir, archive)
 
-    def restore(self, data_dir: Path, archive: Path) -> None:
-        from kajitori.app.backup import restore
+    def restore(self, data_dir: Path, archive: Path, *, force: bool, yes: bool) -> None:
+        from kajitori.app.restore import restore
 
-        restore(data_dir, archive)
+        restore(data_dir, archive, force=force, yes=yes)
 
     def node_add(self, data_dir: Path) -> None:
         from kajitori.app.nodes.changes import add_node
@@ -90,10 +90,10 @@ class Kajitori:
 
         return history(data_dir, kubeconfig, since, until, kinds)
 
-    def store_rejoin(self, data_dir: Path) -> None:
+    def store_rejoin(self, data_dir: Path, address: str) -> None:
         from kajitori.app.store_repair import rejoin
 
-        rejoin(data_dir)
+        rejoin(data_dir, address)
 
     def store_alone(self, data_dir: Path) -> None:
         from kajitori.app.store_repair import alone

@@ -3,45 +3,71 @@
 import asyncio
 import os
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 
 import click
 
+from kajitori.app.addresses import outside_addresses, own_address
+from kajitori.app.etcd.member import CLIENT_PORT, member_address
 from kajitori.app.etcd.membership import begin_anew, go_on_alone
+from kajitori.app.known_servers import read_servers, write_servers
 from kajitori.app.layout import Layout
 from kajitori.app.locks import lock_data_dir
 from kajitori.app.prepare import prepare
-from kajitori.app.record import ETCD, ClusterRecord, require_record
+from kajitori.app.record import ETCD, ClusterRecord, require_record, write_record
+from kajitori.app.switch.choice import remembered
 from kajitori.cli.interface import CommandError
+from kajitori.client.servers import host_and_port, is_address
+from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import SystemClock
+from kajitori.network.family import family_of
 
 _START = "start it with `kajitori up --detach --wait`"
 
 
-def rejoin(data_dir: Path) -> None:
-    layout, record = _server(data_dir)
-    held = lock_data_dir(layout)
-    try:
-        asyncio.run(begin_anew(layout, record, SystemClock()))
-    finally:
-        os.close(held)
+def rejoin(data_dir: Path, address: str = "") -> None:
+    """`address` is that of another server, with or without the port of its API."""
+    layout = Layout(data_dir)
+    host = host_and_port(address)[0] if is_address(address) and not _is_ipv6(address) else address.strip("[]")
+    with _stopped_server(layout, host) as record:
+        others = (with_port(host, CLIENT_PORT),) if host else ()
+        asyncio.run(begin_anew(layout, record, SystemClock(), others))
+        if host:
+            write_servers(layout.servers, remembered((with_port(host, record.port),), read_servers(layout.servers)))
     click.echo(f"this server takes the data from the others: {_START}", err=True)
 
 
+def _is_ipv6(address: str) -> bool:
+    return address.count(":") > 1 and not address.startswith("[")
+
+
 def alone(data_dir: Path) -> None:
-    layout, record = _server(data_dir)
-    held = lock_data_dir(layout)
-    try:
+    layout = Layout(data_dir)
+    with _stopped_server(layout) as record:
         revision = asyncio.run(go_on_alone(layout, record, SystemClock()))
-    finally:
-        os.close(held)
     click.echo(f"this server goes on alone from revision {revision}: {_START}", err=True)
 
 
-def _server(data_dir: Path) -> tuple[Layout, ClusterRecord]:
-    layout = Layout(data_dir)
+@contextmanager
+def _stopped_server(layout: Layout, other: str = "") -> Iterator[ClusterRecord]:
+    """Lock the data directory, and update the record and certificates to the address that this machine has now.
+    `other` is the host of another server."""
     record = require_record(layout)
     if record.store != ETCD or not record.control_plane:
-        raise CommandError(f"{data_dir} is no server with an etcd of the cluster's own, so there is nothing to repair")
-    prepare(layout, record, time.time())
-    return layout, record
+        raise CommandError(
+            f"{layout.root} is no server with an etcd of the cluster's own, so there is nothing to repair"
+        )
+    held = lock_data_dir(layout)
+    try:
+        if record.machine_ip and record.machine_ip not in outside_addresses():
+            family = family_of(record.machine_ip)
+            found = own_address(with_port(other, record.port), family) if other else ""
+            record = replace(record, machine_ip=found or member_address(replace(record, machine_ip="")))
+            write_record(layout, record)
+        prepare(layout, record, time.time())
+        yield record
+    finally:
+        os.close(held)

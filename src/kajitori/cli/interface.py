@@ -130,7 +130,7 @@ class Application(Protocol):
 
     def run_part(self, part: str, options: PartOptions) -> None: ...
 
-    def down(self, data_dir: Path, purge: bool, *, force: bool) -> None:
+    def down(self, data_dir: Path, purge: bool, *, force: bool, yes: bool, keep_volumes: bool) -> None:
         """Stop the cluster on this machine. `force` lets a server go without which the others cannot write."""
 
     def restart(self, data_dir: Path) -> None:
@@ -138,7 +138,7 @@ class Application(Protocol):
 
     def backup(self, data_dir: Path, archive: Path) -> None: ...
 
-    def restore(self, data_dir: Path, archive: Path) -> None: ...
+    def restore(self, data_dir: Path, archive: Path, *, force: bool, yes: bool) -> None: ...
 
     def node_add(self, data_dir: Path) -> None:
         """Add a node to the running cluster; returns when it is Ready."""
@@ -157,7 +157,7 @@ class Application(Protocol):
     ) -> Iterator[str]:
         """The changes of objects between two revisions."""
 
-    def store_rejoin(self, data_dir: Path) -> None:
+    def store_rejoin(self, data_dir: Path, address: str) -> None:
         """Replace this stopped server's etcd member by a new one that learns from the others."""
 
     def store_alone(self, data_dir: Path) -> None:

@@ -26,6 +26,7 @@ from kajitori.cli.shared_options import (
     output_option,
     part_names,
     tunnel_option,
+    yes_option,
 )
 from kajitori.cli.store_commands import add_store_commands
 from kajitori.cli.testing_commands import add_testing_commands
@@ -131,9 +132,14 @@ def build_cli(application: Application) -> click.Group:
     @data_dir_option
     @click.option("--purge", is_flag=True, help="Also delete data, containers, images and network.")
     @click.option("--force", is_flag=True, help="Purge a server even if the others then cannot go on.")
-    def down(data_dir: Path, purge: bool, force: bool) -> None:
-        """Stop everything that `up` started."""
-        application.down(data_dir, purge, force=force)
+    @click.option("--keep-volumes", is_flag=True, help="With --purge, keep the data of PersistentVolumes.")
+    @yes_option
+    def down(data_dir: Path, purge: bool, force: bool, keep_volumes: bool, yes: bool) -> None:
+        """Stop everything that `up` started.
+
+        --purge lists the PersistentVolumes that it deletes, and asks for confirmation on a terminal.
+        """
+        application.down(data_dir, purge, force=force, yes=yes, keep_volumes=keep_volumes)
 
     @cli.command()
     @data_dir_option
@@ -154,9 +160,11 @@ def build_cli(application: Application) -> click.Group:
     @cli.command()
     @data_dir_option
     @click.argument("archive", type=EXISTING_FILE)
-    def restore(data_dir: Path, archive: Path) -> None:
-        """Restore ARCHIVE into a new data directory, where `up` can start the cluster."""
-        application.restore(data_dir, archive)
+    @click.option("--force", is_flag=True, help="Replace a cluster whose CA differs from the backup's.")
+    @yes_option
+    def restore(data_dir: Path, archive: Path, force: bool, yes: bool) -> None:
+        """Restore ARCHIVE into a stopped cluster or a new data directory. Volumes and images are kept."""
+        application.restore(data_dir, archive, force=force, yes=yes)
 
     @cli.command()
     @data_dir_option

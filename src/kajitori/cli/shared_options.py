@@ -69,3 +69,6 @@ def part_names(_: click.Context, parameter: click.Parameter, value: str | None) 
 
 def absolute(_context: click.Context, _parameter: click.Parameter, value: str | None) -> str | None:
     return str(Path(value).absolute()) if value else value
+
+
+yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")

@@ -5,7 +5,7 @@ from pathlib import Path
 import click
 
 from kajitori.cli.interface import Application
-from kajitori.cli.shared_options import data_dir_option
+from kajitori.cli.shared_options import data_dir_option, yes_option
 
 
 def add_store_commands(cli: click.Group, application: Application) -> None:
@@ -15,16 +15,18 @@ def add_store_commands(cli: click.Group, application: Application) -> None:
 
     @store.command()
     @data_dir_option
-    def rejoin(data_dir: Path) -> None:
-        """Throw this server's data away and take it anew from the other servers.
+    @click.argument("address", default="")
+    def rejoin(data_dir: Path, address: str) -> None:
+        """Discard this server's etcd data and copy it from the other servers. Volumes are kept.
 
-        For a disk that is empty, damaged or older than the rest, and for a server that was removed.
+        Use it after `restore` or `store alone` on another server, for an empty, damaged or outdated disk, and for a
+        server that was removed. ADDRESS is that of a running server, if the known addresses have changed.
         """
-        application.store_rejoin(data_dir)
+        application.store_rejoin(data_dir, address)
 
     @store.command()
     @data_dir_option
-    @click.option("--yes", is_flag=True, help="Do not ask.")
+    @yes_option
     def alone(data_dir: Path, yes: bool) -> None:
         """Go on with this server alone, when most servers are lost for good.
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from kajitori.storage.etcd import EtcdStorage, offset_key
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.interface import CannotOpen, Record, Revision, Storage
-from kajitori.storage.sqlite_file import checksum, open_writer, unavailable
+from kajitori.storage.sqlite_file import checksum, open_writer, read_meta, unavailable
 
 PAGE = 1_000
 BATCH_BYTES, BATCH_RECORDS = 1 << 20, 100
@@ -67,6 +67,16 @@ async def copy_to_sqlite(source: Storage, path: Path) -> int:
         finally:
             connection.close()
     return count
+
+
+def skip_revisions(path: Path, count: int, at_least: Revision) -> None:
+    """Verify a SQLite file and move its revision ahead. Earlier ones count as compacted. Raises StorageError."""
+    connection = open_writer(path)
+    try:
+        with unavailable(path):
+            connection.execute(_META, (max(read_meta(connection)["revision"] + count, at_least),))
+    finally:
+        connection.close()
 
 
 _HISTORY = "INSERT INTO history (revision, key, created, previous, value, checksum) VALUES (?, ?, ?, 0, ?, ?)"

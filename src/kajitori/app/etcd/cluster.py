@@ -1,11 +1,20 @@
 """Asks the members of the cluster's own etcd about one another, and keeps a copied one from taking part."""
 
+import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager, suppress
 
 import grpc.aio
 
-from kajitori.app.etcd.member import CLIENT_PORT, LOOPBACK, known_members, member_address, member_name, store_url
+from kajitori.app.etcd.member import (
+    CLIENT_PORT,
+    LOOPBACK,
+    known_members,
+    member_address,
+    member_name,
+    peer_url,
+    store_url,
+)
 from kajitori.app.layout import Layout
 from kajitori.app.record import ClusterRecord
 from kajitori.cli.interface import CommandError
@@ -55,6 +64,29 @@ async def refuse_clone(layout: Layout, record: ClusterRecord, clock: Clock) -> N
             )
     layout.etcd.root.mkdir(mode=0o700, exist_ok=True)
     replace_file(layout.etcd.address, address.encode())
+
+
+async def refuse_superseded(layout: Layout, record: ClusterRecord, clock: Clock) -> None:
+    """Raises CommandError when another server runs the cluster without this one's member, as after a restore. Two
+    members with old data could otherwise form a quorum of their own."""
+    if not (layout.etcd.data / "member").exists():
+        return
+    name, own_url = member_name(record), peer_url(member_address(record))
+
+    async def goes_on_without(address: str) -> bool:
+        with suppress(CommandError):
+            async with cluster_at(layout, clock, [address]) as cluster:
+                if not (await cluster.status(Member(0, address, (), (address,)))).fault:
+                    return not any(each.name == name or own_url in each.peer_urls for each in await cluster.members())
+        return False
+
+    others = known_members(layout)[1:]
+    for address, without in zip(others, await asyncio.gather(*map(goes_on_without, others)), strict=True):
+        if without:
+            raise CommandError(
+                f"the cluster at {address} continues without this server, after a restore or its removal: run "
+                "`kajitori down`, `kajitori store rejoin` and `kajitori up` here"
+            )
 
 
 async def _member_at(layout: Layout, clock: Clock, host: str) -> Member | None:

@@ -18,7 +18,7 @@ from kajitori.app.layout import Layout
 from kajitori.app.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import Clock
-from kajitori.storage.etcd_cluster import EtcdCluster, Member
+from kajitori.storage.etcd_cluster import EtcdCluster, Member, MemberStatus
 from kajitori.storage.interface import StorageError
 
 LEARNER_LIMIT_S, LOOK_S = 120.0, 0.5
@@ -116,28 +116,41 @@ async def remove_member(layout: Layout, clock: Clock, name: str, own_url: str = 
         return True
 
 
-async def begin_anew(layout: Layout, record: ClusterRecord, clock: Clock) -> None:
-    """Replace this server's member, whose data is lost, old or damaged, by one that learns everything from the others.
-    The cluster must be stopped on this machine."""
-    others = known_members(layout)[1:]
+async def begin_anew(layout: Layout, record: ClusterRecord, clock: Clock, others: Sequence[str] = ()) -> None:
+    """Replace this server's member, whose data is lost, old or damaged, by one that learns everything from the members
+    at these client addresses, or from the known ones. The cluster must be stopped on this machine."""
+    others = others or known_members(layout)[1:]
     if not others:
-        raise CommandError("this server knows no others that have the data: restore a backup with `kajitori restore`")
-    if not await _serving(layout, clock, others):
         raise CommandError(
-            f"the other servers ({', '.join(others)}) are no majority: start those that are down; if they are lost for "
-            "good, run `kajitori down`, `kajitori store alone` and `kajitori up` on the one with the newest data, then "
-            "this again"
+            "this server knows no others that have the data: name one with `kajitori store rejoin ADDRESS`, or restore "
+            "a backup with `kajitori restore`"
         )
-    await take_part(layout, record, clock, others)
+    if not (serving := await _serving(layout, clock, others)):
+        raise CommandError(
+            f"no etcd with a quorum responds at {', '.join(others)}: start the servers that are down, or name a new "
+            "address with `kajitori store rejoin ADDRESS`; if most servers are lost for good, run `kajitori down`, "
+            "`kajitori store alone` and `kajitori up` on the one with the newest data, then this again"
+        )
+    await take_part(layout, record, clock, serving)
+
+
+async def _statuses(layout: Layout, clock: Clock, others: Sequence[str]) -> dict[str, MemberStatus]:
+    if not others:
+        return {}
+    async with cluster_at(layout, clock, others) as cluster:
+        statuses = await cluster.statuses([Member(0, address, (), (address,)) for address in others])
+    return dict(zip(others, statuses, strict=True))
 
 
 async def _serving(layout: Layout, clock: Clock, others: Sequence[str]) -> list[str]:
     """The members at these client addresses that have a leader, and so take writes."""
-    if not others:
-        return []
-    async with cluster_at(layout, clock, others) as cluster:
-        statuses = await cluster.statuses([Member(0, address, (), (address,)) for address in others])
-    return [address for address, status in zip(others, statuses, strict=True) if not status.fault]
+    return [address for address, status in (await _statuses(layout, clock, others)).items() if not status.fault]
+
+
+async def running_members(layout: Layout, clock: Clock) -> list[str]:
+    """The client addresses of the other servers' members that run, with or without a quorum."""
+    statuses = await _statuses(layout, clock, known_members(layout)[1:])
+    return [address for address, status in statuses.items() if status.answers]
 
 
 async def go_on_alone(layout: Layout, record: ClusterRecord, clock: Clock) -> int:

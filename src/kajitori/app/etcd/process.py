@@ -6,7 +6,7 @@ import logging
 import signal
 from typing import Any
 
-from kajitori.app.etcd.cluster import refuse_clone
+from kajitori.app.etcd.cluster import refuse_clone, refuse_superseded
 from kajitori.app.etcd.member import CLIENT_PORT, LOOPBACK, METRICS_PORT, member_address, member_name, peer_url, program
 from kajitori.app.etcd.trust import note_trusted, turn_to_restart
 from kajitori.app.layout import Layout
@@ -97,6 +97,7 @@ async def run_etcd(options: PartOptions, stopping: asyncio.Event) -> None:
     layout = Layout(options.data_dir)
     record = require_record(layout)
     await refuse_clone(layout, record, SystemClock())
+    await refuse_superseded(layout, record, SystemClock())
     while await _run_once(layout, record, stopping):
         logger.info("etcd starts again, because an authority was given up that it trusted")
 

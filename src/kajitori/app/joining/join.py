@@ -97,7 +97,7 @@ def _refuse_other_cluster(layout: Layout, before: ClusterRecord | None, options:
     if before is None:
         data_dir.refuse_foreign(layout)
         return
-    remove = f"`kajitori down --purge --data-dir {layout.root}` removes it"
+    remove = f"`kajitori down --purge --keep-volumes --data-dir {layout.root}` removes it, except for its volumes"
     authority = layout.pki / "ca.crt"
     is_known = authority.exists() and options.ca in key_hashes(authority.read_bytes())
     if not before.joined_as:

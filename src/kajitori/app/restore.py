@@ -1,0 +1,178 @@
+"""`kajitori restore` puts a backup into a new data directory, or in place of a stopped cluster's objects.
+
+Volumes, images and logs are never touched. Replaced files are moved aside, not deleted.
+"""
+
+import asyncio
+import os
+import shutil
+import time
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+import click
+
+from kajitori.app import data_dir
+from kajitori.app.addresses import outside_addresses
+from kajitori.app.backup import as_command_error, unpack
+from kajitori.app.confirmation import confirm
+from kajitori.app.etcd.member import known_members, member_address
+from kajitori.app.etcd.membership import running_members
+from kajitori.app.etcd.move import RESTORED_SKIP
+from kajitori.app.layout import Layout
+from kajitori.app.locks import is_running, lock_data_dir
+from kajitori.app.processes import end_orphans
+from kajitori.app.record import ETCD, BrokenRecord, ClusterRecord, read_record, write_record
+from kajitori.cli.interface import CommandError
+from kajitori.kit.clock import SystemClock
+from kajitori.storage.copying import skip_revisions
+
+REVISIONS_PER_S = 10_000
+"""Revisions continue at this multiple of the time, so that each restore is ahead of all earlier ones."""
+_OF_THE_MACHINE = (
+    *("joined_as", "machine_ip", "second_machine_ip", "nodes", "vacant", "kubelet_config"),
+    *("port", "http_port", "https_port", "tls_san", "tunnel"),
+)
+"""Fields of the record that a restore in place keeps. The backup may be another server's, and volumes belong to the
+names of this machine's nodes."""
+_OWN_STORES = frozenset({"sqlite", ETCD})
+
+
+def restore(root: Path, archive: Path, *, force: bool = False, yes: bool = False) -> None:
+    """Prepare the data directory so that `kajitori up` starts the saved cluster. Raises CommandError."""
+    layout = Layout(root)
+    data_dir.refuse_foreign(layout)
+    in_place, existed = data_dir.is_ours(layout), root.exists()
+    present = _stopped_server(layout) if in_place else None
+    saved = Layout(layout.restore_draft)
+    with as_command_error(root):
+        data_dir.make(layout, with_runtime=False)
+        held = lock_data_dir(layout)
+        try:
+            record = _merged(_checked(saved, archive), present)
+            keeps_keys = _has_same_ca(layout, saved)
+            if in_place:
+                _confirm(layout, archive, other_ca=not keeps_keys, force=force, yes=yes)
+            others = _advice_for_others(layout, saved, keeps_keys=keeps_keys)
+            _install(layout, saved, record, in_place=in_place, keeps_keys=keeps_keys)
+        finally:
+            shutil.rmtree(saved.root, ignore_errors=True)
+            if not in_place:
+                layout.lock.unlink()
+            os.close(held)
+            if not existed and not data_dir.entries(layout):
+                root.rmdir()
+    click.echo(f"restored {archive} in {root}: start it with `kajitori up`{others}", err=True)
+
+
+def _stopped_server(layout: Layout) -> ClusterRecord | None:
+    """The present record; None if it is lost. Raises CommandError unless all servers are stopped."""
+    if is_running(layout):
+        raise CommandError(
+            f"the cluster in {layout.root} is running: stop every server with `kajitori down`, then run this again"
+        )
+    end_orphans(layout)
+    record = None
+    with suppress(BrokenRecord):
+        record = read_record(layout)
+    if record is not None and not record.control_plane:
+        raise CommandError(f"this machine is the worker {record.joined_as}: restore the backup on a server")
+    if running := asyncio.run(running_members(layout, SystemClock())):
+        raise CommandError(
+            f"other servers are still running ({', '.join(running)}) and would continue as a second cluster: stop them "
+            "with `kajitori down`, then run this again"
+        )
+    return record
+
+
+def _checked(saved: Layout, archive: Path) -> ClusterRecord:
+    """Unpack the archive and verify its store. Returns its record."""
+    shutil.rmtree(saved.root, ignore_errors=True)
+    saved.root.mkdir(mode=0o700)
+    unpack(saved, archive)
+    record = read_record(saved)
+    if record is None:
+        raise CommandError(f"{archive} is incomplete: it has no {saved.record.name}")
+    if record.store in _OWN_STORES and not saved.store.exists():
+        raise CommandError(f"{archive} is incomplete: it has no {saved.store.name}")
+    if saved.store.exists():
+        skip_revisions(saved.store, RESTORED_SKIP, int(time.time() * REVISIONS_PER_S))
+    return record
+
+
+def _merged(saved: ClusterRecord, present: ClusterRecord | None) -> ClusterRecord:
+    record = saved
+    if present is not None:
+        record = replace(saved, **{name: getattr(present, name) for name in _OF_THE_MACHINE})
+        if {saved.store, present.store} <= _OWN_STORES:
+            record = replace(record, store=present.store)
+    if record.machine_ip and record.machine_ip not in outside_addresses():
+        record = replace(record, machine_ip=member_address(replace(record, machine_ip="")))
+    return record
+
+
+def _has_same_ca(layout: Layout, saved: Layout) -> bool:
+    own, other = (_content(each.pki / "ca.key") for each in (layout, saved))
+    return own is not None and own == other
+
+
+def _content(path: Path) -> bytes | None:
+    return path.read_bytes() if path.is_file() else None
+
+
+def _confirm(layout: Layout, archive: Path, *, other_ca: bool, force: bool, yes: bool) -> None:
+    if other_ca and (layout.pki / "ca.key").exists() and not force:
+        raise CommandError(
+            f"{archive} has another CA than {layout.root}: it is a backup of another cluster, or older than a CA "
+            "rotation; --force restores it with its CA, and the other machines must then join again"
+        )
+    warning = f"This replaces all objects of the cluster in {layout.root} with those in {archive}. Volumes are kept."
+    confirm(warning, "Restore the backup?", yes=yes)
+
+
+def _advice_for_others(layout: Layout, saved: Layout, *, keeps_keys: bool) -> str:
+    if len(known_members(layout)) == 1:
+        return ""
+    then, join = "\nthen, on each other server:", "the join command that `kajitori token --control-plane` prints here"
+    if not keeps_keys:
+        return f"{then} `kajitori down --purge --force --keep-volumes`, and {join}"
+    if any(_content(path) != _content(layout.settings / path.name) for path in saved.settings.glob("*")):
+        return f"{then} {join}, because the backup has other files in {layout.settings}"
+    return f"{then} `kajitori store rejoin` and `kajitori up`"
+
+
+def _install(layout: Layout, saved: Layout, record: ClusterRecord, *, in_place: bool, keeps_keys: bool) -> None:
+    """With the same CA the present certificates stay: they are newer, and other servers may share an etcd CA that the
+    backup does not have yet."""
+    if in_place:
+        aside = Layout(layout.before_restore(f"{time.strftime('%Y%m%d-%H%M%S')}-{os.urandom(2).hex()}"))
+        aside.root.mkdir(mode=0o700)
+        if layout.record.exists():
+            shutil.copy2(layout.record, aside.record)
+        if layout.settings.exists():
+            shutil.copytree(layout.settings, aside.settings)
+        keys = () if keeps_keys else (layout.pki,)
+        replaced = (*layout.root.glob(f"{layout.store.name}*"), layout.etcd.root, *keys)
+        for path in filter(Path.exists, replaced):
+            shutil.move(path, aside.root / path.name)
+        click.echo(f"the replaced state is in {aside.root}; delete it when you no longer need it", err=True)
+    if saved.store.exists():
+        saved.store.replace(layout.store)
+    if saved.pki.exists():
+        _move_files(saved.pki, layout.pki, overwrite=not keeps_keys)
+    if saved.settings.exists():
+        _move_files(saved.settings, layout.settings, overwrite=True)
+    write_record(layout, record)
+
+
+def _move_files(source: Path, target: Path, *, overwrite: bool) -> None:
+    """Without `overwrite`, only a missing directory is restored: single keys would not fit the present ones."""
+    if not target.exists():
+        source.replace(target)
+        return
+    for path in source.iterdir():
+        if path.is_dir():
+            _move_files(path, target / path.name, overwrite=overwrite)
+        elif overwrite:
+            shutil.move(path, target / path.name)
