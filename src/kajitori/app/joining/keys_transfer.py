@@ -18,7 +18,7 @@ from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from kajitori.api.core import SECRET
-from kajitori.api.errors import NotFound
+from kajitori.api.errors import Forbidden, NotFound
 from kajitori.api.meta import Object, name_of, uid_of
 from kajitori.api.rbac import ROLE, ROLE_BINDING
 from kajitori.apiserver.authn.pki_files import write_secret
@@ -121,7 +121,7 @@ async def fetch(client: Client, token: str, key: str) -> ServerKeys:
     """`client` has the bootstrap token. Raises CommandError, StatusError, Disconnected."""
     try:
         found = await client.get(SECRET, _secret_name(token.partition(".")[0]), NAMESPACE)
-    except NotFound as error:
+    except (Forbidden, NotFound) as error:
         raise CommandError(
             "this token is not for servers, or is too old: run `kajitori token --control-plane` on a server"
         ) from error
