@@ -1,12 +1,16 @@
 """A machine becomes a node by one printed line, and leaves again."""
 
+import base64
 import json
 import os
 from collections.abc import Iterator
 
 import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
 from machines import Laboratory, laboratory
-from real_cluster import eventually
+from real_cluster import TIMEOUT, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
@@ -46,6 +50,30 @@ def test_the_name_of_a_living_machine_is_refused_and_nothing_is_left(machines: L
     refused = machines["a3"].run("kajitori", *line, "--name", "a2", check=False)
     assert (refused.returncode, "another machine is the node a2" in refused.stderr) == (1, True)
     assert machines["a3"].run("ls", "/var/lib/kajitori").stdout == ""
+
+
+def test_the_server_gives_a_token_no_certificate_of_a_live_node(machines: Laboratory) -> None:
+    _, _, server, _, token, *_ = machines["a1"].run("kajitori", "token").stdout.split()
+    kubectl = ("kubectl", f"--server=https://{server}", f"--token={token}", "--insecure-skip-tls-verify")
+    key = ec.generate_private_key(ec.SECP256R1())
+    for node, outcome in (("a2", "Denied"), ("node-1", "Denied"), ("a3", "Approved")):
+        subject = x509.Name.from_rfc4514_string(f"CN=system:node:{node},O=system:nodes")
+        request = x509.CertificateSigningRequestBuilder(subject).sign(key, hashes.SHA256())
+        spec = {
+            "request": base64.b64encode(request.public_bytes(serialization.Encoding.PEM)).decode(),
+            "signerName": "kubernetes.io/kube-apiserver-client-kubelet",
+            "usages": ["digital signature", "client auth"],
+        }
+        kind = {"apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest"}
+        document = json.dumps({**kind, "metadata": {"name": node}, "spec": spec})
+        machines["a3"].run(*kubectl, "create", "--validate=false", "-f", "-", stdin=document)
+        machines["a1"].kubectl("wait", f"--for=condition={outcome}", f"csr/{node}", TIMEOUT)
+
+
+def test_a_node_joins_again_while_it_still_counts_as_alive(machines: Laboratory) -> None:
+    machines["a2"].kajitori("down")
+    line = machines["a1"].run("kajitori", "token").stdout.split()
+    assert "waiting up to" not in machines["a2"].run(*line, "--detach", "--wait").stderr
 
 
 def test_a_node_removed_on_a_server_stops_and_needs_a_new_line(machines: Laboratory) -> None:

@@ -42,6 +42,7 @@ from kajitori.apiserver.authz.escalation import BindingHooks, RoleHooks
 from kajitori.apiserver.authz.ingress import IngressAuthorizer
 from kajitori.apiserver.authz.node import NodeAuthorizer
 from kajitori.apiserver.authz.node_graph import NodeGraph
+from kajitori.apiserver.authz.node_removal import NodeRemovalHooks
 from kajitori.apiserver.authz.policy_parameters import BINDINGS, POLICIES, PolicyBindingHooks, PolicyHooks
 from kajitori.apiserver.authz.rbac import RbacAuthorizer
 from kajitori.apiserver.authz.settings import NODE, PARTS, RBAC, AuthorizationSettings
@@ -239,7 +240,8 @@ def build(
     webhooks = WebhookCaller(objects, endpoints, clock)
     custom = definitions.CustomResourceDefinitions(objects, registry, clock, webhooks.call, rng)
     around = Surroundings(objects, authorizer, registry, Versions(registry), clock)
-    plugins = default_plugins(around, ledger, webhooks, rng, config.plugin_settings)
+    node_ranges = config.joining.node_network.split(",") if config.joining else ()
+    plugins = default_plugins(around, ledger, webhooks, rng, config.plugin_settings, node_ranges)
     more = () if config.allow_privileged else (PrivilegedContainers(),)
     plugins = plugins.configured(config.plugins_on, config.plugins_off, more)
     for resource in (NODE_METRICS, POD_METRICS):
@@ -294,6 +296,7 @@ def build(
             (_TEMPLATE.group, _TEMPLATE.plural): [TemplateHooks(objects)],
             (core.SERVICE.group, core.SERVICE.plural): [services],
             (definitions.CRD.group, definitions.CRD.plural): [custom],
+            (core.NODE.group, core.NODE.plural): [NodeRemovalHooks(authorizer)],
             (_CSR.group, _CSR.plural): [SigningRequestHooks()],
         },
         server_address=with_port(config.advertised_address, config.port),

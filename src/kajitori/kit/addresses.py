@@ -1,9 +1,12 @@
 """Addresses of either family."""
 
-from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address
+from collections.abc import Iterable
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 
 Address = IPv4Address | IPv6Address
 Network = IPv4Network | IPv6Network
+
+LOOPBACK_RANGES = ("127.0.0.0/8", "::1/128")
 
 GRPC_DIRECT = ("grpc.enable_http_proxy", 0)
 """An option for every gRPC channel. Without it, the library reaches even addresses within the cluster through the proxy
@@ -23,3 +26,12 @@ def plain(text: str) -> str:
     except ValueError:
         return text
     return str(getattr(address, "ipv4_mapped", None) or address)
+
+
+def is_within(address: str, ranges: Iterable[str]) -> bool:
+    """Whether one of the CIDR ranges contains the address; False for text that is no address."""
+    try:
+        found = ip_address(plain(address))
+    except ValueError:
+        return False
+    return any(found in ip_network(each) for each in ranges)

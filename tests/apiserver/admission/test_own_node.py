@@ -4,7 +4,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from world import World, within
+from world import World, binding, within
+
+from kajitori.apiserver.admission import machine_addresses
 
 ADDRESS = "kajitori.io/machine-ip"
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices"
@@ -103,3 +105,30 @@ def test_an_address_that_an_administrator_gave_stays(tmp_path: Path) -> None:
         assert (await world.ask("node-1", "PATCH", "/api/v1/nodes/node-1", change, patch=True)).status == 200
 
     within(tmp_path, scenario)
+
+
+@pytest.mark.parametrize(("who", "status"), [("node-1", 403), ("user", 403), ("root", 200)])
+def test_only_administrators_mark_a_node_for_removal(tmp_path: Path, who: str, status: int) -> None:
+    async def scenario(world: World) -> None:
+        rbac = "/apis/rbac.authorization.k8s.io/v1"
+        rule = {"verbs": ["patch", "delete"], "apiGroups": [""], "resources": ["nodes", "nodes/status"]}
+        await world.make(f"{rbac}/clusterroles", {"metadata": {"name": "agent"}, "rules": [rule]})
+        await world.make(f"{rbac}/clusterrolebindings", binding("agent", "user", "agent"))
+        await world.clock.settle()
+        for path in ("/api/v1/nodes/node-1", "/api/v1/nodes/node-1/status"):
+            for value, wanted in (("asked", status), ("agreed", 200)):
+                change = {"metadata": {"annotations": {"kajitori.io/removed": value}}}
+                assert (await world.ask(who, "PATCH", path, change, patch=True)).status == wanted
+
+    within(tmp_path, scenario)
+
+
+@pytest.mark.parametrize(("peer", "allowed"), [("192.0.2.7", False), ("127.0.0.1", True), ("10.89.0.2", True)])
+def test_only_its_own_nodes_name_the_address_of_the_server(
+    monkeypatch: pytest.MonkeyPatch, peer: str, allowed: bool
+) -> None:
+    own = ("192.0.2.1", "2001:db8::1")
+    monkeypatch.setattr(machine_addresses, "_is_here", own.__contains__)
+    for named in (own[0], f"{peer},{own[1]}"):
+        node = {"metadata": {"annotations": {ADDRESS: named}}}
+        assert (machine_addresses.unseen_address(node, None, peer, ["10.89.0.0/24"]) == "") is allowed

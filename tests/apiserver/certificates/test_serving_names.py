@@ -69,3 +69,12 @@ def test_a_node_keeps_no_other_one_from_the_address_where_that_is_seen() -> None
     assert not are_own_names(names[1:], "greedy", [*NODES, greedy, there], SERVER, seen="192.0.2.7")
     server = [x509.IPAddress(ip_address("10.96.0.1"))]
     assert not are_own_names(server, "worker", NODES, SERVER, seen="10.96.0.1")
+
+
+@pytest.mark.parametrize(
+    ("name", "allowed"), [("worker", True), ("first-host", False), ("Kubernetes", False), ("*.default.svc", False)]
+)
+def test_a_node_name_cannot_stand_for_a_server(name: str, allowed: bool) -> None:
+    labels = {"kubernetes.io/hostname": "First-Host"}
+    described = {"annotations": {"kajitori.io/server": "192.0.2.1:6443"}, "labels": labels}
+    assert are_own_names([x509.DNSName(name)], name, [], b"", [{"metadata": described}]) is allowed

@@ -12,7 +12,10 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from kajitori.api.coordination import LEASE
+from kajitori.api.core import NODE
 from kajitori.api.meta import condition_is
+from kajitori.api.times import micro_timestamp
 from kajitori.apiserver.authn import pki
 from kajitori.apiserver.certificates.signer import (
     CLIENT,
@@ -235,3 +238,46 @@ def test_what_others_settled_meanwhile_stays(approved: bool) -> None:
     assert found is not None
     assert found["status"].get("certificate", "first") == "first"
     assert not condition_is(found, "Approved")
+
+
+class TokensMayJoin(NodesMayRenew):
+    def authorize(self, attributes: Attributes) -> tuple[Verdict, str]:
+        joins = attributes.subresource == "nodeclient" and "system:bootstrappers" in attributes.user.groups
+        return (Verdict.ALLOW, "") if joins or attributes.user.name == "admin" else super().authorize(attributes)
+
+
+TOKEN = {"username": "system:bootstrap:abcdef", "groups": ["system:bootstrappers"]}
+SERVER = {"labels": {"node-role.kubernetes.io/control-plane": ""}}
+
+
+@pytest.mark.parametrize(
+    ("requester", "ready", "renewed_ago_s", "metadata", "reason"),
+    [
+        (TOKEN, "True", 600, {}, "NodeIsAlive"),
+        (TOKEN, "False", 5, {}, "NodeIsAlive"),
+        (TOKEN, "Unknown", 600, {}, "AutoApproved"),
+        (TOKEN, "Unknown", 600, SERVER, "NodeIsServer"),
+        (TOKEN, "Unknown", 600, {"annotations": {"kajitori.io/machine-ip": "192.0.2.1"}}, "NodeIsServer"),
+        (TOKEN, "True", 5, {"name": "other"}, "AutoApproved"),
+        ({}, "True", 5, {}, "AutoApproved"),
+        ({"username": "admin", "groups": []}, "True", 5, {}, "AutoApproved"),
+    ],
+)
+def test_a_token_gets_the_name_of_no_live_node_and_no_server(
+    requester: dict[str, Any], ready: str, renewed_ago_s: int, metadata: dict[str, Any], reason: str
+) -> None:
+    clock = VirtualClock()
+    objects, authority = FakeObjects(clock.now()), pki.create_authority("kubernetes", clock.now())
+    conditions = [{"type": "Ready", "status": ready}]
+    objects.put(NODE, {"metadata": {"name": "n1", **metadata}, "status": {"conditions": conditions}})
+    renewed = {"renewTime": micro_timestamp(clock.now() - renewed_ago_s), "leaseDurationSeconds": 40}
+    objects.put(LEASE, {"metadata": {"name": "n1", "namespace": "kube-node-lease"}, "spec": renewed})
+    at = {"kajitori.io/server": "192.0.2.1:6443"}
+    objects.put(LEASE, {"metadata": {"name": "apiserver-1", "namespace": "kube-system", "annotations": at}, "spec": {}})
+    csr = request(KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=False)
+    objects.put(CSR, {**csr, "spec": csr["spec"] | requester})
+    settled(objects, clock, CertificateSigner(objects, TokensMayJoin(), lambda: authority, clock).run)
+    found = objects.cached(CSR, "r")
+    assert found is not None
+    assert [condition["reason"] for condition in found["status"]["conditions"]] == [reason]
+    assert ("certificate" in found["status"]) is (reason == "AutoApproved")

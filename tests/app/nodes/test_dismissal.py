@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from kajitori.api.core import NODE
+from kajitori.api.machines import AGREED, REMOVED
 from kajitori.app.layout import Layout
 from kajitori.app.nodes import dismissal
 from kajitori.app.prepare import prepare
@@ -26,7 +27,7 @@ def test_a_removed_server_does_not_come_back_by_itself(tmp_path: Path, monkeypat
             await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "second"}})
             await dismissal.leave(layout, plane.client, "second")
             node = await plane.client.get(NODE, "second")
-            assert node["metadata"]["annotations"][dismissal.REMOVED] == dismissal.AGREED
+            assert node["metadata"]["annotations"][REMOVED] == AGREED
 
     asyncio.run(main())
     assert not [path.name for path in layout.pki.rglob("*ca.key")]

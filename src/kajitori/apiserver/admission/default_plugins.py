@@ -1,6 +1,7 @@
 """All plugins in upstream's order, and those that are disabled by default."""
 
 import random
+from collections.abc import Sequence
 
 from kajitori.apiserver.admission.always import AlwaysAdmit, AlwaysDeny
 from kajitori.apiserver.admission.assigned_pods import PodResizeValidator, PodTopologyLabels
@@ -64,8 +65,12 @@ def default_plugins(
     webhooks: Caller,
     rng: random.Random,
     settings: PluginSettings | None = None,
+    node_ranges: Sequence[str] = (),
 ) -> Chain:
-    """Makes the chain. Raises BadConfiguration for invalid settings."""
+    """Makes the chain. `node_ranges` are the addresses of the first machine's nodes.
+
+    Raises BadConfiguration for invalid settings.
+    """
     settings = settings or PluginSettings()
     objects, authorizer, clock = around.objects, around.authorizer, around.clock
     images = []
@@ -84,7 +89,7 @@ def default_plugins(
             LimitPodHardAntiAffinityTopology(),
             LimitRanger(objects),
             ServiceAccount(objects, clock, rng),
-            NodeRestriction(objects),
+            NodeRestriction(objects, node_ranges),
             TaintNodesByCondition(),
             AlwaysPullImages(),
             *images,

@@ -5,23 +5,30 @@ that machine.
 """
 
 import socket
+from collections.abc import Sequence
 from ipaddress import ip_address
 
 from kajitori.api.machines import machine_addresses
 from kajitori.api.meta import Object
-from kajitori.kit.addresses import plain
+from kajitori.kit.addresses import LOOPBACK_RANGES, is_within, plain
 
 
-def unseen_address(new: Object, old: Object | None, peer: str) -> str:
-    """The first new address that neither the connection came from nor this machine has; "" without one. `peer` is the
-    other end of the connection, "" for a request from within this process.
+def unseen_address(new: Object, old: Object | None, peer: str, node_ranges: Sequence[str] = ()) -> str:
+    """The first new address that the node has not proven; "" without one. `peer` is the other end of the connection,
+    "" for a request from within this process. Nodes of this machine connect from its addresses or from `node_ranges`.
 
     A machine's address of the other family cannot be seen by the same connection. A single one is believed beside one
-    that is seen."""
+    that is seen, unless it is this machine's."""
     named, before = _addresses(new), _addresses(old) if old else frozenset()
-    new_ones = sorted(named - before) if peer else []
-    known = {plain(peer), _other_family(named, plain(peer))}
-    return next((each for each in new_ones if each not in known and not _is_here(each)), "")
+    seen = plain(peer)
+    for address in sorted(named - before - {seen}) if peer else ():
+        if not (_is_local(seen, node_ranges) if _is_here(address) else address == _other_family(named, seen)):
+            return address
+    return ""
+
+
+def _is_local(peer: str, node_ranges: Sequence[str]) -> bool:
+    return _is_here(peer) or is_within(peer, (*LOOPBACK_RANGES, *node_ranges))
 
 
 def _addresses(node: Object) -> frozenset[str]:

@@ -1,5 +1,7 @@
 """TaintNodesByCondition and NodeRestriction: the initial taint of nodes, and limits for what nodes may write."""
 
+from collections.abc import Sequence
+
 from kajitori.api import core, local_path
 from kajitori.api.errors import NotFound
 from kajitori.api.machines import MACHINE_IP
@@ -80,8 +82,9 @@ class NodeRestriction(Plugin):
         (PODS, _NODES, _LEASES, _CSI_NODES, _VOLUMES, _PERSISTENT_CLAIMS, _SLICES, _SIGNING_REQUESTS, _ENDPOINT_SLICES)
     )
 
-    def __init__(self, objects: Objects) -> None:
+    def __init__(self, objects: Objects, node_ranges: Sequence[str] = ()) -> None:
         self._objects = objects
+        self._node_ranges = node_ranges
         self._checks = {
             PODS: self._pod,
             _NODES: self._node,
@@ -163,7 +166,7 @@ class NodeRestriction(Plugin):
     def _node(self, request: AdmissionRequest, node: str) -> None:
         if request.name != node and name_of(request.object or request.old or {"metadata": {}}) != node:
             raise refusal(request, f'node "{node}" is not allowed to modify node "{request.name}"')
-        if request.object is not None and (address := unseen_address(request.object, request.old, request.peer)):
+        if request.object and (address := unseen_address(request.object, request.old, request.peer, self._node_ranges)):
             why = f"connected from {request.peer}: it may name that one, and an administrator any in {MACHINE_IP}"
             raise refusal(request, f'node "{node}" is not at {address}, but {why}')
         if request.operation is Operation.CREATE:

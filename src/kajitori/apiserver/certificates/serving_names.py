@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable
 
 from cryptography import x509
 
+from kajitori.api.formats import subdomain_errors
 from kajitori.api.machines import CONTROL_PLANE_LABEL, machine_addresses
 from kajitori.api.meta import Object, annotations_of, labels_of, name_of
 from kajitori.apiserver.authn.pki import names_of
@@ -30,11 +31,16 @@ def are_own_names(
     certificate from its own machine."""
     if any(name_of(each) == node and CONTROL_PLANE_LABEL in labels_of(each) for each in nodes):
         return False
+    # TLS clients ignore letter case and expand wildcards, so only a valid node name is safe to compare.
+    if any(subdomain_errors(node)):
+        return False
     taken = {_text(name) for name in names_of(x509.load_pem_x509_certificate(server))} if server else set()
     others = [each for each in nodes if name_of(each) != node]
     taken |= {plain(address) for each in others for address in _listed(each)} - {plain(seen)}
     taken |= {plain(address) for each in others for address in machine_addresses(each)}
-    taken |= {plain(host_and_port(at)[0]) for each in leases if is_address(at := annotations_of(each).get(SERVER, ""))}
+    for lease in leases:
+        if is_address(at := annotations_of(lease).get(SERVER, "")):
+            taken |= {plain(host_and_port(at)[0]), labels_of(lease).get("kubernetes.io/hostname", "").lower()}
     return all(
         _text(name) not in taken
         and (isinstance(name, x509.IPAddress) or (isinstance(name, x509.DNSName) and name.value == node))
@@ -43,7 +49,7 @@ def are_own_names(
 
 
 def _text(name: x509.GeneralName) -> str:
-    return plain(str(name.value))
+    return plain(str(name.value)).lower()
 
 
 def _listed(node: Object) -> Iterable[str]:

@@ -20,6 +20,7 @@ from kajitori.api.machines import SEEN_AT
 from kajitori.api.meta import Object, annotations_of, condition_is, name_of, set_condition
 from kajitori.api.times import timestamp
 from kajitori.apiserver.authn.pki import Pair, names_of
+from kajitori.apiserver.certificates.node_names import Denial, denial_for
 from kajitori.apiserver.certificates.serving_names import are_own_names
 from kajitori.apiserver.requests.interfaces import Attributes, Authorizer, Objects, User, Verdict, decided
 from kajitori.kit.backoff import Backoff
@@ -153,7 +154,20 @@ class CertificateSigner:
         if condition_is(request, "Approved"):
             await self._objects.update(CSR, name, "", self._signed)
         elif message := await self._approves_itself(request):
-            await self._objects.update(CSR, name, "", lambda found: self._approved(found, message))
+            denial = await self._takeover(request["spec"])
+            outcome = ("Denied", denial.reason, denial.message) if denial else ("Approved", "AutoApproved", message)
+            await self._objects.update(CSR, name, "", lambda found: self._decided(found, *outcome))
+
+    async def _takeover(self, spec: Object) -> Denial | None:
+        """Such a request is denied, not left pending: it must not succeed when the node reboots one day. The node
+        itself is exempt, and so are users who could approve the request anyway."""
+        user, wanted = _requester(spec), _common_name(_parsed(spec))
+        if wanted == user.name and _NODES in user.groups:
+            return None
+        approval = Attributes(user, "approve", CSR.group, "v1", "signers", name=spec["signerName"])
+        if (await decided(self._authorizer, approval))[0] is Verdict.ALLOW:
+            return None
+        return denial_for(self._objects, wanted.removeprefix(_NODE), self._clock.now())
 
     def _signed(self, request: Object) -> Object:
         if _is_settled(request):
@@ -184,8 +198,7 @@ class CertificateSigner:
             check_request(parsed, spec)
         except Refused:
             return ""
-        extra = {key: tuple(values) for key, values in (spec.get("extra") or {}).items()}
-        user = User(spec.get("username", ""), tuple(spec.get("groups") or ()), spec.get("uid", ""), extra)
+        user = _requester(spec)
         itself = _common_name(parsed) == user.name
         if spec["signerName"] == KUBELET_SERVING:
             if not itself or _NODES not in user.groups:
@@ -200,15 +213,20 @@ class CertificateSigner:
                 return message
         return ""
 
-    def _approved(self, request: Object, message: str) -> Object:
-        if _is_settled(request):
+    def _decided(self, request: Object, kind: str, reason: str, message: str) -> Object:
+        if _is_settled(request) or condition_is(request, "Approved"):
             return request
         status = dict(request.get("status") or {})
         conditions = status["conditions"] = list(status.get("conditions") or ())
         now = timestamp(self._clock.now())
-        approved = {"type": "Approved", "status": "True", "reason": "AutoApproved", "message": message}
-        set_condition(conditions, {**approved, "lastUpdateTime": now}, now)
+        decision = {"type": kind, "status": "True", "reason": reason, "message": message}
+        set_condition(conditions, {**decision, "lastUpdateTime": now}, now)
         return {**request, "status": status}
+
+
+def _requester(spec: Object) -> User:
+    extra = {key: tuple(values) for key, values in (spec.get("extra") or {}).items()}
+    return User(spec.get("username", ""), tuple(spec.get("groups") or ()), spec.get("uid", ""), extra)
 
 
 def _is_settled(request: Object) -> bool:

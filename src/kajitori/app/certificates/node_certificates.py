@@ -11,6 +11,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from kajitori.api.certificates import CERTIFICATE_SIGNING_REQUEST
+from kajitori.api.machines import NODE_IS_ALIVE
 from kajitori.api.meta import Object, condition_of, name_of
 from kajitori.apiserver.authn.pki import Pair, key_pem
 from kajitori.cli.interface import CommandError
@@ -26,6 +27,10 @@ _SURE_NAMES = 2
 class Purpose:
     signer: str
     usages: tuple[str, ...]
+
+
+class NodeIsAlive(CommandError):
+    """The cluster considers the node of this name alive, so a token does not get its certificate."""
 
 
 CLIENT = Purpose("kubernetes.io/kube-apiserver-client-kubelet", ("digital signature", "client auth"))
@@ -87,7 +92,8 @@ async def _certificate(client: Client, request: str, clock: Clock) -> bytes:
             return base64.b64decode(certificate)
         for refusal in ("Denied", "Failed"):
             if condition := condition_of(found, refusal):
-                raise CommandError(f"the cluster does not sign a certificate: {condition.get('message') or refusal}")
+                error = NodeIsAlive if condition.get("reason") == NODE_IS_ALIVE else CommandError
+                raise error(f"the cluster does not sign a certificate: {condition.get('message') or refusal}")
         if clock.monotonic() > until_s:
             raise CommandError(
                 f"nobody approved the signing request {request} within {PATIENCE_S:.0f} s. If a server or another node "

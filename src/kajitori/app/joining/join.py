@@ -7,18 +7,23 @@ is a function of its own, because a machine that joins as a server takes the sam
 import asyncio
 import re
 import socket
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TypeVar
 
+import click
+
 from kajitori.api.core import NODE
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.meta import condition_is
+from kajitori.apiserver.authn.pki import Pair
+from kajitori.apiserver.authn.pki_files import read_pair
 from kajitori.app import data_dir
 from kajitori.app.addresses import own_address, second_address
 from kajitori.app.certificates.machine_identity import Identity, write_identity
-from kajitori.app.certificates.node_certificates import CLIENT, SERVING, signed_pair
+from kajitori.app.certificates.node_certificates import CLIENT, SERVING, NodeIsAlive, Purpose, signed_pair
 from kajitori.app.cluster_network import cluster_network
 from kajitori.app.failure import about_file
 from kajitori.app.joining.cluster_contact import (
@@ -40,6 +45,7 @@ from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.kit.clock import Clock, SystemClock
 
 T = TypeVar("T")
+DEATH_LIMIT_S, DEATH_LOOK_S = 90.0, 5.0
 _NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
 
@@ -58,7 +64,8 @@ def join(options: JoinOptions) -> None:
     clock = SystemClock()
 
     async def ask_identity(client: HttpClient, authority: bytes, record: ClusterRecord) -> Identity:
-        return await node_identity(client, options.server, authority, record, clock)
+        earlier = read_pair(layout.pki / "identities" / record.joined_as)
+        return await node_identity(client, options.server, authority, record, clock, earlier)
 
     record, identity = asyncio.run(introduce(layout, before, options, clock, ask_identity))
     data_dir.make(layout, with_runtime=True)
@@ -221,19 +228,39 @@ async def refuse_taken_name(client: Client, name: str) -> None:
         )
 
 
-async def node_identity(client: Client, server: str, authority: bytes, record: ClusterRecord, clock: Clock) -> Identity:
-    """Both certificates of the node. `client` may ask for a node's first certificate."""
-    name = record.joined_as
-    pair = await signed_pair(client, name, CLIENT, clock)
-    access = ClusterAccess(
-        server=f"https://{server}",
-        certificate_authority=authority,
-        client_certificate=pair.certificate,
-        client_key=pair.key,
-    )
-    itself = HttpClient(access, clock)
-    try:
-        serving = await signed_pair(itself, name, SERVING, clock, (name, *record.node_addresses(name)))
-    finally:
-        await itself.close()
-    return Identity(authority, pair, serving, (server,))
+async def node_identity(
+    client: Client, server: str, authority: bytes, record: ClusterRecord, clock: Clock, earlier: Pair | None = None
+) -> Identity:
+    """Both certificates of the node. `client` may ask for a node's first certificate. A machine that joins again proves
+    with its `earlier` certificate that it is this node, which may still count as alive."""
+    name, pair = record.joined_as, None
+
+    async def signed_as(identity: Pair, purpose: Purpose, names: Sequence[str] = ()) -> Pair:
+        access = ClusterAccess(
+            server=f"https://{server}",
+            certificate_authority=authority,
+            client_certificate=identity.certificate,
+            client_key=identity.key,
+        )
+        itself = HttpClient(access, clock)
+        try:
+            return await signed_pair(itself, name, purpose, clock, names)
+        finally:
+            await itself.close()
+
+    if earlier is not None:
+        with suppress(StatusError, Disconnected, OSError, ValueError):  # It has expired, is damaged or of a former CA.
+            pair = await signed_as(earlier, CLIENT)
+    pair = pair or await first_certificate(client, name, clock)
+    return Identity(authority, pair, await signed_as(pair, SERVING, (name, *record.node_addresses(name))), (server,))
+
+
+async def first_certificate(client: Client, name: str, clock: Clock) -> Pair:
+    """A node that has just stopped counts as alive for about a minute, which this waits for. Raises CommandError."""
+    for attempt in range(round(DEATH_LIMIT_S / DEATH_LOOK_S)):
+        with suppress(NodeIsAlive):
+            return await signed_pair(client, name, CLIENT, clock)
+        if not attempt:
+            click.echo(f"waiting up to {DEATH_LIMIT_S:.0f} s until the cluster sees that {name} has stopped", err=True)
+        await clock.sleep(DEATH_LOOK_S)
+    return await signed_pair(client, name, CLIENT, clock)

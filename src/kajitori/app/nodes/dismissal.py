@@ -11,6 +11,7 @@ import sys
 from dataclasses import replace
 
 from kajitori.api.core import NODE
+from kajitori.api.machines import AGREED, ASKED, REMOVED
 from kajitori.api.meta import Object, annotations_of
 from kajitori.app.layout import Layout
 from kajitori.app.prepare import NODE_PARTS, forget_authorities
@@ -18,9 +19,6 @@ from kajitori.app.processes import NOTIFY
 from kajitori.app.record import require_record, write_record
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, WatchEventType
-
-REMOVED = "kajitori.io/removed"
-ASKED, AGREED = "asked", "agreed"
 
 
 class Dismissed(Exception):

@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import cast
 
 from kajitori.client.servers import host_and_port
+from kajitori.kit.addresses import LOOPBACK_RANGES, is_within
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
 
@@ -26,7 +27,9 @@ logger = logging.getLogger(__name__)
 
 class Relay:
     """`choose` returns the server for a new connection as `HOST:PORT`, and may wait for one. `lost` is told of a server
-    that refused a connection or ended one."""
+    that refused a connection or ended one.
+
+    Only clients on the loopback or in `node_ranges` are served: API servers take the relay's address for theirs."""
 
     def __init__(
         self,
@@ -34,7 +37,9 @@ class Relay:
         lost: Callable[[str], None],
         clock: Clock,
         most: int = CONNECTIONS_MAX,
+        node_ranges: Sequence[str] = (),
     ) -> None:
+        self._clients = (*LOOPBACK_RANGES, *node_ranges)
         self._choose = choose
         self._lost = lost
         self._clock = clock
@@ -69,6 +74,9 @@ class Relay:
     # called by the connections
 
     def accept(self, near: "_Near") -> bool:
+        peer = near.transport.get_extra_info("peername") if near.transport else None
+        if not peer or not is_within(peer[0], self._clients):
+            return False
         if len(self._near) >= self._most:
             self._refused += 1
             if self._refused & (self._refused - 1) == 0:  # the first, and then ever fewer

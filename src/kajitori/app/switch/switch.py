@@ -229,7 +229,7 @@ async def run_switch(options: PartOptions, stopping: asyncio.Event) -> None:
 
     servers = KnownServers(access_of(options, record.node_names[0]), clock)
     switch = ServerSwitch(own, known, servers, clock, remember, alias=outside)
-    relay = Relay(switch.choose, switch.lost, clock)
+    relay = Relay(switch.choose, switch.lost, clock, node_ranges=[each.nodes for each in record.ranges])
     try:
         # The first machine's further nodes have a loopback of their own, and reach the machine by its address.
         await relay.listen((HOST,) if record.joined_as else (HOST, record.api_address), PORT)
