@@ -19,7 +19,7 @@ from kajitori.kit.clock import SystemClock
 from kajitori.storage import etcd_cluster
 from kajitori.storage.etcd import EtcdStorage
 from kajitori.storage.factory import open_storage
-from kajitori.storage.interface import Put, StorageError
+from kajitori.storage.interface import Conflict, Delete, Full, Put, StorageError
 
 pytestmark = [
     pytest.mark.e2e,
@@ -108,5 +108,28 @@ def test_a_full_database_takes_writes_again(tmp_path: Path, monkeypatch: pytest.
             await found.upkeep.look()
             await found.overwrite(1)
             assert not (await found.status()).fault
+
+    in_own_namespaces(main)
+
+
+def test_objects_can_be_deleted_from_a_full_database(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with server(tmp_path, f"--quota-backend-bytes={QUOTA_BYTES // 4}") as found:
+            store, written = found.store, dict[str, int]()
+            with pytest.raises(Full):
+                for number in range(QUOTA_BYTES // len(VALUE)):
+                    written[f"/{number}"] = await store.commit(Put(f"/{number}", VALUE))
+            await found.upkeep.look()
+            with pytest.raises(Full):
+                await found.overwrite(8)
+            before = await store.revision()
+            with pytest.raises(Conflict):
+                await store.commit(Delete("/0"), written["/1"])
+            for key, revision in written.items():
+                assert await store.commit(Delete(key), revision) == await store.revision()
+            events = await store.history("/", before, await store.revision(), 1000)
+            assert [event.key for event in events] == list(written)
+            await found.upkeep.look()
+            await found.overwrite(1)
 
     in_own_namespaces(main)

@@ -10,7 +10,7 @@ from kajitori.kit.clock import SystemClock
 from kajitori.storage.etcd import EtcdStorage
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_channel import EtcdAddress
-from kajitori.storage.interface import ABSENT, Conflict, Delete, Put, Unanswered
+from kajitori.storage.interface import ABSENT, Conflict, Delete, Put, TooLarge, Unanswered
 
 pytestmark = pytest.mark.e2e
 
@@ -97,3 +97,16 @@ def test_a_conflict_stays_a_conflict(scenario: Any) -> None:
         assert caught.value.current.value == b"1"
 
     scenario(True, test)
+
+
+@pytest.mark.parametrize("size_bytes", [1_700_000, 2_500_000])
+def test_a_value_that_is_too_large_is_rejected_at_once(etcd: Any, connected: Any, size_bytes: int) -> None:
+    async def main() -> None:
+        store = await connected(etcd.address)
+        before = await store.revision()
+        with pytest.raises(TooLarge, match="max-request-bytes"):
+            await store.commit(Put(A, b"x" * size_bytes))
+        assert await store.revision() == before, "the fence was not raised"
+        await store.close()
+
+    asyncio.run(main())

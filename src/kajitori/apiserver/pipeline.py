@@ -8,7 +8,14 @@ import uuid
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from typing import Any
 
-from kajitori.api.errors import BadRequest, InternalError, ServiceUnavailable, StatusError, Unauthorized
+from kajitori.api.errors import (
+    BadRequest,
+    InternalError,
+    RequestEntityTooLarge,
+    ServiceUnavailable,
+    StatusError,
+    Unauthorized,
+)
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
 from kajitori.apiserver.authz.impersonation import asks_to_impersonate, impersonated
@@ -23,7 +30,7 @@ from kajitori.apiserver.requests.responses import status_response, with_warnings
 from kajitori.apiserver.requests.timeout import check_timeout
 from kajitori.apiserver.requests.types import CONNECTION_TAKEN, Headers, Request, RequestContext, Response, Sender
 from kajitori.kit.clock import Clock
-from kajitori.storage.interface import Unanswered, Unavailable
+from kajitori.storage.interface import TooLarge, Unanswered, Unavailable
 
 log = logging.getLogger(__name__)
 
@@ -99,6 +106,8 @@ class Pipeline:
             response = await self._serve(request, info, resource, user, warnings)
         except StatusError as error:
             response = status_response(error, request.headers.get("accept", ""))
+        except TooLarge as error:
+            response = status_response(RequestEntityTooLarge(str(error)))
         except Unavailable as error:
             # A write that may have been done already must not be repeated blindly.
             retry = None if isinstance(error, Unanswered) else {"retryAfterSeconds": 1}

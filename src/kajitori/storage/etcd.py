@@ -241,15 +241,14 @@ class EtcdStorage:
     # watches
 
     async def _past(self, prefix: Key, after: Revision, until: Revision, limit: int) -> list[Event]:
-        """Read past events by watching all of our keys: the revision key, which every transaction writes last, shows
-        how far the watch has come."""
+        """Read past events by watching all of our keys, which show how far the watch has come. A transaction changes
+        one object, before the revision key."""
         ours, found = self._key(prefix or _SLASH), list[Event]()
         async with aclosing(self._watched(self._revision_key, self._end(""), after)) as events:
             async for event in events:
                 if event.kv.key.startswith(ours):
                     found.append(self._event(event))
-                done = event.kv.key == self._revision_key and event.kv.mod_revision + self._known_offset >= until
-                if done or len(found) >= limit:
+                if event.kv.mod_revision + self._known_offset >= until or len(found) >= limit:
                     return found
         raise self.calls.unreachable(self.calls.members.chosen, "the member ended the watch")
 

@@ -20,9 +20,11 @@ from kajitori.storage.etcd_leader import find_member
 from kajitori.storage.interface import (
     LATEST,
     Compacted,
+    Full,
     FutureRevision,
     Revision,
     StorageError,
+    TooLarge,
     Unanswered,
     Unavailable,
 )
@@ -42,6 +44,12 @@ _WITH_LEADER = (("hasleader", "true"),)
 # gRPC's errors for a request that etcd did not carry out: it refused the caller, or the request was never sent.
 _FORBIDDEN = (grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.PERMISSION_DENIED)
 _IMPOSSIBLE = (grpc.StatusCode.INVALID_ARGUMENT, grpc.StatusCode.FAILED_PRECONDITION, grpc.StatusCode.UNIMPLEMENTED)
+_REJECTED = (
+    *(grpc.StatusCode.RESOURCE_EXHAUSTED, grpc.StatusCode.OUT_OF_RANGE),
+    *(grpc.StatusCode.NOT_FOUND, grpc.StatusCode.ALREADY_EXISTS),
+)
+# The limit of etcd itself, and the slightly higher one of its gRPC server.
+_TOO_LARGE = ("request is too large", "larger than max")
 _NOT_SENT = (
     *("failed to connect to all addresses", "Connection refused", "no leader"),
     *("not supported for learner", "too many requests"),
@@ -145,6 +153,8 @@ class Calls:
         if "future revision" in details:
             found = await self.range(pb.RangeRequest(key=f"{self.prefix}.revision".encode()))
             return FutureRevision(at, found.header.revision)
+        if any(words in details for words in _TOO_LARGE):
+            return TooLarge(f"etcd {member}: {details}: make the object smaller, or raise etcd's --max-request-bytes")
         if error.code() in _IMPOSSIBLE:
             return Unavailable(f"etcd {member}: {details}")
         if error.code() in _FORBIDDEN:
@@ -152,9 +162,12 @@ class Calls:
                 f"etcd {member}: {details}: give a certificate of an etcd user who may use {self.prefix}"
             )
         if "database space exceeded" in details:
-            return Unavailable(
-                f"etcd {member}: its database is full: compact and defragment it, then `etcdctl alarm disarm`"
+            return Full(
+                f"etcd {member}: its database is full: delete objects; the embedded etcd then recovers by itself, an "
+                "external one needs compaction, defragmentation and `etcdctl alarm disarm`"
             )
+        if error.code() in _REJECTED:
+            return Unavailable(f"etcd {member}: {details or error.code().name}")
         return self.unreachable(member, details or error.code().name)
 
     def unreachable(self, member: str, reason: str) -> Unavailable:

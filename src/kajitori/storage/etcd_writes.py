@@ -9,6 +9,8 @@ member. To know for certain, every transaction has two additions:
 
 So a write without an answer raises the fence through another member, looks for its mark, and is repeated only if there
 is none.
+
+A full etcd takes no marks. A deletion then removes the mark instead, which makes etcd's own revision the store's.
 """
 
 import asyncio
@@ -23,7 +25,7 @@ import grpc.aio
 from kajitori.kit.clock import Clock, within
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_calls import SOON_S, Calls, Left
-from kajitori.storage.interface import ABSENT, Revision, Unanswered, Unavailable
+from kajitori.storage.interface import ABSENT, Full, Revision, Unanswered, Unavailable
 
 WRITE_LIMIT_S = 15.0
 """After this time a write without a known outcome is given up."""
@@ -86,6 +88,10 @@ class Writes:
                     raise Unavailable(_NOT_WRITTEN) from None
                 patience_s *= 2
                 continue
+            except Full:
+                if condition is None or not change.HasField("request_delete_range"):
+                    raise
+                return await self._delete_when_full(condition, change, key)
             except Unavailable:
                 refusals += 1
                 if self.calls.closed is not None or refusals >= len(self.calls.members.all):
@@ -100,6 +106,18 @@ class Writes:
             if raised == attempt.fence:
                 return ABSENT, there[0] if there else None
             self._fence = max(self._fence, raised)
+
+    async def _delete_when_full(
+        self, condition: pb.Compare, change: pb.RequestOp, key: bytes
+    ) -> tuple[Revision, pb.KeyValue | None]:
+        """Returns the same as `write`. A lost answer cannot be settled, so it raises Unanswered."""
+        unmark = pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=self._mark_key))
+        read = pb.RequestOp(request_range=pb.RangeRequest(key=key))
+        transaction = pb.TxnRequest(compare=[condition], success=[change, unmark], failure=[read])
+        answer = await self.calls.send("KV/Txn", transaction, pb.TxnResponse.FromString)
+        if answer.succeeded:
+            return int(answer.header.revision), None
+        return ABSENT, next(iter(answer.responses[0].response_range.kvs), None)
 
     def _transaction(
         self, condition: pb.Compare | None, change: pb.RequestOp, key: bytes, attempt: _Attempt
@@ -134,7 +152,7 @@ class Writes:
         fence = answer.header.revision
         self._fence = max(self._fence, fence)
         last = await self.calls.range(pb.RangeRequest(key=self._mark_key, revision=fence), SOON_S)
-        until = last.kvs[0].mod_revision if last.kvs else ABSENT
+        until = last.kvs[0].mod_revision if last.kvs else fence
         since = min(attempt.since for attempt in attempts.values())
         while since < until:
             since = await self._look_for(attempts, since, until)
@@ -142,9 +160,9 @@ class Writes:
             attempt.settled = True
 
     async def _look_for(self, attempts: dict[bytes, _Attempt], since: Revision, until: Revision) -> Revision:
-        """Read marks up to a revision; returns how far it came."""
+        """Read marks and fences up to a revision; returns how far it came."""
         try:
-            async with aclosing(self.calls.watched(self._mark_key, b"", since)) as responses:
+            async with aclosing(self.calls.watched(self._fence_key, self._mark_key + b"\0", since)) as responses:
                 async for response in responses:
                     if response.compact_revision:
                         # Attempts are younger than anything that is forgotten.

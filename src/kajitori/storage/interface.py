@@ -8,6 +8,8 @@ StorageError
   CannotOpen  in use by another process, of another format, damaged
   Unavailable  the store cannot serve now (disk full, lost quorum); nothing was written
     Unanswered  the store did not answer: the write may have been applied, or may yet be
+    Full        the store has reached its quota; deletions still succeed
+  TooLarge    the store will never take a value of this size
 
 Records, changes and events are never changed. They are not frozen, because a frozen dataclass takes four times as long
 to make, and every write makes several.
@@ -63,6 +65,14 @@ class Unavailable(StorageError):
 
 class Unanswered(Unavailable):
     """The store did not answer. The write may or may not have been applied; read the key to find out."""
+
+
+class Full(Unavailable):
+    """The store has reached its quota."""
+
+
+class TooLarge(StorageError):
+    """The value exceeds the store's limit for one request, so a retry cannot succeed."""
 
 
 @dataclass(slots=True)

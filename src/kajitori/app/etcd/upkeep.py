@@ -2,6 +2,7 @@
 much of its file is free."""
 
 import logging
+import math
 
 import grpc.aio
 
@@ -32,6 +33,8 @@ class Upkeep:
         self._cluster = EtcdCluster(store.calls)
         self._clock = clock
         self._written: tuple[str, ...] = ()
+        self._full_s = -math.inf
+        """When the database was last found full."""
         self._unborn_since_s: dict[int, float] = {}
         """When each member that has not started was first seen, by its id."""
 
@@ -104,7 +107,10 @@ class Upkeep:
         log.info("etcd's file had %d MiB, of which %d MiB were free", status.size_bytes >> 20, _free(status) >> 20)
 
     async def _make_room(self, own: Member) -> None:
-        await self._store.compact(await self._store.revision() - KEPT_WHEN_FULL)
+        # If the last attempt was not enough, objects that were deleted since then must not stay as old revisions.
+        now_s = self._clock.monotonic()
+        kept, self._full_s = 0 if now_s - self._full_s < TURN_S else KEPT_WHEN_FULL, now_s
+        await self._store.compact(await self._store.revision() - kept)
         await self._cluster.defragment(own)
         await self._cluster.disarm()
         log.warning("etcd's database was full: old revisions are forgotten; delete objects, or this happens again")
