@@ -3,7 +3,7 @@
 import asyncio
 import logging
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, nullcontext
 from pathlib import Path
 from typing import Any, cast
 
@@ -17,6 +17,7 @@ from kajitori.app.etcd.member import known_members, permit_birth, remember_membe
 from kajitori.app.etcd.move import forget_servers
 from kajitori.app.etcd.process import command, read_record
 from kajitori.app.etcd.upkeep import UNBORN_MAX_S, Upkeep
+from kajitori.app.etcd.versions import refuse_incompatible
 from kajitori.app.layout import Layout
 from kajitori.app.prepare import prepare
 from kajitori.app.record import ClusterRecord, require_record
@@ -257,3 +258,19 @@ def test_a_restored_cluster_does_not_know_the_servers_of_the_one_that_was_saved(
 )
 def test_records_keep_their_level(line: bytes, expected: tuple[int, str]) -> None:
     assert read_record(line) == expected
+
+
+@pytest.mark.parametrize(
+    ("own", "others", "joins"),
+    [
+        ("etcd Version: 3.4.23", ["3.5.16", ""], False),
+        ("etcd Version: 3.4.23", ["3.5.16", "3.4.30"], True),
+        ("etcd Version: 3.5.16", ["3.4.23"], True),
+        ("etcd Version: 3.6.1", ["3.4.23"], False),
+    ],
+)
+def test_an_etcd_joins_only_a_cluster_of_its_version_or_the_one_before(
+    own: str, others: list[str], joins: bool
+) -> None:
+    with nullcontext() if joins else pytest.raises(CommandError, match="install their version"):
+        refuse_incompatible(own, others)

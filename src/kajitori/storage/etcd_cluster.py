@@ -42,6 +42,7 @@ class MemberStatus:
     size_bytes: int = 0
     used_bytes: int = 0
     is_leader: bool = False
+    version: str = ""
 
     @property
     def answers(self) -> bool:
@@ -94,7 +95,8 @@ class EtcdCluster:
         except grpc.aio.AioRpcError as error:
             return MemberStatus(f"does not answer ({error.details() or error.code().name})")
         fault = "; ".join(found.errors) or ("" if found.leader else "has no leader")
-        return MemberStatus(fault, found.dbSize, found.dbSizeInUse, found.leader == found.header.member_id)
+        is_leader = found.leader == found.header.member_id
+        return MemberStatus(fault, found.dbSize, found.dbSizeInUse, is_leader, found.version)
 
     async def statuses(self, members: Sequence[Member]) -> tuple[MemberStatus, ...]:
         return tuple(await asyncio.gather(*map(self.status, members)))

@@ -1,8 +1,11 @@
 """Servers come and go: their etcd members join as learners, leave in order, are replaced, or go on alone."""
 
+import asyncio
 import shutil
 from collections.abc import Sequence
 from urllib.parse import urlsplit
+
+import click
 
 from kajitori.app.etcd.brief import brief_member
 from kajitori.app.etcd.cluster import cluster_at
@@ -14,6 +17,7 @@ from kajitori.app.etcd.member import (
     permit_birth,
     remember_members,
 )
+from kajitori.app.etcd.versions import installed_version, refuse_incompatible
 from kajitori.app.layout import Layout
 from kajitori.app.record import ClusterRecord
 from kajitori.cli.interface import CommandError
@@ -29,7 +33,10 @@ async def take_part(layout: Layout, record: ClusterRecord, clock: Clock, others:
     addresses. Its etcd may then start. Raises CommandError."""
     name, own_url = member_name(record), peer_url(member_address(record))
     async with cluster_at(layout, clock, others) as cluster:
-        for member in await cluster.members():
+        present = await cluster.members()
+        versions = [status.version for status in await cluster.statuses(present)]
+        refuse_incompatible(await asyncio.to_thread(installed_version), versions)
+        for member in present:
             if member.name == name or own_url in member.peer_urls:
                 await _remove_dead(cluster, member)
         added = await _add_learner(cluster, own_url, clock)
@@ -64,7 +71,7 @@ async def _remove_unborn(cluster: EtcdCluster) -> bool:
 
 
 async def _add_learner(cluster: EtcdCluster, own_url: str, clock: Clock) -> Member:
-    until_s = clock.monotonic() + LEARNER_LIMIT_S
+    until_s, is_reported = clock.monotonic() + LEARNER_LIMIT_S, False
     while True:
         try:
             return await cluster.add_learner(own_url)
@@ -72,6 +79,9 @@ async def _add_learner(cluster: EtcdCluster, own_url: str, clock: Clock) -> Memb
             # One member learns at a time; and a member that was just added makes the others wait for it.
             if "learner" not in str(error) and "unhealthy" not in str(error):
                 raise
+            if not is_reported:
+                click.echo("waiting until etcd accepts another member: all its present members must run", err=True)
+                is_reported = True
             if clock.monotonic() > until_s:
                 if not await _remove_unborn(cluster):
                     raise
