@@ -180,3 +180,34 @@ def test_a_server_that_comes_gets_its_share_of_machines() -> None:
     assert [round(machines.count(server), -2) for server in (A, B, C)] == [1000, 1000, 1000]
     assert {rebalanced(A, "", (A, B, C), (A, B, C), rng) for _ in range(100)} == {A}
     assert rebalanced(A, "", (), (A, B), rng) == A
+
+
+@pytest.mark.parametrize("stalls_s", [2.2, 3.0, 5.0])
+def test_a_slow_store_that_all_share_changes_nothing(clock: VirtualClock, cluster: Cluster, stalls_s: float) -> None:
+    async def is_ready(server: str) -> bool:
+        """The store stalls at the beginning of every seven seconds, and servers wait two seconds for it."""
+        left_s = max(stalls_s - clock.monotonic() % 7, 0.01)
+        await clock.sleep(min(left_s, 2.0))
+        return left_s <= 2.0
+
+    async def story() -> None:
+        async with running(cluster, "", (A, B, C)) as switch:
+            await clock.advance(1)
+            cluster.servers = {await switch.choose()}
+            cluster.is_ready = is_ready  # type: ignore[method-assign]
+            await clock.advance(300)
+            assert cluster.left == []
+
+    asyncio.run(story())
+
+
+def test_a_server_that_keeps_failing_is_left_even_for_a_slow_one(clock: VirtualClock, cluster: Cluster) -> None:
+    async def story() -> None:
+        cluster.delays_s = {B: 1.5}
+        async with running(cluster, "", (A, B)) as switch:
+            await clock.advance(1)
+            cluster.frozen, cluster.servers = {A}, {A}
+            await clock.advance(20)
+            assert ([server for _, server in cluster.left], await switch.choose()) == ([A], B)
+
+    asyncio.run(story())

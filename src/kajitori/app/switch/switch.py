@@ -8,13 +8,14 @@ agent is down, and because a kubelet at work should not hold up their bytes.
 
 Every server in use is asked about once a second whether it is ready. One that says no or falls silent loses its
 connections, so that their clients change over, but only when another server is ready; without any other, a late answer
-is better than none. The servers are learned from their identity leases, and remembered for this machine's next start.
+is better than none. A late server is asked a second time, and keeps its connections if the other one is slow too. The
+servers are learned from their identity leases, and remembered for this machine's next start.
 """
 
 import asyncio
 import logging
 import random
-from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Protocol
 
 from kajitori.api.errors import StatusError
@@ -38,6 +39,8 @@ CHECK_S = 0.8
 """The interval of checks. Together with the limit for an answer, a silent server is left within three seconds."""
 LATE_S = 0.6
 """After this time without an answer, other servers are asked too."""
+FAILURES_MAX = 5
+"""A server that fails this many checks in a row is left for any that is ready, even a slow one."""
 START_S = 0.2
 """The interval while no server has answered yet."""
 AT_ONCE_S = 0.1
@@ -93,6 +96,7 @@ class ServerSwitch:
         self._chosen = ""
         self._found = asyncio.Event()
         self._answers = True
+        self._failures: dict[str, int] = {}
         self._doubt = asyncio.Event()
 
     async def choose(self) -> str:
@@ -118,28 +122,50 @@ class ServerSwitch:
 
     async def _check(self, connections: Connections) -> None:
         """Leave the servers that do not serve for one that does."""
-        used = {*connections.servers, self._chosen} - {""}
-        asked = {
-            server: asyncio.ensure_future(self._servers.is_ready(server)) for server in sorted(used, key=self._order)
-        }
-        answers = asyncio.gather(*asked.values())
-        if used and await self._in_time(answers) and all(task.result() for task in asked.values()):
+        used = sorted({*connections.servers, self._chosen} - {""}, key=self._order)
+        asked = {server: asyncio.ensure_future(self._servers.is_ready(server)) for server in used}
+        if used and await self._in_time(*asked.values()) and all(t.result() for t in asked.values()):
             self._tell(answers=True)
+            self._failures.clear()
             return
-        better = asyncio.ensure_future(self._first([server for server in self._all if server not in used]))
+        # A server that fails at once is down or stopping. A late one may only share a slow etcd with all others.
+        late = [server for server, task in asked.items() if not task.done()]
+        better = asyncio.ensure_future(self._better(asked, late))
         try:
-            await answers
-            ready = [server for server, task in asked.items() if task.result()]
-            if self._chosen not in ready:
-                found = ready[0] if ready else await better
-                if not found:
-                    self._tell(answers=False)
-                    return
-                self._lead_to(found)
-            for server in asked.keys() - ready:
-                connections.leave(server)
+            failed = [server for server, task in asked.items() if not await task]
+            self._failures = {server: self._failures.get(server, 0) + 1 for server in failed}
+            if used and not failed:
+                return
+            found, slower = await better
         finally:
             better.cancel()
+        if not found:
+            self._tell(answers=False)
+            return
+        left = [s for s in failed if s not in late or s in slower or self._failures[s] >= FAILURES_MAX]
+        if self._chosen in ("", *left):
+            self._lead_to(found)
+        for server in left:
+            connections.leave(server)
+
+    async def _better(self, asked: Mapping[str, asyncio.Future[bool]], late: Sequence[str]) -> tuple[str, list[str]]:
+        """A server that is ready, or "". It is asked again together with the late ones; the list has those that are
+        then not ready in time although it is."""
+        ready = [server for server, task in asked.items() if task.done() and task.result()]
+        found = ready[0] if ready else await self._first([server for server in self._all if server not in asked])
+        if not found:
+            return next(iter([server for server in late if await asyncio.shield(asked[server])]), ""), []
+        if not late:
+            return found, []
+        again = {server: asyncio.ensure_future(self._servers.is_ready(server)) for server in (found, *late)}
+        try:
+            if not (await self._in_time(again[found]) and again[found].result()):
+                return found, []
+            await self._in_time(*again.values())
+            return found, [server for server in late if not (again[server].done() and again[server].result())]
+        finally:
+            for task in again.values():
+                task.cancel()
 
     def _tell(self, *, answers: bool) -> None:
         """Log when the last server falls silent, and when one answers again."""
@@ -152,9 +178,9 @@ class ServerSwitch:
         """The machine's own server comes first."""
         return server != self._own, server
 
-    async def _in_time(self, answers: Awaitable[object]) -> bool:
+    async def _in_time(self, *answers: asyncio.Future[bool]) -> bool:
         try:
-            await within(self._clock, LATE_S, asyncio.shield(answers))
+            await within(self._clock, LATE_S, asyncio.wait(answers))
         except TimeoutError:
             return False
         return True
