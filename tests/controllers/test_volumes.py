@@ -6,14 +6,16 @@ import pytest
 
 from kajitori.api import local_path
 from kajitori.api.core import EVENT, NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
+from kajitori.api.schema.definitions import definitions
 from kajitori.api.storage import STORAGE_CLASS, VOLUME_ATTRIBUTES_CLASS
 from kajitori.api.times import parse_timestamp
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.settings import Settings
-from kajitori.controllers.volumes import volumes
+from kajitori.controllers.volumes import local_path_fields, volumes
 from kajitori.controllers.volumes.claims import ClaimBinder
 from kajitori.controllers.volumes.free import FreeVolumes
-from kajitori.controllers.volumes.local_path import LocalPathProvisioner, unsupported
+from kajitori.controllers.volumes.local_path import LocalPathProvisioner
+from kajitori.controllers.volumes.local_path_fields import unsupported
 from kajitori.controllers.volumes.protection import AttributesProtection, ClaimProtection, VolumeProtection
 from kajitori.controllers.volumes.reclaim import remove_directory
 from kajitori.controllers.volumes.volumes import VolumeController
@@ -457,3 +459,57 @@ def test_one_free_volume_wakes_one_of_those_that_wait(loops: Any) -> None:
         assert len(loops.api.calls) - calls < 30
 
     loops.run([ClaimBinder, VolumeController], scenario)
+
+
+def zones(*names: str) -> list[dict[str, Any]]:
+    return [{"matchLabelExpressions": [{"key": "zone", "values": list(names)}]}]
+
+
+@pytest.mark.parametrize(
+    ("claim", "storage_class", "named"),
+    [
+        ({"dataSource": {"kind": "PersistentVolumeClaim", "name": "first"}}, {}, "dataSource"),
+        ({"dataSourceRef": {"apiGroup": "example.com", "kind": "Dump", "name": "first"}}, {}, "dataSourceRef"),
+        ({"selector": {"matchLabels": {"disk": "fast"}}}, {}, "selector"),
+        ({}, {"parameters": {"encrypted": "true"}}, "parameters"),
+        ({}, {"mountOptions": ["noexec"]}, "mountOptions"),
+        ({}, {"allowedTopologies": zones("nowhere")}, "allowedTopologies"),
+    ],
+)
+def test_a_claim_that_a_directory_cannot_honor_stays_pending(
+    loops: Any, claim: dict[str, Any], storage_class: dict[str, Any], named: str
+) -> None:
+    async def scenario() -> None:
+        loops.api.put(NODE, NODE_A)
+        loops.api.put(STORAGE_CLASS, local_class(volumeBindingMode="Immediate", **storage_class))
+        loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(storageClassName="local-path", **claim))
+        await loops.settle()
+        assert loops.api.all(PERSISTENT_VOLUME) == []
+
+    loops.run(LOOPS, scenario)
+    assert any(event.startswith("ProvisioningFailed") and named in event for event in loops.api.events())
+
+
+def test_topologies_choose_the_node_and_sizes_are_reported_as_ignored(loops: Any) -> None:
+    async def scenario() -> None:
+        loops.api.put(NODE, NODE_A)
+        loops.api.put(NODE, {"metadata": {"name": "b", "labels": {"zone": "east"}}, "spec": {}})
+        loops.api.put(STORAGE_CLASS, local_class(volumeBindingMode="Immediate", allowedTopologies=zones("east")))
+        loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(storageClassName="local-path"))
+        await loops.settle()
+        assert [local_path.node_of(volume) for volume in loops.api.all(PERSISTENT_VOLUME)] == ["b"]
+        sizes = {"requests": {"storage": "2Gi"}, "limits": {"storage": "3Gi"}}
+        loops.api.edit(PERSISTENT_VOLUME_CLAIM, "data", lambda claim: claim["spec"].update(resources=sizes))
+        await loops.settle()
+
+    loops.run(LOOPS, scenario)
+    assert {"LimitIgnored", "ExpansionIgnored"} <= {event.partition(":")[0] for event in loops.api.events()}
+
+
+def test_each_field_of_claims_and_classes_is_implemented_reported_or_rejected() -> None:
+    table, schemas = local_path_fields, definitions()
+    of_claims = [*table.CLAIM_IMPLEMENTED, *table.CLAIM_REJECTED]
+    assert sorted(of_claims) == sorted(schemas["io.k8s.api.core.v1.PersistentVolumeClaimSpec"]["properties"])
+    of_classes = [*table.CLASS_IMPLEMENTED, *table.CLASS_REJECTED, *table.CLASS_REPORTED]
+    of_classes += ["apiVersion", "kind", "metadata"]
+    assert sorted(of_classes) == sorted(schemas["io.k8s.api.storage.v1.StorageClass"]["properties"])

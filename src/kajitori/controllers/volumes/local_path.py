@@ -8,7 +8,8 @@ from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of,
 from kajitori.api.storage import STORAGE_CLASS
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped
-from kajitori.controllers.volumes.claims import BY_CLASS, looking_in
+from kajitori.controllers.volumes.claims import BY_CLASS, REMINDED_S, looking_in
+from kajitori.controllers.volumes.local_path_fields import ignored, unsupported
 from kajitori.controllers.volumes.matching import class_of, requested, selected_node, waits_for_consumer
 from kajitori.controllers.volumes.protection import VOLUME_FINALIZER
 
@@ -59,20 +60,6 @@ def make_volume(claim: Object, storage_class: Object, node: Object, volumes_dir:
     }
 
 
-def unsupported(claim: Object) -> str:
-    """The reason why a directory cannot serve this claim; empty when it can."""
-    if claim["spec"].get("volumeMode") == "Block":
-        return "a directory cannot be a block device: use volumeMode Filesystem"
-    if claim["spec"].get("selector"):
-        return "claim.spec.selector is not supported: remove it, or make the volume by hand"
-    if claim["spec"].get("volumeAttributesClassName"):
-        return "a directory has no attributes to choose: remove volumeAttributesClassName"
-    shared = {"ReadWriteMany", "ReadOnlyMany"} & set(claim["spec"].get("accessModes") or ())
-    if shared:
-        return f"a directory belongs to one node, so {', '.join(sorted(shared))} cannot be had: use ReadWriteOnce"
-    return ""
-
-
 class LocalPathProvisioner(Controller):
     name = local_path.PROVISIONER
 
@@ -88,11 +75,11 @@ class LocalPathProvisioner(Controller):
 
     def sources(self) -> Iterable[Source]:
         return (
-            mapped(PERSISTENT_VOLUME_CLAIM, lambda c: [] if c["spec"].get("volumeName") else [key_of(c)]),
+            mapped(PERSISTENT_VOLUME_CLAIM, _claim_key),
             mapped(STORAGE_CLASS, self._waiting),
             mapped(PERSISTENT_VOLUME, _volume_key),
             # The directories of a node that left the cluster are unreachable, and so are claims that chose the node.
-            mapped(NODE, self._on_node, changed=lambda new, old: False),
+            mapped(NODE, self._on_node, changed=lambda new, old: labels_of(new) != labels_of(old)),
         )
 
     def _waiting(self, storage_class: Object) -> list[ObjectKey]:
@@ -110,25 +97,39 @@ class LocalPathProvisioner(Controller):
                 await self._reclaim(volume)
             return None
         claim = self.claims.get(key)
-        if claim is not None and not claim["spec"].get("volumeName") and not is_deleting(claim):
-            await self._provision(claim)
+        if claim is None or is_deleting(claim):
+            return None
+        if not claim["spec"].get("volumeName"):
+            return await self._provision(claim)
+        volume = self.volumes.get(ObjectKey("", claim["spec"]["volumeName"]))
+        for reason, message in ignored(claim) if volume and local_path.is_local_path(volume) else ():
+            self.events.event(claim, "Warning", reason, message)
         return None
 
-    async def _provision(self, claim: Object) -> None:
+    async def _provision(self, claim: Object) -> float | None:
         storage_class = self.classes.get(ObjectKey("", class_of(claim)))
         if storage_class is None and class_of(claim) == local_path.FORMER_CLASS:
             await self.writes.create(STORAGE_CLASS, local_path.storage_class(local_path.FORMER_CLASS, is_default=False))
-            return
+            return None
         if storage_class is None or storage_class.get("provisioner") != local_path.PROVISIONER:
-            return
-        node = self._node_for(claim, storage_class)
-        if node is None:
-            return
-        why = unsupported(claim)
+            return None
+        why, node = unsupported(claim, storage_class), self._node_for(claim, storage_class)
+        if (
+            not why
+            and node is None
+            and not waits_for_consumer(storage_class)
+            and storage_class.get("allowedTopologies")
+        ):
+            why = "no node matches its allowedTopologies"
         if why:
             message = f'failed to provision volume with StorageClass "{name_of(storage_class)}": {why}'
             self.events.event(claim, "Warning", "ProvisioningFailed", message)
-            return
+            return REMINDED_S
+        if node is not None:
+            await self._create(claim, storage_class, node)
+        return None
+
+    async def _create(self, claim: Object, storage_class: Object, node: Object) -> None:
         volume = make_volume(claim, storage_class, node, self.context.settings.volumes_dir)
         if self.volumes.get(key_of(volume)) is not None:
             return
@@ -142,7 +143,7 @@ class LocalPathProvisioner(Controller):
             return self.nodes.get(ObjectKey("", chosen))
         if waits_for_consumer(storage_class):
             return None
-        return min(self.nodes.list(), key=name_of, default=None)
+        return min((node for node in self.nodes.list() if _is_allowed(node, storage_class)), key=name_of, default=None)
 
     async def _reclaim(self, volume: Object) -> None:
         if not local_path.is_local_path(volume):
@@ -156,6 +157,17 @@ class LocalPathProvisioner(Controller):
 
     def _node_exists(self, volume: Object) -> bool:
         return self.nodes.get(ObjectKey("", local_path.node_of(volume))) is not None
+
+
+def _is_allowed(node: Object, storage_class: Object) -> bool:
+    """The scheduler checks the topologies itself for a class that waits for its consumer."""
+    terms = [term.get("matchLabelExpressions") or () for term in storage_class.get("allowedTopologies") or ()]
+    labels = labels_of(node)
+    return not terms or any(term and all(labels.get(each["key"]) in each["values"] for each in term) for term in terms)
+
+
+def _claim_key(claim: Object) -> list[ObjectKey]:
+    return [key_of(claim)] if not claim["spec"].get("volumeName") or any(ignored(claim)) else []
 
 
 def _host_of(volume: Object) -> list[str]:
