@@ -1,22 +1,56 @@
 """Drains a node as people do, with the bundled kubectl."""
 
 import subprocess
+from contextlib import suppress
 
+import click
+
+from kajitori.api.core import NODE
+from kajitori.api.errors import NotFound
+from kajitori.api.meta import condition_is
+from kajitori.app.administrator import ask
 from kajitori.app.kubectl import kubectl_path
 from kajitori.app.layout import Layout
 from kajitori.cli.interface import CommandError
 
-DRAIN_LIMIT_S = 120
+DRAIN_LIMIT_S, LOOK_S = 120, 2.0
 
 
-def drain_node(layout: Layout, name: str) -> None:
-    """Evict the pods within budgets and grace periods; those of DaemonSets stay. Raises CommandError."""
+def drain_node(layout: Layout, name: str) -> bool:
+    """Evict the pods within budgets and grace periods; those of DaemonSets stay. Returns False if the node stops being
+    Ready meanwhile, because its pods would never end. Raises CommandError."""
+    click.echo(
+        f"draining {name} (up to {DRAIN_LIMIT_S} s): evicted pods lose their emptyDir and ephemeral volumes; other "
+        "PersistentVolumes stay on its machine",
+        err=True,
+    )
     options = ("--ignore-daemonsets", "--delete-emptydir-data", "--force", f"--timeout={DRAIN_LIMIT_S}s")
     command = [str(kubectl_path()), "--kubeconfig", str(layout.kubeconfig), "drain", name, *options]
-    result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-    if result.returncode:
-        why = (result.stdout.strip().splitlines() or ["kubectl said nothing"])[-1]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as kubectl:
+        try:
+            while (printed := _output(kubectl)) is None:
+                if _has_died(layout, name):
+                    click.echo(f"{name} is no longer Ready: removing it without waiting for its pods", err=True)
+                    return False
+        finally:
+            kubectl.kill()
+    if kubectl.returncode:
+        why = (printed.strip().splitlines() or ["kubectl said nothing"])[-1]
         raise CommandError(
             f"{name} could not be drained and stays, closed to new pods: {why}; try again, remove it with --force, or "
             f"open it with `kajitori kubectl uncordon {name}`"
         )
+    return True
+
+
+def _output(process: subprocess.Popen[str]) -> str | None:
+    """None while the process still runs."""
+    with suppress(subprocess.TimeoutExpired):
+        return process.communicate(timeout=LOOK_S)[0]
+    return None
+
+
+def _has_died(layout: Layout, name: str) -> bool:
+    with suppress(CommandError, NotFound):  # kubectl reports these itself
+        return not condition_is(ask(layout, lambda client: client.get(NODE, name)), "Ready")
+    return False

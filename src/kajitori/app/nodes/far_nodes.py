@@ -35,9 +35,11 @@ def remove_far_node(layout: Layout, record: ClusterRecord, name: str, *, force: 
         raise CommandError(f"there is no node {name}: there are {', '.join(map(name_of, nodes)) or 'none'}") from error
     is_alive = condition_is(node, "Ready")
     if is_alive and not force:
-        drain_node(layout, name)
+        is_alive = drain_node(layout, name)
     was_server = forget(layout, record, name, force=force)
     leaves = is_alive and MACHINE_IP in annotations_of(node)
+    if leaves:
+        click.echo(f"asking the machine of {name} to stop (up to {ANSWER_LIMIT_S:.0f} s)", err=True)
     agreed = leaves and ask(layout, lambda client: dismissed(client, name, SystemClock()))
     ask(layout, lambda client: let_go(client, name))
     if not agreed and (was_server or not is_alive):

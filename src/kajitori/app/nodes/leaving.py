@@ -31,6 +31,7 @@ def drain_itself(layout: Layout, record: ClusterRecord) -> None:
     async def work(client: Client) -> None:
         if await _is_another(client, record):
             return
+        click.echo(f"draining {record.joined_as} (up to {DRAIN_LIMIT_S:.0f} s)", err=True)
         if left := await drain(client, record.joined_as, SystemClock()):
             click.echo(f"not ended within {DRAIN_LIMIT_S:.0f} s, and stopped now: {', '.join(left)}", err=True)
 
