@@ -2,7 +2,7 @@
 them in a file."""
 
 import json
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -50,6 +50,14 @@ class KnownServers:
         """All servers, as this one knows them. Raises StatusError, Disconnected."""
         found = await self._client(server).list(LEASE, NAMESPACE, label_selector=SELECTOR)
         return sorted(servers_of(found.items))
+
+    async def headers(self, server: str) -> Mapping[str, str]:
+        """The headers of a response, whatever its status. Raises Disconnected."""
+        return (await self._client(server).raw("GET", "/version"))[1]
+
+    async def close(self) -> None:
+        for client in self._clients.values():
+            await client.close()
 
     def _client(self, server: str) -> HttpClient:
         if server not in self._clients:

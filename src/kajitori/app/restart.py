@@ -12,7 +12,7 @@ from kajitori.app.down import stop_supervisor
 from kajitori.app.layout import Layout
 from kajitori.app.locks import is_running, supervisor_of
 from kajitori.app.record import require_record
-from kajitori.app.up import up
+from kajitori.app.up import refuse_bad_settings, refuse_unfit_host, up
 from kajitori.app.version_skew import refuse_skew
 from kajitori.cli.interface import CommandError, UpOptions
 
@@ -28,6 +28,9 @@ def restart(data_dir: Path) -> None:
             f"the cluster in {data_dir} runs in the foreground of another program, and its containers end with it: "
             "restart it there"
         )
+    # A check that fails after the stop would leave the machine down.
+    refuse_bad_settings(layout, record)
+    refuse_unfit_host(layout, record)
     refuse_skew(layout, record)
     stop_supervisor(layout, record)
     click.echo(f"starting again with Kajitori {__version__}", err=True)

@@ -11,6 +11,7 @@ import click
 from kajitori.api import core
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import condition_is, name_of
+from kajitori.app.clock_skew import skewed_clocks
 from kajitori.app.data_dir import full_disk
 from kajitori.app.layout import Layout
 from kajitori.app.locks import is_running
@@ -49,6 +50,8 @@ class ClusterStatus:
     disk: str = "ok"
     members: dict[str, str] = field(default_factory=dict)
     """The servers' etcd members, each "ok" or with its fault; none without an etcd of the cluster's own."""
+    clocks: dict[str, str] = field(default_factory=dict)
+    """The servers whose clocks differ from this machine's, each with the difference."""
 
     @property
     def healthy(self) -> bool:
@@ -58,6 +61,7 @@ class ClusterStatus:
             and self.api == "ok"
             and self.disk == "ok"
             and all(state == "ok" for state in self.members.values())
+            and not self.clocks
             and parts_run
             and all(n == "Ready" for n in self.nodes.values())
         )
@@ -85,9 +89,10 @@ def read_status(layout: Layout, record: ClusterRecord) -> ClusterStatus:
         from kajitori.app.etcd.health import read_members
 
         members = read_members(layout)
-    server = f"https://127.0.0.1:{record.port if record.control_plane else SWITCH_PORT}"
+    server = f"127.0.0.1:{record.port if record.control_plane else SWITCH_PORT}"
+    clocks = asyncio.run(skewed_clocks(layout, SystemClock(), server)) if running and record.has_switch else {}
     disk = full_disk(layout) or "ok"
-    return ClusterStatus(str(layout.root), running, server, api, parts, nodes, disk, members)
+    return ClusterStatus(str(layout.root), running, f"https://{server}", api, parts, nodes, disk, members, clocks)
 
 
 def _part_status(layout: Layout, name: str) -> PartStatus:
@@ -126,6 +131,8 @@ def _print(status: ClusterStatus) -> None:
     if len(status.members) > 1 or "ok" not in status.members.values():
         for name, state in sorted(status.members.items()):
             click.echo(f"{'etcd member':12}  {name}: {state}")
+    for server, skew in status.clocks.items():
+        click.echo(f"{'clock':12}  {server}: its {skew}")
     for part in status.parts:
         if part.running:
             since = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(part.since))

@@ -13,7 +13,7 @@ from kajitori.app import data_dir
 from kajitori.app.cluster_network import cluster_network, refuse_missing_family, refuse_wrong_network
 from kajitori.app.doctor import refuse_missing
 from kajitori.app.down import stop_supervisor
-from kajitori.app.etcd.member import member_address, member_name, peer_url, permit_birth, program
+from kajitori.app.etcd.member import known_members, member_address, member_name, peer_url, permit_birth, program
 from kajitori.app.failure import about_file
 from kajitori.app.layout import Layout
 from kajitori.app.locks import is_running, refuse_taken_host
@@ -47,29 +47,16 @@ def up(options: UpOptions) -> None:
 
         change_nodes(layout, before, record)
         return
-    if record.scheduler_config:
-        from kajitori.app.settings.scheduler import read_configuration
-
-        read_configuration(Path(record.scheduler_config))
-    if record.kubelet_config and record.nodes:
-        _check_kubelet_config(layout, record)
-    if record.apiserver:
-        from kajitori.app.settings.apiserver import read_settings
-
-        read_settings(placed(layout, record.apiserver))
-    if record.controllers:
-        from kajitori.app.settings.controllers import read_settings as read_controllers_settings
-
-        read_controllers_settings(record.controllers, cluster_network(record).pod_cidrs)
-    if record.proxy:
-        from kajitori.app.settings.proxy import read_settings as read_proxy_settings
-
-        read_proxy_settings(record.proxy)
+    refuse_bad_settings(layout, record)
     refuse_what_cannot_work(layout, record)
     if record.has_switch:
+        from kajitori.app.clock_skew import skewed_clocks
         from kajitori.app.version_skew import refuse_skew
+        from kajitori.kit.clock import SystemClock
 
         refuse_skew(layout, record)
+        for server, skew in asyncio.run(skewed_clocks(layout, SystemClock())).items():
+            click.echo(f"warning: server {server}: its {skew}", err=True)
     record = still_readable(layout, before or record, record)
     data_dir.make(layout, with_runtime=bool(record.nodes))
     try:
@@ -90,6 +77,28 @@ def up(options: UpOptions) -> None:
     except OSError as error:
         raise CommandError(about_file(error, layout.root)) from error
     start(layout, record, detach=options.detach, wait=options.wait, service=bool(options.service))
+
+
+def refuse_bad_settings(layout: Layout, record: ClusterRecord) -> None:
+    """Raises CommandError for a mistake in the options or in the files that they name."""
+    if record.scheduler_config:
+        from kajitori.app.settings.scheduler import read_configuration
+
+        read_configuration(Path(record.scheduler_config))
+    if record.kubelet_config and record.nodes:
+        _check_kubelet_config(layout, record)
+    if record.apiserver:
+        from kajitori.app.settings.apiserver import read_settings
+
+        read_settings(placed(layout, record.apiserver))
+    if record.controllers:
+        from kajitori.app.settings.controllers import read_settings as read_controllers_settings
+
+        read_controllers_settings(record.controllers, cluster_network(record).pod_cidrs)
+    if record.proxy:
+        from kajitori.app.settings.proxy import read_settings as read_proxy_settings
+
+        read_proxy_settings(record.proxy)
 
 
 def _change_service(layout: Layout, *, wanted: bool) -> None:
@@ -121,8 +130,12 @@ def start(layout: Layout, record: ClusterRecord, *, detach: bool, wait: bool, se
         _prepare_network(record)
         if _containers_run(layout, record):
             command.append("--adopting")
+    others = known_members(layout)[1:] if record.store == ETCD and record.control_plane else ()
+    if others:
+        quorum = f"{(len(others) + 1) // 2 + 1} of {len(others) + 1} servers"
+        click.echo(f"waiting for a quorum: {quorum} must run (the others: {', '.join(others)})", err=True)
     if detach:
-        start_in_background(command, layout, record, wait=wait)
+        start_in_background(command, layout, record, wait=wait, needs_quorum=bool(others))
     else:
         os.execv(command[0], [*command, "--service" if within_service else "--foreground"])
 
@@ -203,10 +216,21 @@ def refuse_what_cannot_work(layout: Layout, record: ClusterRecord) -> None:
             f"the cluster in {layout.root} keeps its objects in {before.store}, not in {record.store}: "
             f"give `--store {before.store}`, or another --data-dir"
         )
+    if record.nodes:
+        refuse_wrong_network(before if data_dir.has_run(layout) else None, record)
+    refuse_unfit_host(layout, record)
+    if record.nodes:
+        refuse_taken_host()
+    if before:
+        end_orphans(layout)
+    refuse_taken_ports(claims(record, ingress=not _ingress_runs(layout, record)))
+
+
+def refuse_unfit_host(layout: Layout, record: ClusterRecord) -> None:
+    """The checks of this machine that are also valid while the cluster runs. Raises CommandError."""
     if full := data_dir.full_disk(layout):
         raise CommandError(f"the disk is {full}, or choose another place with --data-dir")
     if record.nodes:
-        refuse_wrong_network(before if data_dir.has_run(layout) else None, record)
         refuse_missing_family(record)
         if os.geteuid() != 0:
             raise CommandError(
@@ -215,12 +239,8 @@ def refuse_what_cannot_work(layout: Layout, record: ClusterRecord) -> None:
             )
         refuse_missing(layout.root)
         data_dir.refuse_unmountable(layout)
-        refuse_taken_host()
     if record.store == ETCD and record.control_plane:
         program()
-    if before:
-        end_orphans(layout)
-    refuse_taken_ports(claims(record, ingress=not _ingress_runs(layout, record)))
 
 
 def _halt_dropped(layout: Layout, record: ClusterRecord) -> None:

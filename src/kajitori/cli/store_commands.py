@@ -11,7 +11,11 @@ from kajitori.cli.shared_options import data_dir_option, yes_option
 def add_store_commands(cli: click.Group, application: Application) -> None:
     @cli.group()
     def store() -> None:
-        """Repair this server's part of the cluster's etcd, while `kajitori down` has stopped it."""
+        """Repair this server's part of the cluster's etcd, while `kajitori down` has stopped it.
+
+        If most servers are lost or have new addresses, run `store alone` on one and start it, then run `store rejoin`
+        with its address on each other server.
+        """
 
     @store.command()
     @data_dir_option

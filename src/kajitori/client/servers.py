@@ -16,6 +16,19 @@ IDENTITY_LABEL, IDENTITY = "apiserver.kubernetes.io/identity", "kube-apiserver"
 SELECTOR = f"{IDENTITY_LABEL}={IDENTITY}"
 SERVER = "kajitori.io/server"
 """The annotation with the address `HOST:PORT`."""
+SKEW_MAX_S = 30.0
+"""Clocks that differ by more are reported. From about a minute on, servers reject each other's new tokens."""
+
+
+def describe_skew(ahead_s: float) -> str:
+    """Describes another server's clock that is so far ahead of this machine's; empty if the difference is harmless."""
+    if abs(ahead_s) <= SKEW_MAX_S:
+        return ""
+    amount = f"{abs(ahead_s):.0f} seconds" if abs(ahead_s) < 120 else f"{abs(ahead_s) / 60:.0f} minutes"
+    return (
+        f"clock is {amount} {'ahead of' if ahead_s > 0 else 'behind'} this machine's, so new tokens and certificates "
+        "may be rejected: synchronize the clocks (`timedatectl set-ntp true`)"
+    )
 
 
 def host_and_port(address: str) -> tuple[str, int]:

@@ -11,7 +11,7 @@ import pytest
 from kajitori.api import core, discovery
 from kajitori.api.coordination import LEASE
 from kajitori.api.errors import ServiceUnavailable
-from kajitori.api.times import parse_timestamp
+from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.apiserver.bootstrap import presence
 from kajitori.apiserver.bootstrap.presence import GONE_S, RENEW_S, Place, Presence, lease_name
 from kajitori.client.servers import servers_of
@@ -242,3 +242,21 @@ def test_the_only_server_of_a_store_leaves_the_service_alone() -> None:
         assert not list(servers.objects.cached_list(LEASE))
 
     in_time(story, shared=False)
+
+
+def test_a_server_with_another_time_is_logged_once(caplog: pytest.LogCaptureFixture) -> None:
+    async def main() -> None:
+        servers = Servers()
+        await servers.start(A, B)
+        await servers.clock.advance(3 * RENEW_S)
+        await servers.kill(B)
+        assert "clock" not in caplog.text
+        for _ in range(3):
+            lease = servers.objects.cached(LEASE, lease_name(f"host-{B}"), "kube-system")
+            assert lease is not None
+            servers.objects.put(LEASE, {**lease, "spec": {"renewTime": timestamp(servers.clock.now() + 7200)}})
+            await servers.clock.advance(RENEW_S)
+        await servers.kill(A)
+
+    asyncio.run(main())
+    assert caplog.text.count(f"server {B}:6443: its clock is 120 minutes ahead") == 1

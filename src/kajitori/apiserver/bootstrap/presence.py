@@ -24,7 +24,15 @@ from kajitori.api.times import micro_timestamp, parse_timestamp
 from kajitori.apiserver.bootstrap.apply import content, ensure
 from kajitori.apiserver.bootstrap.endpoints import published
 from kajitori.apiserver.requests.interfaces import Objects
-from kajitori.client.servers import IDENTITY, IDENTITY_LABEL, NAMESPACE, SERVER, SERVER_LEASE, has_expired
+from kajitori.client.servers import (
+    IDENTITY,
+    IDENTITY_LABEL,
+    NAMESPACE,
+    SERVER,
+    SERVER_LEASE,
+    describe_skew,
+    has_expired,
+)
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
 from kajitori.storage.interface import StorageError
@@ -72,6 +80,7 @@ class Presence:
         """When each lease last changed, by this machine's clock: that of another server may be wrong."""
         self._changed = asyncio.Event()
         self._holds = False
+        self._skewed: set[str] = set()
 
     async def run(self) -> None:
         failures, renew_s, collect_s = 0, 0.0, self._clock.monotonic() + COLLECT_S
@@ -183,6 +192,8 @@ class Presence:
             # Another server's machine has the same host name.
             self._name = lease_name(f"{self._place.hostname}/{self._place.server()}")
             self._holds = False
+        if event == "MODIFIED":
+            self._compare_clocks(lease)
         if not endpoint:
             return
         before, _ = self._others.get(name, ("", 0.0))
@@ -192,6 +203,18 @@ class Presence:
             self._others[name] = endpoint, self._clock.monotonic()
         if event == "DELETED" or endpoint != before:
             self._changed.set()
+
+    def _compare_clocks(self, lease: Object) -> None:
+        """Log once when another server's lease has just been renewed with a time that is not ours."""
+        server, renewed = annotations_of(lease).get(SERVER), lease["spec"].get("renewTime")
+        if not server or not renewed:
+            return
+        skew = describe_skew(parse_timestamp(renewed) - self._clock.now())
+        if not skew:
+            self._skewed.discard(name_of(lease))
+        elif name_of(lease) not in self._skewed:
+            self._skewed.add(name_of(lease))
+            log.warning("server %s: its %s", server, skew)
 
     async def _alive(self) -> set[str]:
         """The endpoints of the other servers that live. If this process stood still, it first reads their renewals."""

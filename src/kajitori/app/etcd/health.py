@@ -10,6 +10,7 @@ from kajitori.kit.clock import SystemClock, within
 
 PATIENCE_S = 5.0
 OK = "ok"
+_MOVED = "; if most servers have new addresses, see `kajitori store --help`"
 
 
 def read_members(layout: Layout) -> dict[str, str]:
@@ -17,9 +18,9 @@ def read_members(layout: Layout) -> dict[str, str]:
     try:
         return asyncio.run(within(SystemClock(), PATIENCE_S, _states(layout)))
     except CommandError as error:
-        return {"etcd": str(error)}
+        return {"etcd": f"{error}{_MOVED}"}
     except TimeoutError:
-        return {"etcd": f"no answer within {PATIENCE_S:.0f} s: most members must be up"}
+        return {"etcd": f"no answer within {PATIENCE_S:.0f} s: most members must be up{_MOVED}"}
 
 
 async def _states(layout: Layout) -> dict[str, str]:

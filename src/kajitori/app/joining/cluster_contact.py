@@ -7,7 +7,6 @@ import base64
 import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass
-from email.utils import parsedate_to_datetime
 
 import orjson
 from cryptography import x509
@@ -17,6 +16,7 @@ from kajitori.api.core import CONFIG_MAP
 from kajitori.api.errors import Forbidden, NotFound, StatusError, Unauthorized
 from kajitori.api.yaml_documents import load_yaml
 from kajitori.app.addresses import address_of
+from kajitori.app.clock_skew import server_time_s
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
@@ -108,10 +108,7 @@ def _authority(body: bytes) -> bytes:
 
 
 def _refuse_other_time(server: str, headers: Mapping[str, str], now_s: float) -> None:
-    try:
-        ahead_s = now_s - parsedate_to_datetime(headers["date"]).timestamp()
-    except (LookupError, ValueError):
-        return
+    ahead_s = now_s - (server_time_s(headers) or now_s)
     if abs(ahead_s) > DRIFT_MAX_S:
         way = "ahead of" if ahead_s > 0 else "behind"
         raise CommandError(

@@ -19,9 +19,11 @@ PATIENCE_S = 20.0
 """How long a joined machine is watched. After a power failure it may start before any server does."""
 
 
-def start_in_background(command: list[str], layout: Layout, record: ClusterRecord, *, wait: bool) -> None:
+def start_in_background(
+    command: list[str], layout: Layout, record: ClusterRecord, *, wait: bool, needs_quorum: bool = False
+) -> None:
     """Start the supervisor in its own session. Returns when all parts are ready; without `wait`, when the API answers,
-    and on a machine without an API server after some time in any case. Raises CommandError."""
+    and on a machine that depends on others after some time in any case. Raises CommandError."""
     reader, writer = os.pipe()
     errors_path = layout.logs / "supervisor.err"
     with errors_path.open("wb") as errors:
@@ -36,7 +38,8 @@ def start_in_background(command: list[str], layout: Layout, record: ClusterRecor
         )
     os.close(writer)
     try:
-        _show_until_ready(reader, layout, errors_path, None if wait or record.control_plane else PATIENCE_S, wait=wait)
+        needs_others = needs_quorum or not record.control_plane
+        _show_until_ready(reader, layout, errors_path, PATIENCE_S if needs_others and not wait else None, wait=wait)
     except KeyboardInterrupt:
         click.echo("interrupted: stopping what was started", err=True)
         supervisor.terminate()
