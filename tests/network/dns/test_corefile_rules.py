@@ -84,14 +84,14 @@ def records(found: Any) -> list[str]:
 def test_kubeadms_corefile_is_taken_as_it_is() -> None:
     customs = read_customs({"coredns": {"Corefile": KUBEADM}})
     assert (customs.problems, customs.cluster_ttl_s) == ((), 30)
-    assert customs.rules_of(dns.name.root).keep_s == 30
+    assert customs.rules_of(dns.name.root).caching.success.ttl_s == 30
 
 
 def test_the_files_beside_a_corefile_and_its_snippets_are_read() -> None:
     files = {"NodeHosts": "192.0.2.1 node-1 # first\n\n192.0.2.2 node-2\n", "home.db": HOME}
     rules = coredns(K3S, **files)
     assert records(rules.known(name("node-2"), dns.rdatatype.A)) == ["192.0.2.2"]
-    assert (rules.keep_s, rules.keep_denials_s) == (60, 10)
+    assert (rules.caching.success.ttl_s, rules.caching.denial.ttl_s) == (60, 10)
 
 
 @pytest.mark.parametrize(
@@ -149,8 +149,8 @@ def test_stub_domains_of_kube_dns_hold_until_others_replace_them() -> None:
     stubs = {"stubDomains": '{"acme.test": ["192.0.2.53", "192.0.2.54:5353"]}', "upstreamNameservers": '["192.0.2.1"]'}
 
     def servers(customs: Customs, asked: str) -> Any:
-        forward = customs.rules_of(dns.name.root).forward_of(name(asked))
-        return forward and forward.servers
+        forward = customs.rules_of(dns.name.root).forwards_of(name(asked))[0]
+        return forward.servers
 
     customs = read_customs({"kube-dns": stubs})
     assert customs.problems == ()
@@ -168,12 +168,20 @@ def test_stub_domains_of_kube_dns_hold_until_others_replace_them() -> None:
         ("kube-dns", {"upstreamNameservers": '["dns.test"]'}, "dns.test"),
         ("kube-dns", {"federations": ""}, "keys are"),
         ("coredns", {"Corefile": ". {\n hosts /etc/coredns/Missing\n}"}, "add it under the key Missing"),
-        ("coredns", {"Corefile": ". {\n file a.db a.test\n}", "a.db": "$GENERATE 1-9 a$ A 192.0.2.$"}, "no zone"),
-        ("coredns", {"Corefile": ". {\n file a.db a.test\n}", "a.db": "$INCLUDE /etc/hostname"}, "no zone"),
+        (
+            "coredns",
+            {"Corefile": ". {\n file a.db a.test\n}", "a.db": "$GENERATE 1-9 a$ A 192.0.2.$"},
+            "not a valid zone file",
+        ),
+        (
+            "coredns",
+            {"Corefile": ". {\n file a.db a.test\n}", "a.db": "$INCLUDE /etc/hostname"},
+            "not a valid zone file",
+        ),
         ("coredns", {"Corefile": ". {\n template IN A {\n  answer {{ .Remote }}\n }\n}"}, ".Remote"),
         ("coredns", {"Corefile": "{\n}"}, "no name"),
-        ("coredns", {"Corefile": ". {\n template IN A {\n  match (\n }\n}"}, "no pattern"),
-        ("coredns", {"Corefile": '. {\n template IN A {\n  answer "{{ .Name }} A 192.0.2.1"\n }\n}'}, "is no record"),
+        ("coredns", {"Corefile": ". {\n template IN A {\n  match (\n }\n}"}, "not a regular expression"),
+        ("coredns", {"Corefile": '. {\n template IN A {\n  answer "{{ .Name }} A 192.0.2"\n }\n}'}, "is not a record"),
     ],
 )
 def test_a_mistake_is_told_to_the_owner_of_its_map(source: str, data: dict[str, str], word: str) -> None:

@@ -9,6 +9,7 @@ import pytest
 from kajitori.network.dns.corefile import Directive, SyntaxMistake, parse
 from kajitori.network.dns.customs import Customs, ZoneRules
 from kajitori.network.dns.customs_sources import read_customs
+from kajitori.network.dns.rewrites import rewrite
 
 
 def name(text: str) -> dns.name.Name:
@@ -33,6 +34,15 @@ def test_a_corefile_has_blocks_words_and_comments() -> None:
     )
 
 
+@pytest.mark.parametrize(
+    "text",
+    ["\ufeffa, b {\r\n c d\r\n}\r\n", "a, b\n{\n c d\n}", "a,\nb { c d }", 'a, b {\n c "d" }', "a, b {\n c d#e\n}"],
+)
+def test_a_block_may_be_laid_out_in_many_ways(text: str) -> None:
+    (block,) = parse(text)
+    assert (block.words, [child.words for child in block.children]) == (("a,", "b"), [("c", "d")])
+
+
 @pytest.mark.parametrize("text", ["a {\n", "}\n", 'a "b\n', "a {\n" * 20])
 def test_a_mistake_names_its_line(text: str) -> None:
     with pytest.raises(SyntaxMistake):
@@ -42,10 +52,9 @@ def test_a_mistake_names_its_line(text: str) -> None:
 def test_a_zone_of_its_own_has_its_own_resolvers() -> None:
     customs = custom({"corp.server": "corp.test:53 {\n  errors\n  cache 60\n  forward . 10.0.0.53 10.0.0.54:5353\n}"})
     rules = customs.rules_of(name("db.corp.test"))
-    forward = rules.forward_of(name("db.corp.test"))
-    assert forward is not None
+    (forward,) = rules.forwards_of(name("db.corp.test"))
     assert forward.servers == (("10.0.0.53", 53), ("10.0.0.54", 5353))
-    assert rules.keep_s == 60
+    assert rules.caching.success.ttl_s == 60
     assert customs.rules_of(name("other.test")).forwards == ()
 
 
@@ -53,8 +62,7 @@ def test_the_longest_zone_forwards_and_exceptions_do_not() -> None:
     rules = override("forward . 10.0.0.1 {\n except home.test\n}\nforward corp.test 10.0.0.2")
 
     def server(text: str) -> Any:
-        forward = rules.forward_of(name(text))
-        return forward and forward.servers[0][0]
+        return next((forward.servers[0][0] for forward in rules.forwards_of(name(text))), None)
 
     assert [server(text) for text in ("x.org", "a.corp.test", "a.home.test")] == ["10.0.0.1", "10.0.0.2", None]
 
@@ -66,14 +74,15 @@ def test_the_longest_zone_forwards_and_exceptions_do_not() -> None:
         ("name exact shop.test web.test", "a.shop.test", "a.shop.test"),
         ("name suffix .corp.test .shop.svc.cluster.local", "web.corp.test", "web.shop.svc.cluster.local"),
         ("name prefix old- new-", "old-web.test", "new-web.test"),
-        ("name substring old new", "my-old-web.test", "my-new-web.test"),
+        ("name substring old new", "my-old.web-old.test", "my-new.web-new.test"),
+        ("name prefix www web", "www2.test", "www2.test"),
         (r"name regex (.*)\.corp\.test {1}.shop.svc.cluster.local", "web.corp.test", "web.shop.svc.cluster.local"),
         (r"stop name regex (.*)-(eu)\.test {2}.{1}.test answer auto", "web-eu.test", "eu.web.test"),
         ("stop {\n name suffix .a.test .b.test answer auto\n}", "x.a.test", "x.b.test"),
     ],
 )
 def test_names_are_rewritten(rule: str, asked: str, instead: str) -> None:
-    assert override(f"rewrite {rule}").rewritten(name(asked)) == name(instead)
+    assert rewrite(override(f"rewrite {rule}").rewrites, name(asked), dns.rdatatype.A).name == name(instead)
 
 
 def test_own_hosts_are_known_in_both_directions() -> None:
@@ -88,15 +97,14 @@ def test_own_hosts_are_known_in_both_directions() -> None:
     assert records("NAS.home", "A") == ["192.0.2.7", "192.0.2.8"]
     assert records("nas.home", "AAAA") == ["fd00::7"]
     assert records("printer.home", "AAAA") == []
-    assert records("7.2.0.192.in-addr.arpa", "PTR") == ["nas.home."]
+    assert records("7.2.0.192.in-addr.arpa", "PTR") == ["nas.home.", "printer.home."]
     assert records("other.home", "A") is None
-    assert not rules.knows_all
 
 
 def test_what_makes_no_sense_is_told_and_the_rest_holds() -> None:
     customs = custom(
         {
-            "a.override": "forward . tls://1.1.1.1\nacl {\n}\nrewrite type A AAAA\nforward home.test 10.0.0.1\nhosts",
+            "a.override": "autopath @kubernetes\ndns64 {\n}\nrewrite class CH IN\nforward home.test 10.0.0.1\nhosts",
             "b.server": "x.test {",
             "c.server": "tls://y.test {\n}\nz.test:54 {\n}",
             "notes": "",

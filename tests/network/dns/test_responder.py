@@ -14,7 +14,8 @@ from kajitori.api.meta import ObjectKey
 from kajitori.kit.clock import VirtualClock
 from kajitori.network.dns.customs_sources import read_customs
 from kajitori.network.dns.responder import Responder, ResponderConfig
-from kajitori.network.dns.upstream import Server, Unreachable, Upstream, UpstreamConfig
+from kajitori.network.dns.transport import Server
+from kajitori.network.dns.upstream import ForwardOptions, Unreachable, Upstream, UpstreamConfig
 from kajitori.network.dns.zone import Answer
 
 OURS = dns.name.from_text("cluster.local")
@@ -22,6 +23,8 @@ OURS = dns.name.from_text("cluster.local")
 
 class FixedZone:
     """Returns the same addresses for every name of the cluster, and counts its calls."""
+
+    origin = OURS
 
     def __init__(self, *addresses: str) -> None:
         self.addresses = list(addresses)
@@ -47,7 +50,7 @@ class FixedUpstream(Upstream):
         self.others: dict[tuple[Server, ...], FixedUpstream] = {}
         self._answer = answer
 
-    def towards(self, servers: tuple[Server, ...]) -> "FixedUpstream":
+    def towards(self, servers: tuple[Server, ...], options: ForwardOptions) -> "FixedUpstream":
         self.others[servers] = FixedUpstream(self._answer)
         return self.others[servers]
 
@@ -113,7 +116,7 @@ def test_a_change_costs_only_the_answers_that_depend_on_it() -> None:
         for name in names:
             await bench.ask(name)
         assert (zone.asked, upstream.asked) == (3, 1)
-        zone.follow = "web.cluster.local"
+        zone.follow = "web.example.org"
         bench.responder.forget(ObjectKey("", "db"))
         zone.asked = 0
         for _ in range(2):
@@ -297,7 +300,7 @@ def test_too_many_questions_outside_are_refused() -> None:
         try:
             await upstream.ask(b"\0" * 12)
         except Unreachable as unreachable:
-            assert "questions wait" in str(unreachable)
+            assert "in flight" in str(unreachable)
         else:
             raise AssertionError("a question beyond the limit went out")
 

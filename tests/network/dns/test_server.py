@@ -17,7 +17,7 @@ from kajitori.kit.clock import SystemClock, VirtualClock
 from kajitori.network.dns.clients import ClusterClients
 from kajitori.network.dns.server import DnsServer, DnsServerConfig
 from kajitori.network.dns.service import dns_slice, ensure_slice
-from kajitori.network.dns.upstream import HostResolvers, Unreachable, Upstream, UpstreamConfig, read_resolvers
+from kajitori.network.dns.upstream import HostResolvers, UpstreamConfig, read_resolvers
 from kajitori.network.errors import AddressTaken
 from kajitori.network.layout import USUAL_NODES, USUAL_PODS, USUAL_SERVICES, ClusterNetwork
 
@@ -188,26 +188,6 @@ def test_one_server_forwards_to_another() -> None:
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
-
-    asyncio.run(main())
-
-
-def test_a_silent_resolver_is_left_alone_for_a_while() -> None:
-    async def main() -> None:
-        clock = VirtualClock()
-        silent, _ = await asyncio.get_running_loop().create_datagram_endpoint(
-            asyncio.DatagramProtocol, local_addr=("127.0.0.1", 0)
-        )
-        address = silent.get_extra_info("sockname")
-        upstream = Upstream(UpstreamConfig(servers=(address,), timeout_s=2, rest_s=3), clock)
-        query = dns.message.make_query("example.org", "A").to_wire()
-        asking = asyncio.create_task(upstream.ask(query))
-        await clock.advance(2.1)
-        with pytest.raises(Unreachable):
-            await asking
-        with pytest.raises(Unreachable):
-            await upstream.ask(query)
-        silent.close()
 
     asyncio.run(main())
 

@@ -10,6 +10,8 @@ import dns.rrset
 
 TTL_S = 5
 """How many seconds an answer may be cached; short, because pods behind a headless Service come and go."""
+ALIASES_MAX = 8
+"""A longer chain of CNAME records is taken for a loop."""
 
 Name = dns.name.Name
 RdataType = dns.rdatatype.RdataType
@@ -17,7 +19,7 @@ RdataType = dns.rdatatype.RdataType
 
 @dataclass(slots=True)
 class Answer:
-    """`follow` is a name outside the cluster whose addresses belong to the answer too."""
+    """`follow` is the target of a CNAME, whose records still have to be resolved and appended."""
 
     rcode: dns.rcode.Rcode = dns.rcode.NOERROR
     answers: list[dns.rrset.RRset] = field(default_factory=list)

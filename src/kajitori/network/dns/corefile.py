@@ -1,10 +1,12 @@
 """The syntax of a Corefile (coredns.io/manual/configuration): server blocks, and directives that may have a block."""
 
 import re
-from collections.abc import Iterator
+from collections import deque
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
-_WORD = re.compile(r""""(?P<quoted>(?:\\"|[^"])*)"|\S+""")
+_TOKEN = re.compile(r'"(?P<quoted>(?:\\.|[^"\\])*)"|#[^\n]*|\n|[^\s#]+', re.DOTALL)
+_DEPTH_MAX = 8
 
 
 class SyntaxMistake(ValueError):
@@ -18,50 +20,67 @@ class Directive:
     words: tuple[str, ...]
     children: tuple["Directive", ...] = field(default=())
     line: int = 0
+    has_braces: bool = field(default=False, compare=False)
+
+
+class _Token(NamedTuple):
+    text: str
+    line: int
+    is_syntax: bool
+    """True for a line break and for a brace outside quotes."""
 
 
 def parse(text: str) -> tuple[Directive, ...]:
     """Raises SyntaxMistake."""
-    lines = enumerate(text.splitlines(), 1)
-    found, closed = _block(lines, 0)
-    if closed:
-        raise SyntaxMistake(f"line {closed}: this }} closes nothing")
+    tokens = _tokens(text.removeprefix("\ufeff"))
+    found = _block(tokens, 0)
+    if tokens:
+        raise SyntaxMistake(f"line {tokens[0].line}: this }} closes nothing")
     return found
 
 
-_DEPTH_MAX = 8
-
-
-def _block(lines: Iterator[tuple[int, str]], depth: int) -> tuple[tuple[Directive, ...], int]:
-    """The directives up to the closing brace, and the line of that brace; 0 when there is none."""
+def _block(tokens: deque[_Token], depth: int) -> tuple[Directive, ...]:
+    """Consumes the directives before the next unmatched closing brace, or before the end."""
     if depth > _DEPTH_MAX:
         raise SyntaxMistake("blocks are nested too deeply")
     found: list[Directive] = []
-    for number, text in lines:
-        words = _words(text, number)
-        if not words:
-            continue
-        if words == ["}"]:
-            return tuple(found), number
-        if words[-1] != "{":
-            found.append(Directive(tuple(words), line=number))
-            continue
-        if len(words) == 1:
-            raise SyntaxMistake(f"line {number}: this block has no name")
-        children, closed = _block(lines, depth + 1)
-        if not closed:
-            raise SyntaxMistake(f"line {number}: this block is not closed")
-        found.append(Directive(tuple(words[:-1]), children, number))
-    return tuple(found), 0
+    while tokens and not (tokens[0].is_syntax and tokens[0].text == "}"):
+        if not tokens[0].is_syntax:
+            line = tokens[0].line
+            found.append(Directive(_words(tokens, is_top=depth == 0), line=line))
+        elif (token := tokens.popleft()).text == "{":
+            if not found or found[-1].has_braces:
+                raise SyntaxMistake(f"line {token.line}: this block has no name")
+            children = _block(tokens, depth + 1)
+            if not tokens:
+                raise SyntaxMistake(f"line {token.line}: this block is not closed")
+            tokens.popleft()
+            found[-1] = Directive(found[-1].words, children, found[-1].line, has_braces=True)
+    return tuple(found)
 
 
-def _words(text: str, number: int) -> list[str]:
-    """Words are separated by spaces or put in double quotes; a word that begins with # makes the rest a comment."""
+def _words(tokens: deque[_Token], *, is_top: bool) -> tuple[str, ...]:
+    """Consumes the words of one line. After a comma, the zones of a server block continue on the next line."""
     words: list[str] = []
-    for found in _WORD.finditer(text):
-        if found[0].startswith("#"):
+    while tokens:
+        if not tokens[0].is_syntax:
+            words.append(tokens[0].text)
+        elif not (is_top and tokens[0].text == "\n" and words[-1].endswith(",")):
             break
-        if found[0].startswith('"') and found["quoted"] is None:
-            raise SyntaxMistake(f"line {number}: a quotation mark is missing")
-        words.append(found[0] if found["quoted"] is None else found["quoted"].replace('\\"', '"'))
-    return words
+        tokens.popleft()
+    return tuple(words)
+
+
+def _tokens(text: str) -> deque[_Token]:
+    """Words are separated by spaces or put in double quotes; outside quotes, # starts a comment."""
+    tokens: deque[_Token] = deque()
+    line = 1
+    for found in _TOKEN.finditer(text):
+        if found["quoted"] is not None:
+            tokens.append(_Token(found["quoted"].replace('\\"', '"'), line, False))
+        elif found[0].startswith('"'):
+            raise SyntaxMistake(f"line {line}: a quotation mark is missing")
+        elif not found[0].startswith("#"):
+            tokens.append(_Token(found[0], line, found[0] in ("{", "}", "\n")))
+        line += found[0].count("\n")
+    return tokens

@@ -1,68 +1,38 @@
-"""A cluster owner's own rules for names, ready to be applied: what `customs_sources` read."""
+"""A cluster's custom DNS rules, as `customs_sources` reads them and `chain` applies them."""
 
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
 
-import dns.exception
-import dns.name
-
-from kajitori.network.dns.answers import Answer, Name, RdataType, addresses, if_asked
+from kajitori.network.dns.acl import Policy
+from kajitori.network.dns.answers import Answer, Name, RdataType
+from kajitori.network.dns.arguments import ROOT, Zones, within
+from kajitori.network.dns.forwards import Forward
+from kajitori.network.dns.hosts import Hosts
 from kajitori.network.dns.query_log import LogRule
+from kajitori.network.dns.rewrites import Rewrite
 from kajitori.network.dns.templates import Template
 from kajitori.network.dns.zone_files import ZoneFile
 
-Server = tuple[str, int]
-ROOT = dns.name.root
+
+@dataclass(frozen=True, slots=True)
+class CacheLimit:
+    """The longest TTL of one class of responses. Those for names in `disabled` are not cached."""
+
+    ttl_s: int = 30
+    disabled: Zones = ()
 
 
 @dataclass(frozen=True, slots=True)
-class Rewrite:
-    """A rule that looks up another name instead. `pattern` is searched for in the lower-case name with its final
-    dot."""
+class Caching:
+    zones: Zones | None = None
+    """The zones of the `cache` directive; None without one, and then only forwarded responses are limited."""
+    success: CacheLimit = CacheLimit()
+    denial: CacheLimit = CacheLimit()
 
-    pattern: Any
-    template: str
-    goes_on: bool = False
-
-    def apply(self, name: Name) -> Name | None:
-        found = self.pattern.search(name.to_text().lower())
-        if found is None:
-            return None
-        try:
-            return dns.name.from_text(re.sub(r"\{(\d)\}", lambda number: found[int(number[1])] or "", self.template))
-        except (dns.exception.DNSException, ValueError, IndexError):
-            return None
-
-
-@dataclass(frozen=True, slots=True)
-class Hosts:
-    """Records by name and type, from lines as in /etc/hosts. Other names do not exist, unless `falls_through` is
-    set."""
-
-    records: Mapping[tuple[Name, str], tuple[str, ...]]
-    ttl_s: int = 3600
-    falls_through: bool = False
-
-    def answer(self, name: Name, kind: RdataType) -> Answer | None:
-        key = name.canonicalize()
-        if names := self.records.get((key, "PTR")):
-            return if_asked(kind, "PTR", name, list(names), self.ttl_s)
-        found = [ip for has in ("A", "AAAA") for ip in self.records.get((key, has), ())]
-        return addresses(kind, name, found, self.ttl_s) if found else None
-
-
-@dataclass(frozen=True, slots=True)
-class Forward:
-    """The servers to ask for names below `zone`; no servers stand for the host's own resolvers."""
-
-    zone: Name
-    servers: tuple[Server, ...] = ()
-    exceptions: tuple[Name, ...] = ()
-
-    def covers(self, name: Name) -> bool:
-        return name.is_subdomain(self.zone) and not any(name.is_subdomain(other) for other in self.exceptions)
+    def limit_s(self, name: Name, *, is_success: bool) -> int | None:
+        """The longest TTL of a response; None if it is not cached."""
+        limit = self.success if is_success else self.denial
+        return limit.ttl_s if within(name, self.zones or (ROOT,)) and not within(name, limit.disabled) else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,34 +40,25 @@ class ZoneRules:
     """The rules of a server block."""
 
     zone: Name = ROOT
+    is_empty: bool = True
+    is_closed: bool = False
+    """The block has a restriction that is not implemented, so it serves only the cluster's names."""
+    acl: tuple[Policy, ...] = ()
+    minimal_any: bool = False
+    caching: Caching = Caching()
     rewrites: tuple[Rewrite, ...] = ()
     templates: tuple[Template, ...] = ()
     hosts: tuple[Hosts, ...] = ()
+    has_kubernetes: bool = False
+    cluster_ttl_s: int | None = None
+    cluster_fallthrough: Zones = ()
     files: tuple[ZoneFile, ...] = ()
     forwards: tuple[Forward, ...] = ()
-    keep_s: int = 30
-    """The longest time for which an answer from outside is cached."""
-    keep_denials_s: int = 30
-    """The same for an answer that there is no such name or record."""
     logs: tuple[LogRule, ...] = ()
     """Rules for the query log; the first one that covers a name decides."""
 
-    @property
-    def knows_all(self) -> bool:
-        """Whether names that `hosts` lacks do not exist, instead of being looked up further."""
-        return any(not hosts.falls_through for hosts in self.hosts)
-
-    def rewritten(self, name: Name) -> Name:
-        """The name to ask for instead. The first matching rule decides, unless it says `continue`."""
-        for rule in self.rewrites:
-            if (found := rule.apply(name)) is not None:
-                name = found
-                if not rule.goes_on:
-                    break
-        return name
-
     def known(self, name: Name, kind: RdataType) -> Answer | None:
-        """The answer from templates and `hosts`, which come before the cluster's own names; None if they have none."""
+        """The response from `template` and `hosts`, which come before the cluster's names; None if they have none."""
         sources: tuple[Template | Hosts, ...] = (*self.templates, *self.hosts)
         for source in sources:
             if (found := source.answer(name, kind)) is not None:
@@ -105,22 +66,23 @@ class ZoneRules:
         return None
 
     def filed(self, name: Name, kind: RdataType) -> Answer | None:
-        """The answer from zone files, which come after the cluster's own names; None for names of other zones."""
+        """The response from zone files, which come after the cluster's names; None for names of other zones."""
         files = [file for file in self.files if name.is_subdomain(file.zone)]
-        longest = max(files, key=lambda file: len(file.zone.labels), default=None)
+        longest = max(files, key=lambda file: len(file.zone), default=None)
         return longest.answer(name, kind) if longest else None
 
-    def forward_of(self, name: Name) -> Forward | None:
-        found = [forward for forward in self.forwards if forward.covers(name)]
-        return max(found, key=lambda forward: len(forward.zone.labels), default=None)
+    def forwards_of(self, name: Name) -> list[Forward]:
+        """The rules that cover a name: the longest zone first, and within a zone in the order of the file."""
+        return sorted((rule for rule in self.forwards if rule.covers(name)), key=lambda rule: -len(rule.zone))
 
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """A part of a ConfigMap that is ignored, and why."""
+    """A part of a ConfigMap that is ignored or, with `closes`, that makes queries fail."""
 
     source: str
     text: str
+    closes: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,12 +91,21 @@ class Customs:
 
     zones: Mapping[Name, ZoneRules] = field(default_factory=lambda: {ROOT: ZoneRules()})
     problems: tuple[Problem, ...] = ()
-    cluster_ttl_s: int | None = None
-    """How long clients may keep the cluster's own names, if the owner has said so."""
+    uses_host_resolvers: bool = True
+    """Whether names of the root zone that no rule covers go to the host's resolvers; a whole Corefile has to say so."""
+
+    @property
+    def cluster_ttl_s(self) -> int | None:
+        """How long clients may cache the cluster's names, if a rule sets it."""
+        return next((rules.cluster_ttl_s for rules in self.zones.values() if rules.cluster_ttl_s is not None), None)
 
     @property
     def has_logs(self) -> bool:
         return any(rules.logs for rules in self.zones.values())
+
+    @property
+    def has_acl(self) -> bool:
+        return any(rules.acl for rules in self.zones.values())
 
     def rules_of(self, name: Name) -> ZoneRules:
         """The rules of the longest zone that contains the name."""

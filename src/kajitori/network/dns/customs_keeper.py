@@ -1,4 +1,4 @@
-"""Follows the ConfigMaps with rules for names, and reports to their owner which parts are ignored."""
+"""Follows the ConfigMaps with rules for names, and reports to their owner which parts are ignored or rejected."""
 
 import logging
 from collections.abc import Callable
@@ -15,7 +15,7 @@ from kajitori.network.dns.customs_sources import NAMES, NAMESPACE, read_customs
 
 logger = logging.getLogger(__name__)
 
-_MESSAGE_MAX = 1000
+_MESSAGE_MAX = 960
 
 
 class CustomsKeeper:
@@ -47,8 +47,11 @@ class CustomsKeeper:
             self._found[name] = found
         customs = read_customs({each: held.get("data") or {} for each, held in self._found.items()})
         self._changed(customs)
-        if problems := [problem.text for problem in customs.problems if problem.source == name]:
-            message = "; ".join(problems)
-            logger.warning("ConfigMap %s/%s: %s", NAMESPACE, name, message)
-            document = {"apiVersion": "v1", "kind": "ConfigMap", **found}
-            self._events.event(document, WARNING, "RulesIgnored", message[:_MESSAGE_MAX])
+        for closes, reason in ((True, "RulesRejected"), (False, "RulesIgnored")):
+            texts = [each.text for each in customs.problems if each.source == name and each.closes == closes]
+            if texts:
+                message = "; ".join(dict.fromkeys(texts))
+                logger.warning("ConfigMap %s/%s: %s", NAMESPACE, name, message)
+                if len(message) > _MESSAGE_MAX:
+                    message = f"{message[:_MESSAGE_MAX]}... (the node's log has the rest)"
+                self._events.event({"apiVersion": "v1", "kind": "ConfigMap", **found}, WARNING, reason, message)

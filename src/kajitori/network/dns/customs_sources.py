@@ -1,138 +1,189 @@
-"""The ConfigMaps in `kube-system` that hold rules for names, as other clusters have them.
+"""The ConfigMaps in `kube-system` that hold DNS rules, as other distributions have them.
 
     coredns           the whole Corefile, and files beside it (kubeadm, k3s)
     kube-dns          stubDomains and upstreamNameservers (GKE)
-    coredns-custom    *.override for every name, *.server for further zones (AKS, k3s)
+    coredns-custom    *.override for the root zone, *.server for further zones (AKS, k3s)
 
-Later ones come on top. Each key and each directive is read by itself: one that makes no sense is ignored and reported.
+A `forward` in a later ConfigMap replaces those for the same zone in an earlier one. Each key is read by itself.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
+from fnmatch import fnmatchcase
 from typing import Any
 
 import orjson
 
 from kajitori.network.dns.answers import Name
+from kajitori.network.dns.arguments import ROOT, read_name, read_zones, split_port
 from kajitori.network.dns.corefile import Directive, SyntaxMistake, parse
-from kajitori.network.dns.customs import ROOT, Customs, Forward, Problem, ZoneRules
-from kajitori.network.dns.directives import read_name, read_server, with_directives
+from kajitori.network.dns.customs import Customs, Problem, ZoneRules
+from kajitori.network.dns.directives import restricts, with_directives
+from kajitori.network.dns.forwards import Forward, read_server
 
 NAMESPACE = "kube-system"
 CUSTOM, COREDNS, KUBE_DNS = "coredns-custom", "coredns", "kube-dns"
 NAMES = (COREDNS, KUBE_DNS, CUSTOM)
 COREFILE = "Corefile"
 _STUBS, _UPSTREAMS = "stubDomains", "upstreamNameservers"
-_SNIPPETS_MAX = 1000
-"""Directives that imports may add to a Corefile."""
+_CUSTOM_KEYS = ("*.override", "*.server")
+_IMPORTED_MAX, _IMPORT_DEPTH_MAX = 1000, 8
+"""Limits on the directives that imports add to one key, and on their nesting; beyond them the key is invalid."""
 
 
 def read_customs(maps: Mapping[str, Mapping[str, str]]) -> Customs:
     """Reads the rules from the ConfigMaps' data, by the names above."""
-    reading = _Reading()
-    for name, read in ((COREDNS, reading.corefile), (KUBE_DNS, reading.kube_dns), (CUSTOM, reading.custom)):
-        if data := maps.get(name):
-            reading.source = name
-            read(data)
-    return Customs(reading.zones, tuple(reading.problems), reading.ttl_s)
+    zones: dict[Name, ZoneRules] = {ROOT: ZoneRules()}
+    problems: list[Problem] = []
+    uses_host_resolvers = True
+    for name, read in ((COREDNS, _Reading.corefile), (KUBE_DNS, _Reading.kube_dns), (CUSTOM, _Reading.custom)):
+        reading = _Reading(name, maps.get(name) or {}, zones)
+        read(reading)
+        zones = reading.merged()
+        problems += reading.problems
+        uses_host_resolvers &= not (name == COREDNS and ROOT in reading.served)
+    return Customs(zones, tuple(problems), uses_host_resolvers)
 
 
 class _Reading:
-    def __init__(self) -> None:
-        self.zones = {ROOT: ZoneRules()}
+    """Adds one ConfigMap to the rules of the earlier ones."""
+
+    def __init__(self, source: str, data: Mapping[str, str], earlier: Mapping[Name, ZoneRules]) -> None:
         self.problems: list[Problem] = []
-        self.ttl_s: int | None = None
-        self.source = ""
+        self.served: set[Name] = set()
+        """The zones for which this ConfigMap has a server block."""
+        self._source = source
+        self._data = data
+        self._earlier = earlier
+        self._zones = {zone: replace(rules, forwards=()) for zone, rules in earlier.items()}
+        self._snippets: dict[str, Sequence[Directive]] = {}
+        self._imported = 0
 
-    def _tell(self, text: str) -> None:
-        self.problems.append(Problem(self.source, text))
+    def merged(self) -> dict[Name, ZoneRules]:
+        for zone, before in self._earlier.items():
+            rules = self._zones[zone]
+            replaced = {rule.zone for rule in rules.forwards}
+            kept = (rule for rule in before.forwards if rule.zone not in replaced)
+            self._zones[zone] = replace(rules, forwards=(*rules.forwards, *kept))
+        return self._zones
 
-    def _tell_of(self, key: str) -> Callable[[str], None]:
-        return lambda text: self._tell(f"{key}, {text}")
+    def corefile(self) -> None:
+        if COREFILE in self._data:
+            self._server_blocks(COREFILE)
+        elif self._data:
+            self._report(f"the key {COREFILE} is missing")
 
-    def custom(self, data: Mapping[str, str]) -> None:
-        for key, text in sorted(data.items()):
+    def custom(self) -> None:
+        for key in sorted(self._data):
             if key.endswith(".override"):
-                directives = self._parsed(key, text)
-                self.zones[ROOT] = with_directives(self.zones[ROOT], directives, data, self._tell_of(key))
+                self._apply(key, ROOT, self._parsed(key, has_blocks=False))
             elif key.endswith(".server"):
-                self._blocks(key, self._parsed(key, text), data)
-            elif not any(key in other for name, other in data.items() if name != key):
-                self._tell(f"{key} is ignored: keys end with .override or .server, or are files that those name")
+                self._server_blocks(key)
+            elif not any(key in other for name, other in self._data.items() if name != key):
+                self._report(f"{key} is ignored: keys end with .override or .server, or are files that those name")
 
-    def corefile(self, data: Mapping[str, str]) -> None:
-        """Snippets stand in blocks named (NAME), and come in by `import NAME`."""
-        blocks = self._parsed(COREFILE, data.get(COREFILE, ""))
-        snippets = {block.words[0][1:-1]: block.children for block in blocks if block.words[0].startswith("(")}
-        others = [block for block in blocks if not block.words[0].startswith("(") and block.words[0] != "import"]
-        self._blocks(COREFILE, [replace(b, children=_imported(b.children, snippets)) for b in others], data)
-
-    def kube_dns(self, data: Mapping[str, str]) -> None:
-        """stubDomains {"corp.example.com": ["10.0.0.53"]}, upstreamNameservers ["1.1.1.1"]: at most three, as in
-        kube-dns."""
+    def kube_dns(self) -> None:
+        """stubDomains {"corp.example.com": ["10.0.0.53"]}, upstreamNameservers ["1.1.1.1"]"""
         forwards: list[Forward] = []
-        for key, text in sorted(data.items()):
+        for key, text in sorted(self._data.items()):
             try:
                 if key == _STUBS:
                     stubs = _expect(orjson.loads(text), dict)
-                    forwards += [_forward(read_name(zone), servers) for zone, servers in stubs.items()]
+                    forwards += [self._forward(key, read_name(zone), servers) for zone, servers in stubs.items()]
                 elif key == _UPSTREAMS:
-                    forwards.append(_forward(ROOT, orjson.loads(text)))
+                    forwards.append(self._forward(key, ROOT, orjson.loads(text)))
                 else:
                     raise ValueError(f"keys are {_STUBS} and {_UPSTREAMS}")
             except ValueError as wrong:
-                self._tell(f"{key} is ignored: {wrong}")
-        others = [known for known in self.zones[ROOT].forwards if known.zone not in {new.zone for new in forwards}]
-        self.zones[ROOT] = replace(self.zones[ROOT], forwards=(*others, *forwards))
+                self._unreadable(key, wrong)
+        self._zones[ROOT] = replace(self._zones[ROOT], forwards=tuple(forwards))
 
-    def _parsed(self, key: str, text: str) -> Sequence[Directive]:
+    def _forward(self, key: str, zone: Name, servers: Any) -> Forward:
         try:
-            return parse(text)
+            return Forward(zone, tuple(read_server(str(server)) for server in _expect(servers, list)))
+        except ValueError as wrong:
+            self._report(f"{key} is rejected: {wrong}; forwarded queries for {zone} get SERVFAIL", closes=True)
+            return Forward(zone, is_closed=True)
+
+    def _report(self, text: str, closes: bool = False) -> None:
+        self.problems.append(Problem(self._source, text, closes))
+
+    def _unreadable(self, key: str, mistake: ValueError) -> None:
+        if restricts(self._data[key]):
+            self._zones[ROOT] = replace(self._zones[ROOT], is_closed=True)
+            effect = "it asks for encryption or access control, so names outside the cluster get SERVFAIL"
+            self._report(f"{key} is rejected: {mistake}; {effect}", closes=True)
+        else:
+            self._report(f"{key} is ignored: {mistake}")
+
+    def _apply(self, key: str, zone: Name, directives: Iterable[Directive]) -> None:
+        rules = self._zones.get(zone, ZoneRules(zone))
+        self._zones[zone] = with_directives(
+            rules, directives, self._data, lambda text, closes: self._report(f"{key}, {text}", closes)
+        )
+
+    def _parsed(self, key: str, *, has_blocks: bool) -> Sequence[Directive]:
+        """The directives of a key with its imports resolved. Snippets are blocks named `(NAME)`."""
+        self._imported = 0
+        try:
+            parsed = parse(self._data[key])
+            snippets = [block for block in parsed if block.words[0].startswith("(")]
+            self._snippets |= {block.words[0][1:-1]: block.children for block in snippets}
+            found = self._expanded(key, [each for each in parsed if not each.words[0].startswith("(")], 0)
+            if has_blocks and (bare := next((each for each in found if not each.has_braces), None)):
+                raise SyntaxMistake(f"line {bare.line}: expected a server block: ZONE {{ ... }}")
         except SyntaxMistake as mistake:
-            self._tell(f"{key} is ignored: {mistake}")
+            self._unreadable(key, mistake)
             return ()
+        return found
 
-    def _blocks(self, key: str, blocks: Iterable[Directive], files: Mapping[str, str]) -> None:
-        for block in blocks:
-            self._read_ttl(block)
-            for zone in self._zones(block.words, key):
-                rules = replace(self.zones.get(zone, ZoneRules()), zone=zone)
-                self.zones[zone] = with_directives(rules, block.children, files, self._tell_of(key))
+    def _expanded(self, key: str, directives: Iterable[Directive], depth: int) -> tuple[Directive, ...]:
+        found: list[Directive] = []
+        for directive in directives:
+            self._imported += depth > 0
+            if self._imported > _IMPORTED_MAX or depth > _IMPORT_DEPTH_MAX:
+                raise SyntaxMistake(f"line {directive.line}: its imports form a cycle or are too large")
+            if directive.words[0] == "import":
+                found += self._expanded(key, self._import(key, directive), depth + 1)
+            else:
+                found.append(replace(directive, children=self._expanded(key, directive.children, depth)))
+        return tuple(found)
 
-    def _read_ttl(self, block: Directive) -> None:
-        """kubernetes [ZONES...] { ttl SECONDS }: CoreDNS allows an hour."""
-        cluster = (child for child in block.children if child.words[0] == "kubernetes")
-        for words in (option.words for directive in cluster for option in directive.children):
-            if words[0] == "ttl" and len(words) == 2 and words[1].isdecimal() and int(words[1][:9]) <= 3600:
-                self.ttl_s = int(words[1])
-
-    def _zones(self, words: Sequence[str], key: str) -> Iterable[Name]:
-        """Zones may have a scheme and a port, but only DNS on port 53 is served."""
-        for word in (part for given in words for part in given.split(",") if part):
-            text = word.removeprefix("dns://")
-            zone, _, port = text.partition(":")
+    def _import(self, key: str, directive: Directive) -> Sequence[Directive]:
+        pattern = "".join(directive.words[1:2]).rpartition("/")[2]
+        if pattern in self._snippets:
+            return self._snippets[pattern]
+        files = [name for name in sorted(self._data) if fnmatchcase(name, pattern) and name != key]
+        # The keys of coredns-custom are read anyway.
+        if not files and pattern not in _CUSTOM_KEYS:
+            self._report(f"{key}, line {directive.line}: import is ignored: no snippet or key matches {pattern}")
+        found: list[Directive] = []
+        for name in files:
             try:
-                if port not in ("", "53") or "://" in text or text.startswith("("):
+                found += parse(self._data[name])
+            except SyntaxMistake as mistake:
+                self._unreadable(name, mistake)
+        return found
+
+    def _server_blocks(self, key: str) -> None:
+        for block in self._parsed(key, has_blocks=True):
+            for zone in self._zones_of(block, key):
+                self.served.add(zone)
+                self._apply(key, zone, block.children)
+
+    def _zones_of(self, block: Directive, key: str) -> Iterable[Name]:
+        """Zones may have a scheme and a port, but only DNS on port 53 is served."""
+        for word in (part for given in block.words for part in given.split(",") if part):
+            text = word.removeprefix("dns://")
+            try:
+                if split_port(text)[1] not in ("", "53") or "://" in text:
                     raise ValueError("only DNS on port 53 is served")
-                yield read_name(zone or ".")
+                yield from read_zones([text])
             except ValueError as wrong:
-                self._tell(f"{key}: block {word} is ignored: {wrong}")
-
-
-def _imported(directives: Iterable[Directive], snippets: Mapping[str, Sequence[Directive]]) -> tuple[Directive, ...]:
-    """The directives with snippets in the place of their imports. Other imports name files of CoreDNS's own."""
-    found: list[Directive] = []
-    for directive in directives:
-        name = directive.words[1] if directive.words[0] == "import" and len(directive.words) > 1 else ""
-        found += snippets.get(name, (directive,))
-    return tuple(found[:_SNIPPETS_MAX])
-
-
-def _forward(zone: Name, servers: Any) -> Forward:
-    return Forward(zone, tuple(read_server(str(server)) for server in _expect(servers, list)))
+                self._report(f"{key}: block {word} is ignored: {wrong}")
 
 
 def _expect(value: Any, kind: type) -> Any:
     if not isinstance(value, kind) or not value:
-        raise ValueError("it is no list of servers" if kind is list else "it is no object of domains and their servers")
+        raise ValueError(f"expected {'a list of servers' if kind is list else 'a map of domains and their servers'}")
     return value

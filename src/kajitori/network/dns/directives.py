@@ -1,252 +1,204 @@
-"""Reads the directives of a server block into rules. Each is read by itself: one that makes no sense is ignored and
-reported."""
+"""Reads the directives of a server block into rules, as the table in `plugins` classifies them.
+
+Each directive is read by itself. An invalid one is ignored, unless that would lift a restriction or send queries to
+other resolvers than the user chose: then it fails closed.
+"""
 
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from ipaddress import ip_address
-from typing import Any
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 
-import dns.exception
-import dns.name
-import dns.rcode
-import dns.rdatatype
-import dns.reversename
-
-from kajitori.network.dns.answers import Name, RdataType
+from kajitori.configuration.support import Support
+from kajitori.network.dns.acl import Action, Policy, read_acl
+from kajitori.network.dns.arguments import ROOT, Line, Zones, read_name, read_number, read_zones, within
 from kajitori.network.dns.corefile import Directive
-from kajitori.network.dns.customs import Forward, Hosts, Rewrite, Server, ZoneRules
+from kajitori.network.dns.customs import CacheLimit, Caching, ZoneRules
+from kajitori.network.dns.forwards import Forward, read_forward
+from kajitori.network.dns.hosts import read_hosts
+from kajitori.network.dns.plugins import PLUGINS
 from kajitori.network.dns.query_log import CLASSES, SHORTCUTS, LogRule
-from kajitori.network.dns.templates import Template, check
-from kajitori.network.dns.zone_files import read_zone_file
+from kajitori.network.dns.reverse import is_reverse
+from kajitori.network.dns.rewrites import read_rewrite, rewrite_words
+from kajitori.network.dns.templates import read_template
+from kajitori.network.dns.zone import CLUSTER_DOMAIN
+from kajitori.network.dns.zone_files import read_file
 
-_HOST_RESOLVERS = "/etc/resolv.conf"
-_QUIET = frozenset(
-    {
-        *("errors", "health", "ready", "loop", "reload", "loadbalance", "prometheus", "import", "bind", "debug"),
-        *("kubernetes", "bufsize", "minimal", "nsid", "any", "cancel", "tls", "autopath", "multisocket", "timeouts"),
-        *("metadata", "pprof", "root"),
-    }
-)
-"""Directives that the node's name server follows anyway, or has no use for."""
+Report = Callable[[str, bool], None]
+"""Takes a message, and whether it is about failing closed."""
+
+_ENCRYPTED = re.compile(r"\b(tls|https|grpc|quic)://", re.IGNORECASE)
+_GUARDS = "|".join(("acl", *(name for name, entry in PLUGINS.items() if entry.support is Support.REJECTED)))
+_GUARD_LINE = re.compile(rf"^[ \t]*({_GUARDS})\b", re.MULTILINE)
+_CLUSTER_TTL_MAX_S = 3600
 
 
-@dataclass(frozen=True, slots=True)
-class Line:
-    """A directive without its name, and the files beside it: the other keys of its ConfigMap."""
-
-    words: list[str]
-    children: Sequence[Directive] = ()
-    files: Mapping[str, str] = field(default_factory=dict)
-
-    def file(self, path: str) -> str:
-        """The text of a file, which stands in the ConfigMap under its last name."""
-        name = path.rpartition("/")[2]
-        if name not in self.files:
-            raise ValueError(f"{path} is not in this ConfigMap; add it under the key {name}")
-        return self.files[name]
+def restricts(text: str) -> bool:
+    """Whether a text that cannot be parsed seems to ask for encryption or access control."""
+    code = re.sub(r"#.*", "", text)
+    return bool(_ENCRYPTED.search(code) or _GUARD_LINE.search(code))
 
 
 def with_directives(
-    rules: ZoneRules, directives: Iterable[Directive], files: Mapping[str, str], tell: Callable[[str], None]
+    rules: ZoneRules, directives: Iterable[Directive], files: Mapping[str, str], report: Report
 ) -> ZoneRules:
-    """The rules with these directives added; `tell` gets the line, name and mistake of each that is ignored."""
+    """The rules with these directives added."""
     for directive in directives:
-        name, *words = directive.words
-        read = _READERS.get(name)
-        try:
-            if read is not None:
-                rules = read(rules, Line(words, directive.children, files))
-            elif name not in _QUIET:
-                raise ValueError("it is not supported here")
-        except (ValueError, IndexError) as wrong:
-            reason = wrong if isinstance(wrong, ValueError) else "words are missing"
-            tell(f"line {directive.line}: {name} is ignored: {reason}")
+        rules = _with_directive(replace(rules, is_empty=False), directive, files, report)
     return rules
 
 
-def read_name(text: str) -> Name:
+def _with_directive(rules: ZoneRules, directive: Directive, files: Mapping[str, str], report: Report) -> ZoneRules:
+    name, *words = directive.words
+    place = f"line {directive.line}: {name}"
+    line = Line(words, directive.children, rules.zone, files, lambda text: report(f"{place}: {text}", False))
+    plugin = "forward" if name == "proxy" else name
     try:
-        return dns.name.from_text(text).canonicalize()
-    except (dns.exception.DNSException, ValueError):
-        raise ValueError(f"{text} is no name") from None
+        _require(plugin, "unknown plugin")
+        line = _without_ignored_options(plugin, line)
+        return _READERS[plugin](rules, line) if plugin in _READERS else rules
+    except (ValueError, IndexError) as wrong:
+        reason = str(wrong) if isinstance(wrong, ValueError) else "an argument is missing"
+    if (closed := _closed(plugin, rules, line)) is None:
+        report(f"{place} is ignored: {reason}", False)
+        return rules
+    report(f"{place} is rejected: {reason}; {closed[1]}", True)
+    return closed[0]
 
 
-def _rewrite(rules: ZoneRules, line: Line) -> ZoneRules:
-    """rewrite [continue|stop] name [exact|prefix|suffix|substring|regex] FROM TO"""
-    words = line.words
-    goes_on = words[:1] == ["continue"]
-    if words[:1] in (["continue"], ["stop"]):
-        words = words[1:]
-    if not words and line.children:
-        words = list(next((child.words for child in line.children if child.words[0] == "name"), ()))
-    if words[0] != "name":
-        raise ValueError(f"only names are rewritten, no {words[0]}")
-    kind, *rest = words[1:] if words[1] in _PATTERNS else ["exact", *words[1:]]
-    found = _PATTERNS[kind](rest[0], rest[1])
-    return replace(rules, rewrites=(*rules.rewrites, Rewrite(_compiled(found[0]), found[1], goes_on)))
+def _require(name: str, if_unknown: str) -> None:
+    entry = PLUGINS.get(name)
+    if entry is None or entry.support is not Support.IMPLEMENTED:
+        raise ValueError(entry.note if entry else if_unknown)
 
 
-def _compiled(pattern: str) -> Any:
-    import re2
+def _without_ignored_options(plugin: str, line: Line) -> Line:
+    if plugin == "rewrite":
+        field = rewrite_words(line)[1][0]
+        _require(f"rewrite {field}", f"unknown field {field}")
+    if plugin in ("rewrite", "hosts"):  # their blocks hold data
+        return line
+    kept = []
+    for child in line.children:
+        entry = PLUGINS.get(f"{plugin} {child.words[0].lower() if plugin == 'acl' else child.words[0]}")
+        if entry is None:
+            raise ValueError(f"unknown option {child.words[0]}")
+        if entry.support is Support.IMPLEMENTED:
+            kept.append(child)
+        else:
+            line.warn(f"{child.words[0]} is ignored: {entry.note}")
+    return replace(line, children=kept)
 
-    options = re2.Options()
-    options.log_errors = False
+
+def _closed(plugin: str, rules: ZoneRules, line: Line) -> tuple[ZoneRules, str] | None:
+    """The rules after a directive has failed closed, and the effect; None if it is safe to ignore the directive."""
+    entry = PLUGINS.get(plugin)
+    if plugin == "acl":
+        zones = _zones_or_block(line, line.words)
+        return replace(rules, acl=(*rules.acl, Policy(zones, Action.BLOCK))), f"queries for {_list(zones)} are refused"
+    if plugin in ("forward", "grpc") or (entry is None and any(map(_ENCRYPTED.match, line.words))):
+        zones = _zones_or_block(line, line.words[:1] if entry and len(line.words) > 1 else [])
+        closed = tuple(Forward(zone, is_closed=True) for zone in zones)
+        return replace(rules, forwards=(*closed, *rules.forwards)), f"forwarded queries for {_list(zones)} get SERVFAIL"
+    if entry is not None and entry.support is Support.REJECTED:
+        return replace(rules, is_closed=True), f"names in {rules.zone} get SERVFAIL, except those of the cluster"
+    return None
+
+
+def _zones_or_block(line: Line, words: list[str]) -> Zones:
     try:
-        return re2.compile(pattern, options)
-    except (re2.error, UnicodeEncodeError):
-        raise ValueError(f"{pattern} is no pattern") from None
+        # An address in the place of a zone means that the zone was left out.
+        return (line.zone,) if any(re.search(r"://|^[\d.:]*\d$", word) for word in words) else line.zones(words)
+    except ValueError:
+        return (line.zone,)
 
 
-def _dotted(text: str) -> str:
-    return text.lower().rstrip(".") + "."
-
-
-_PATTERNS: dict[str, Callable[[str, str], tuple[str, str]]] = {
-    "exact": lambda source, target: (f"^{re.escape(_dotted(source))}$", _dotted(target)),
-    "prefix": lambda source, target: (f"^{re.escape(source.lower())}(.*)$", f"{target}{{1}}"),
-    "suffix": lambda source, target: (f"^(.*){re.escape(_dotted(source))}$", f"{{1}}{_dotted(target)}"),
-    "substring": lambda source, target: (f"^(.*?){re.escape(source.lower())}(.*)$", f"{{1}}{target}{{2}}"),
-    "regex": lambda source, target: (source, target),
-}
-
-
-def _template(rules: ZoneRules, line: Line) -> ZoneRules:
-    """template CLASS TYPE [ZONES...] { match PATTERNS... | answer|additional|authority RECORD | rcode CODE |
-    fallthrough }"""
-    network, kind, *zones = line.words
-    if network.upper() not in ("IN", "ANY"):
-        raise ValueError(f"there are no names of the class {network}")
-    patterns: list[Any] = []
-    records: dict[str, tuple[str, ...]] = {}
-    found = Template(tuple(map(read_name, zones)) or (rules.zone,), None if kind.upper() == "ANY" else _kind(kind))
-    for first, *rest in (child.words for child in line.children):
-        match first:
-            case "match":
-                patterns += map(_compiled, rest)
-            case "answer" | "additional" | "authority":
-                records[first] = (*records.get(first, ()), check(" ".join(rest)))
-            case "rcode":
-                found = replace(found, rcode=_rcode(rest[0]))
-            case "fallthrough":
-                found = replace(found, falls_through=True)
-            case _:
-                raise ValueError(f"{first} is unknown in its block")
-    return replace(rules, templates=(*rules.templates, replace(found, patterns=tuple(patterns), records=records)))
-
-
-def _kind(text: str) -> RdataType:
-    try:
-        return dns.rdatatype.from_text(text)
-    except (dns.exception.DNSException, ValueError):
-        raise ValueError(f"{text} is no type of records") from None
-
-
-def _rcode(text: str) -> dns.rcode.Rcode:
-    try:
-        return dns.rcode.from_text(text)
-    except dns.exception.DNSException:
-        raise ValueError(f"{text} is no result, as NXDOMAIN is") from None
-
-
-def _hosts(rules: ZoneRules, line: Line) -> ZoneRules:
-    """hosts [FILE [ZONES...]] { ADDRESS NAMES... | ttl S | fallthrough }"""
-    lines = [child.words for child in line.children]
-    if line.words and "/" in line.words[0]:
-        texts = (text.partition("#")[0].split() for text in line.file(line.words[0]).splitlines())
-        lines += [tuple(words) for words in texts if words]
-    records: dict[tuple[Name, str], tuple[str, ...]] = {}
-    found, reverse = Hosts(records), ("no_reverse",) not in lines
-    for first, *rest in lines:
-        if first == "ttl":
-            found = replace(found, ttl_s=_seconds(rest[0]))
-        elif first == "fallthrough":
-            found = replace(found, falls_through=True)
-        elif first not in ("no_reverse", "reload"):
-            address = ip_address(first)
-            kind = "A" if address.version == 4 else "AAAA"
-            for name in map(read_name, rest):
-                records[name, kind] = (*records.get((name, kind), ()), str(address))
-            if reverse and rest:
-                records.setdefault((dns.reversename.from_address(str(address)), "PTR"), (_dotted(rest[0]),))
-    return replace(rules, hosts=(*rules.hosts, found))
-
-
-def _file(rules: ZoneRules, line: Line) -> ZoneRules:
-    """file FILE [ZONES...]"""
-    text, zones = line.file(line.words[0]), line.words[1:]
-    found = [read_zone_file(text, zone) for zone in map(read_name, zones or [rules.zone.to_text()])]
-    return replace(rules, files=(*rules.files, *found))
+def _list(zones: Zones) -> str:
+    return ", ".join("all names" if zone == ROOT else str(zone) for zone in zones)
 
 
 def _forward(rules: ZoneRules, line: Line) -> ZoneRules:
-    """forward FROM TO... { except NAMES... }"""
-    zone, targets = read_name(line.words[0]), line.words[1:]
-    if not targets:
-        raise ValueError("it names no server")
-    exceptions = tuple(
-        read_name(name) for child in line.children if child.words[0] == "except" for name in child.words[1:]
-    )
-    servers = () if targets == [_HOST_RESOLVERS] else tuple(map(read_server, targets))
-    others = tuple(forward for forward in rules.forwards if forward.zone != zone)
-    return replace(rules, forwards=(*others, Forward(zone, servers, exceptions)))
-
-
-def read_server(text: str) -> Server:
-    """ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT, with or without dns://."""
-    plain = text.removeprefix("dns://")
-    if "://" in plain:
-        raise ValueError(f"{text} does not use plain DNS")
-    address, port = plain, "53"
-    if plain.startswith("["):
-        address, _, port = plain[1:].partition("]")
-        port = port.removeprefix(":") or "53"
-    elif plain.count(":") == 1:
-        address, _, port = plain.partition(":")
-    if not port.isdecimal() or not 0 < int(port) < 1 << 16:
-        raise ValueError(f"{text} has no port")
-    return str(ip_address(address)), int(port)
+    if _ENCRYPTED.match(line.words[0]):
+        raise ValueError("the zone is missing: write `forward . SERVERS...`")
+    added = read_forward(line)
+    if any(rule.zone == added[0].zone and not (rule.exceptions or rule.next_rcodes) for rule in rules.forwards):
+        if added[0].options.tls_names:
+            raise ValueError("an earlier `forward` for the same zone would take its queries; remove one of them")
+        line.warn("it is never used, because an earlier `forward` has the same zone")
+    return replace(rules, forwards=(*rules.forwards, *added))
 
 
 def _cache(rules: ZoneRules, line: Line) -> ZoneRules:
-    """cache [SECONDS] [ZONES...] { success|denial ANSWERS [SECONDS] }"""
-    if line.words and line.words[0].isdecimal():
-        keep_s = _seconds(line.words[0])
-        rules = replace(rules, keep_s=keep_s, keep_denials_s=keep_s)
-    for child in line.children:
-        match child.words:
-            case ["success", _, seconds, *_]:
-                rules = replace(rules, keep_s=_seconds(seconds))
-            case ["denial", _, seconds, *_]:
-                rules = replace(rules, keep_denials_s=_seconds(seconds))
-    return rules
+    """cache [SECONDS] [ZONES...] { success|denial CAPACITY [SECONDS] | disable success|denial [ZONES...] }"""
+    words = list(line.words)
+    ttl_s = read_number(words.pop(0)) if words and words[0].isdecimal() else None
+    limits = {"success": CacheLimit(3600), "denial": CacheLimit(1800)}
+    if ttl_s is not None:
+        limits = dict.fromkeys(limits, CacheLimit(ttl_s))
+    for option, *rest in (child.words for child in line.children):
+        if option == "disable":
+            if rest[0] not in limits:
+                raise ValueError("`disable` takes success or denial")
+            limits[rest[0]] = replace(limits[rest[0]], disabled=read_zones(rest[1:]) or (ROOT,))
+        elif len(rest) > 1:
+            limits[option] = replace(limits[option], ttl_s=read_number(rest[1]))
+            if len(rest) > 2:
+                line.warn(f"the minimum TTL of {option} is ignored")
+    return replace(rules, caching=Caching(line.zones(words), limits["success"], limits["denial"]))
+
+
+def _kubernetes(rules: ZoneRules, line: Line) -> ZoneRules:
+    """kubernetes [ZONES...] { ttl SECONDS | pods MODE | fallthrough [ZONES...] }"""
+    domain = read_name(CLUSTER_DOMAIN)
+    for zone in line.zones(line.words):
+        if not is_reverse(zone) and not within(domain, [zone]):
+            line.warn(f"the zone {zone} is ignored: the cluster domain is {CLUSTER_DOMAIN}; use `rewrite name suffix`")
+    for option, *rest in (child.words for child in line.children):
+        if option == "ttl":
+            if (ttl_s := read_number(rest[0])) > _CLUSTER_TTL_MAX_S:
+                raise ValueError(f"ttl must be at most {_CLUSTER_TTL_MAX_S}")
+            rules = replace(rules, cluster_ttl_s=ttl_s)
+        elif option == "pods" and rest[0] != "insecure":
+            line.warn(f"pods {rest[0]} is ignored: pod names resolve as with `pods insecure`")
+    return replace(rules, has_kubernetes=True, cluster_fallthrough=line.fallthrough())
 
 
 def _log(rules: ZoneRules, line: Line) -> ZoneRules:
     """log [NAMES...] [FORMAT] { class CLASSES... }"""
     words = list(line.words)
     form = words.pop() if words and "{" in words[-1] else "{common}"
-    for child in line.children:
-        if child.words[0] != "class" or not set(child.words[1:]) <= set(CLASSES):
-            raise ValueError(f"a line in its block is `class` with some of {', '.join(CLASSES)}")
     classes = frozenset(word for child in line.children for word in child.words[1:]) or frozenset({"all"})
-    found = tuple(LogRule(read_name(word), SHORTCUTS.get(form, form), classes) for word in words or ["."])
+    if not classes <= set(CLASSES):
+        raise ValueError(f"`class` takes some of {', '.join(CLASSES)}")
+    for shortcut, whole in SHORTCUTS.items():
+        form = form.replace(shortcut, whole)
+    found = tuple(LogRule(read_name(word), form, classes) for word in words or ["."])
     return replace(rules, logs=(*rules.logs, *found))
 
 
-def _seconds(text: str) -> int:
-    if not text.isdecimal() or len(text) > 9:
-        raise ValueError(f"{text} is no number of seconds")
-    return int(text)
+def _prometheus(rules: ZoneRules, line: Line) -> ZoneRules:
+    if line.words and not line.words[0].endswith(":9153"):
+        raise ValueError("metrics are always served at port 9153")
+    return rules
+
+
+def _loadbalance(rules: ZoneRules, line: Line) -> ZoneRules:
+    if line.words not in ([], ["round_robin"]):
+        raise ValueError("only round_robin is supported")
+    return rules
 
 
 _READERS: Mapping[str, Callable[[ZoneRules, Line], ZoneRules]] = {
-    "rewrite": _rewrite,
-    "template": _template,
-    "hosts": _hosts,
-    "file": _file,
-    "forward": _forward,
-    "proxy": _forward,
+    "acl": lambda rules, line: replace(rules, acl=(*rules.acl, *read_acl(line))),
+    "any": lambda rules, _: replace(rules, minimal_any=True),
     "cache": _cache,
+    "file": lambda rules, line: replace(rules, files=(*rules.files, *read_file(line))),
+    "forward": _forward,
+    "hosts": lambda rules, line: replace(rules, hosts=(*rules.hosts, read_hosts(line))),
+    "kubernetes": _kubernetes,
+    "loadbalance": _loadbalance,
     "log": _log,
+    "prometheus": _prometheus,
+    "rewrite": lambda rules, line: replace(rules, rewrites=(*rules.rewrites, read_rewrite(line))),
+    "template": lambda rules, line: replace(rules, templates=(*rules.templates, read_template(line))),
 }
+"""Implemented plugins without a reader are always on."""

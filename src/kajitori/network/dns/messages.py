@@ -3,7 +3,6 @@
 import dns.exception
 import dns.flags
 import dns.message
-import dns.name
 import dns.rcode
 import dns.rrset
 
@@ -66,11 +65,11 @@ def _single(rrset: dns.rrset.RRset, record: object) -> dns.rrset.RRset:
     return alone
 
 
-def renamed(rrset: dns.rrset.RRset, old: dns.name.Name, new: dns.name.Name) -> dns.rrset.RRset:
-    """The same records under the name that was asked for."""
-    if rrset.name != old:
-        return rrset
-    return dns.rrset.from_rdata_list(new, rrset.ttl, list(rrset))
+def truncation(query: bytes) -> bytes:
+    """An empty response that makes the client retry over TCP."""
+    response = bytearray(refusal(query, dns.rcode.NOERROR))
+    response[2] |= 0x02
+    return bytes(response)
 
 
 def refusal(query: bytes, rcode: dns.rcode.Rcode) -> bytes:

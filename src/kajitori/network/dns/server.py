@@ -20,7 +20,8 @@ from kajitori.network.dns.directory import CacheDirectory
 from kajitori.network.dns.figures import DnsFigures
 from kajitori.network.dns.query_log import Peer, QueryLog
 from kajitori.network.dns.responder import Responder
-from kajitori.network.dns.upstream import Server, Upstream, UpstreamConfig
+from kajitori.network.dns.transport import Server
+from kajitori.network.dns.upstream import Upstream, UpstreamConfig
 from kajitori.network.dns.zone import Zone, ZoneConfig
 from kajitori.network.errors import AddressTaken
 from kajitori.network.service_slices import service_of
@@ -94,6 +95,7 @@ class DnsServer:
         finally:
             self.ready.clear()
             self._log.close()
+            self._responder.close()
             for end in unsubscribe:
                 end()
 
@@ -142,8 +144,8 @@ class DnsServer:
         self._responder.forget()
 
     async def _serve_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        is_client = self._config.serves(writer.get_extra_info("peername")[0])
-        if not is_client or self._connections >= self._config.connections_max:
+        client = writer.get_extra_info("peername")[0]
+        if not self._config.serves(client) or self._connections >= self._config.connections_max:
             writer.close()
             return
         self._connections += 1
@@ -151,8 +153,8 @@ class DnsServer:
             while True:
                 query = await within(self._clock, self._config.idle_s, _read_query(reader))
                 began_s = self._log.began_s()
-                answer = self._responder.respond_at_once(query, tcp=True)
-                answer = answer or await self._responder.respond(query, tcp=True)
+                answer = self._responder.respond_at_once(query, tcp=True, client=client)
+                answer = answer or await self._responder.respond(query, tcp=True, client=client)
                 if answer is None:
                     return
                 if self._log.is_on:
@@ -188,7 +190,7 @@ class _Datagrams(asyncio.DatagramProtocol):
         assert self._transport is not None
         if not self._serves(address[0]):
             return
-        answer = self._responder.respond_at_once(data, tcp=False)
+        answer = self._responder.respond_at_once(data, tcp=False, client=address[0])
         if answer is not None:
             self._transport.sendto(answer, address)
             if self._log.is_on:
@@ -200,7 +202,7 @@ class _Datagrams(asyncio.DatagramProtocol):
 
     async def _respond(self, data: bytes, address: Peer) -> None:
         began_s = self._log.began_s()
-        answer = await self._responder.respond(data, tcp=False)
+        answer = await self._responder.respond(data, tcp=False, client=address[0])
         if answer is not None and self._transport is not None and not self._transport.is_closing():
             self._transport.sendto(answer, address)
             if self._log.is_on:

@@ -1,26 +1,46 @@
-"""Asks the host's resolvers about names outside the cluster."""
+"""Forwards queries for names outside the cluster to upstream resolvers."""
 
 import asyncio
-import contextlib
 import logging
 import secrets
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import cast
 
 from kajitori.kit.clock import Clock, within
+from kajitori.network.dns.transport import Server, TlsClient, over_tcp, over_udp, tls_context
 from kajitori.network.dns.wire import truncated
 
 logger = logging.getLogger(__name__)
 
-Server = tuple[str, int]
 _RESOLVED_STUB = "127.0.0.53"
 LOOK_EVERY_S = 2.0
+_CONCURRENCY_MAX = 1024
 
 
 class Unreachable(Exception):
-    """No resolver answered, or too many questions already wait for one."""
+    """No resolver responded, or too many queries are in flight."""
+
+
+@dataclass(frozen=True, slots=True)
+class ForwardOptions:
+    """The options of a `forward` directive."""
+
+    with_host_resolvers: bool = False
+    """Whether the host's resolvers follow the listed servers."""
+    tls_names: tuple[tuple[Server, str], ...] = ()
+    """The servers that are reached only over TLS, each with the name that its certificate must have."""
+    tls_ca: str = ""
+    force_tcp: bool = False
+    prefer_udp: bool = False
+    policy: str = "sequential"
+    concurrency: int = 0
+    """Replaces the default limit unless it is 0."""
+    failover_rcodes: tuple[int, ...] = ()
+    """Responses after which the next server is tried."""
+
+
+_DEFAULTS = ForwardOptions()
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,9 +49,13 @@ class UpstreamConfig:
     timeout_s: float = 2.0
     """How long to wait for one resolver."""
     rest_s: float = 3.0
-    """How long to skip a resolver that did not answer, so that a machine without network fails fast."""
+    """How long a resolver that did not respond is tried after the others. It is never skipped: the cause may be one
+    slow name or one lost datagram."""
     concurrency: int = 256
-    """Questions at the same time; further ones are refused (SERVFAIL), and the client asks again."""
+    """Different queries in flight; further ones get SERVFAIL, and the client retries."""
+    waiters_max: int = 128
+    """Clients that may wait for one query in flight; further ones get SERVFAIL."""
+    options: ForwardOptions = _DEFAULTS
 
 
 def read_resolvers(own: tuple[str, ...] = (), root: Path = Path("/"), loopback: str = "") -> tuple[Server, ...]:
@@ -48,10 +72,13 @@ def read_resolvers(own: tuple[str, ...] = (), root: Path = Path("/"), loopback: 
 
 def _nameservers(path: Path) -> list[str]:
     try:
-        lines = path.read_text().splitlines()
+        return nameservers_in(path.read_text())
     except OSError:
         return []
-    words = [line.split() for line in lines]
+
+
+def nameservers_in(resolv_conf: str) -> list[str]:
+    words = [line.split() for line in resolv_conf.splitlines()]
     return [word[1] for word in words if len(word) > 1 and word[0] == "nameserver"]
 
 
@@ -79,91 +106,106 @@ class HostResolvers:
         return self._found
 
 
+@dataclass(slots=True)
+class _Flight:
+    """A query in flight. Its result is None if it failed."""
+
+    result: "asyncio.Future[bytes | None]"
+    waiters: int = 0
+
+
 class Upstream:
-    """Passes a question on unchanged, and returns the answer unchanged."""
+    """Passes a query on unchanged, and returns the response unchanged."""
 
     def __init__(
         self, config: UpstreamConfig, clock: Clock, servers: Callable[[], tuple[Server, ...]] | None = None
     ) -> None:
-        """`servers` is called for each question, and replaces the servers in `config`."""
+        """`servers` is called for each query, and replaces the servers in `config`."""
         self._config = config
         self._clock = clock
         self._servers = servers or (lambda: config.servers)
-        self._free = config.concurrency
+        self._flights: dict[tuple[bytes, bool], _Flight] = {}
         self._resting_until_s: dict[Server, float] = {}
+        self._turn = 0
+        self._tls: dict[Server, TlsClient] = {}
+        if names := config.options.tls_names:
+            context = tls_context(config.options.tls_ca)
+            self._tls = {server: TlsClient(server, name, context, clock) for server, name in names}
 
-    def towards(self, servers: tuple[Server, ...]) -> "Upstream":
-        """The same settings with other resolvers."""
-        return Upstream(replace(self._config, servers=servers), self._clock)
+    def towards(self, servers: tuple[Server, ...], options: ForwardOptions) -> "Upstream":
+        """A client with these options for other resolvers; without servers, for the same ones."""
+        concurrency = min(options.concurrency or self._config.concurrency, _CONCURRENCY_MAX)
+        config = replace(self._config, servers=servers, options=options, concurrency=concurrency)
+        if servers and not options.with_host_resolvers:
+            return Upstream(config, self._clock)
+        return Upstream(config, self._clock, lambda: (*servers, *self._servers()))
+
+    def close(self) -> None:
+        for client in self._tls.values():
+            client.close()
 
     async def ask_whole(self, query: bytes) -> bytes:
-        """Like `ask`, but asks again over TCP when the answer does not fit into a datagram (RFC 7766, 5)."""
+        """Like `ask`, but retries over TCP when the response does not fit into a datagram (RFC 7766, 5)."""
         answer = await self.ask(query)
         return await self.ask(query, tcp=True) if truncated(answer) else answer
 
     async def ask(self, query: bytes, *, tcp: bool = False) -> bytes:
-        """The first answer of a resolver, with the id of the query. Raises Unreachable."""
-        if self._free <= 0:
-            raise Unreachable(f"{self._config.concurrency} questions wait for the host's resolvers already")
-        self._free -= 1
-        try:
-            return await self._ask_each(query, tcp)
-        finally:
-            self._free += 1
+        """The first response of a resolver, with the ID of the query. Raises Unreachable.
 
-    async def _ask_each(self, query: bytes, tcp: bool) -> bytes:
-        for server in self._servers():
-            if self._clock.monotonic() < self._resting_until_s.get(server, 0.0):
-                continue
-            exchange = _over_tcp if tcp else _over_udp
-            # A fresh id, so that no client can forge the answer to another one's question.
-            own_id = secrets.token_bytes(2)
+        Equal queries share one exchange, so that a slow name takes one slot however often it is requested.
+        """
+        key = query[2:], tcp
+        if (flight := self._flights.get(key)) is not None:
+            if flight.waiters >= self._config.waiters_max:
+                raise Unreachable(f"{flight.waiters} clients are already waiting for this name")
+            flight.waiters += 1
+            answer = await asyncio.shield(flight.result)
+        elif len(self._flights) >= self._config.concurrency:
+            raise Unreachable(f"{self._config.concurrency} queries are already in flight")
+        else:
+            flight = self._flights[key] = _Flight(asyncio.get_running_loop().create_future())
+            answer = None
             try:
-                answer = await within(self._clock, self._config.timeout_s, exchange(server, own_id + query[2:]))
+                answer = await self._ask_each(query, tcp)
+            finally:
+                del self._flights[key]
+                flight.result.set_result(answer)
+        if answer is None:
+            raise Unreachable("no resolver responded")
+        return query[:2] + answer[2:]
+
+    async def _ask_each(self, query: bytes, tcp: bool) -> bytes | None:
+        answer = None
+        for server in self._ordered():
+            # A fresh ID, so that no client can forge the response to another one's query.
+            exchange = self._exchange(server, secrets.token_bytes(2) + query[2:], tcp)
+            try:
+                answer = await within(self._clock, self._config.timeout_s, exchange)
             except (OSError, TimeoutError, EOFError) as error:
-                self._resting_until_s[server] = self._clock.monotonic() + self._config.rest_s
-                logger.info("resolver %s:%d: %s", *server, error or type(error).__name__)
+                if not self._is_resting(server):
+                    logger.info("resolver %s:%d: %s", *server, str(error) or type(error).__name__)
+                    self._resting_until_s[server] = self._clock.monotonic() + self._config.rest_s
                 continue
-            return query[:2] + answer[2:]
-        raise Unreachable("no resolver answered")
+            self._resting_until_s.pop(server, None)
+            if answer[3] & 0xF not in self._config.options.failover_rcodes:
+                break
+        return answer
 
+    def _is_resting(self, server: Server) -> bool:
+        return self._clock.monotonic() < self._resting_until_s.get(server, float("-inf"))
 
-async def _over_udp(server: Server, query: bytes) -> bytes:
-    loop = asyncio.get_running_loop()
-    answer: asyncio.Future[bytes] = loop.create_future()
-    transport, _ = await loop.create_datagram_endpoint(lambda: _Exchange(query, answer), remote_addr=server)
-    try:
-        return await answer
-    finally:
-        transport.close()
+    def _ordered(self) -> list[Server]:
+        servers, policy = self._servers(), self._config.options.policy
+        if len(servers) > 1 and policy != "sequential":
+            self._turn = secrets.randbelow(len(servers)) if policy == "random" else (self._turn + 1) % len(servers)
+            servers = servers[self._turn :] + servers[: self._turn]
+        return sorted(servers, key=self._is_resting)
 
-
-async def _over_tcp(server: Server, query: bytes) -> bytes:
-    reader, writer = await asyncio.open_connection(*server)
-    try:
-        writer.write(len(query).to_bytes(2, "big") + query)
-        length = int.from_bytes(await reader.readexactly(2), "big")
-        return await reader.readexactly(length)
-    finally:
-        writer.close()
-        with contextlib.suppress(OSError):
-            await writer.wait_closed()
-
-
-class _Exchange(asyncio.DatagramProtocol):
-    """One question on a socket of its own; datagrams that answer something else are ignored."""
-
-    def __init__(self, query: bytes, answer: "asyncio.Future[bytes]") -> None:
-        self._query = query
-        self._answer = answer
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        cast(asyncio.DatagramTransport, transport).sendto(self._query)
-
-    def datagram_received(self, data: bytes, address: object) -> None:
-        if len(data) >= 12 and data[:2] == self._query[:2] and not self._answer.done():
-            self._answer.set_result(data)
-
-    def error_received(self, error: Exception) -> None:
-        if not self._answer.done():
-            self._answer.set_exception(error)
+    async def _exchange(self, server: Server, query: bytes, tcp: bool) -> bytes:
+        options = self._config.options
+        if server in self._tls:
+            return await self._tls[server].exchange(query)
+        if options.force_tcp or (tcp and not options.prefer_udp):
+            return await over_tcp(server, query)
+        answer = await over_udp(server, query)
+        return await over_tcp(server, query) if options.prefer_udp and truncated(answer) else answer

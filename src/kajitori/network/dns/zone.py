@@ -19,16 +19,17 @@ import dns.rdatatype
 import dns.rrset
 
 from kajitori.api.meta import Object, ObjectKey, key_of
-from kajitori.network.dns.answers import TTL_S, Answer, Name, RdataType, addresses, if_asked, services
+from kajitori.network.dns.answers import ALIASES_MAX, TTL_S, Answer, Name, RdataType, addresses, if_asked, services
 from kajitori.network.dns.reverse import ReverseZones, address_of, is_reverse
 from kajitori.network.dns.targets import Target, ip_of_dashed, targets_of
 
 SCHEMA_VERSION = "1.1.0"
+CLUSTER_DOMAIN = "cluster.local"
 
 
 @dataclass(frozen=True, slots=True)
 class ZoneConfig:
-    domain: str = "cluster.local"
+    domain: str = CLUSTER_DOMAIN
     dns_ips: tuple[str, ...] = ("10.96.0.10",)
     """The addresses of the DNS Service, one a family."""
     cluster_ranges: tuple[str, ...] = ("10.96.0.0/16", "10.244.0.0/16")
@@ -149,16 +150,25 @@ class Zone:
     def _external(self, name: Name, rest: list[str], spec: dict[str, Any], kind: RdataType) -> Answer | None:
         if rest:
             return None
-        target = dns.name.from_text(spec["externalName"].rstrip(".") + ".")
-        alias = Answer(answers=[dns.rrset.from_text(name, TTL_S, "IN", "CNAME", target.to_text())])
-        if kind == dns.rdatatype.CNAME:
-            return alias
-        inside = self.answer(target, kind) if target != name.canonicalize() else None
+        found = Answer()
+        for _ in range(ALIASES_MAX):
+            target = dns.name.from_text(spec["externalName"].rstrip(".") + ".")
+            found.answers.append(dns.rrset.from_text(name, TTL_S, "IN", "CNAME", target.to_text()))
+            if kind == dns.rdatatype.CNAME:
+                return found
+            key = self.service_of(target)
+            service = self._directory.service(key) if key else None
+            if service is None or service["spec"].get("type") != "ExternalName":
+                return self._with_target(found, target, kind)
+            name, spec = target, service["spec"]
+        return Answer()
+
+    def _with_target(self, aliases: Answer, target: Name, kind: RdataType) -> Answer:
+        """An alias of a cluster name without such records gives an empty response, as in CoreDNS."""
+        inside = self.answer(target, kind)
         if inside is None:
-            alias.follow = target
-        elif not inside.answers or inside.answers[0].rdtype != dns.rdatatype.CNAME:
-            alias.answers += inside.answers
-        return alias
+            return Answer(answers=aliases.answers, follow=target)
+        return Answer(answers=[*aliases.answers, *inside.answers] if inside.answers else [])
 
     def _addresses_or_srv(
         self, name: Name, key: ObjectKey, targets: list[Target], kind: RdataType, wanted: tuple[str, str] | None

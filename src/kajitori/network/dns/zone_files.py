@@ -8,11 +8,13 @@ import dns.name
 import dns.node
 import dns.rcode
 import dns.rdataclass
+import dns.rdataset
 import dns.rdatatype
 import dns.rrset
 import dns.zone
 
-from kajitori.network.dns.answers import Answer, Name, RdataType
+from kajitori.network.dns.answers import ALIASES_MAX, Answer, Name, RdataType
+from kajitori.network.dns.arguments import Line, Zones, within
 
 _DIRECTIVES = ("$ORIGIN", "$TTL")
 """Others read further files, or make any number of records."""
@@ -23,29 +25,48 @@ class ZoneFile:
     zone: Name
     nodes: Mapping[Name, dns.node.Node]
     """The records by name; a name with records below it alone has an empty node."""
+    fallthrough: Zones = ()
 
-    def answer(self, name: Name, kind: RdataType) -> Answer:
-        lowered = name.canonicalize()
+    def answer(self, name: Name, kind: RdataType) -> Answer | None:
+        """None for an unknown name that falls through."""
+        if (referral := self._referral(name)) is not None:
+            return referral
         # An empty node is false, but its name exists.
-        node = self.nodes[lowered] if lowered in self.nodes else self._wildcard(lowered)
+        node = self.nodes[name] if name in self.nodes else self._wildcard(name)
+        if not node and within(name, self.fallthrough):
+            return None
         if node is None:
             return Answer(rcode=dns.rcode.NXDOMAIN, authority=self._authority())
         found = [data for data in node.rdatasets if kind in (data.rdtype, dns.rdatatype.ANY)]
-        alias = node.get_rdataset(dns.rdataclass.IN, dns.rdatatype.CNAME)
-        if not found and alias is not None:
-            target = alias[0].target
-            return self._aliased(dns.rrset.from_rdata_list(name, alias.ttl, list(alias)), target, kind)
-        sets = [dns.rrset.from_rdata_list(name, data.ttl, list(data)) for data in found]
+        if not found and node.get_rdataset(dns.rdataclass.IN, dns.rdatatype.CNAME) is not None:
+            return self._aliased(name, node, kind)
+        sets = [_named(name, data) for data in found]
         return Answer(answers=sets, authority=[] if sets else self._authority())
 
-    def _aliased(self, alias: dns.rrset.RRset, target: Name, kind: RdataType) -> Answer:
-        """The alias, and its target's records: from this zone if they are here, else looked up. An alias of an alias is
-        left to the client."""
-        node = self.nodes.get(target.canonicalize())
-        if not target.is_subdomain(self.zone):
-            return Answer(answers=[alias], follow=target)
-        data = node.get_rdataset(dns.rdataclass.IN, kind) if node else None
-        return Answer(answers=[alias, dns.rrset.from_rdata_list(target, data.ttl, list(data))] if data else [alias])
+    def _aliased(self, name: Name, node: dns.node.Node, kind: RdataType) -> Answer:
+        """A chain of aliases as far as it stays in this file, and the records at its end."""
+        found = Answer()
+        for _ in range(ALIASES_MAX):
+            alias = node.get_rdataset(dns.rdataclass.IN, dns.rdatatype.CNAME)
+            if alias is None:
+                found.answers += [_named(name, data) for data in node.rdatasets if data.rdtype == kind]
+                break
+            found.answers.append(_named(name, alias))
+            name = alias[0].target
+            if not self.nodes.get(name):
+                found.follow = name
+                break
+            node = self.nodes[name]
+        return found
+
+    def _referral(self, name: Name) -> Answer | None:
+        """The name servers of the delegated zone that contains the name, if there is one."""
+        for depth in range(len(self.zone) + 1, len(name) + 1):
+            cut = name.split(depth)[1]
+            node = self.nodes.get(cut)
+            if node and (servers := node.get_rdataset(dns.rdataclass.IN, dns.rdatatype.NS)):
+                return Answer(authority=[_named(cut, servers)])
+        return None
 
     def _wildcard(self, name: Name) -> dns.node.Node | None:
         """The node of `*` below the nearest name that exists (RFC 4592, 3.3)."""
@@ -61,14 +82,26 @@ class ZoneFile:
         return [dns.rrset.from_rdata_list(self.zone, soa.ttl, list(soa))] if soa else []
 
 
-def read_zone_file(text: str, zone: Name) -> ZoneFile:
-    """Raises ValueError."""
+def _named(name: Name, data: dns.rdataset.Rdataset) -> dns.rrset.RRset:
+    return dns.rrset.from_rdata_list(name, data.ttl, list(data))
+
+
+def read_file(line: Line) -> tuple[ZoneFile, ...]:
+    """file FILE [ZONES...] { fallthrough [ZONES...] }"""
+    text = line.file(line.words[0]).replace("\r\n", "\n")
+    found = tuple(ZoneFile(zone, _nodes(text, zone), line.fallthrough()) for zone in line.zones(line.words[1:]))
+    if any(data.rdtype == dns.rdatatype.DNAME for node in found[0].nodes.values() for data in node):
+        line.warn("DNAME records are not followed")
+    return found
+
+
+def _nodes(text: str, zone: Name) -> dict[Name, dns.node.Node]:
     try:
         found = dns.zone.from_text(text, zone, relativize=False, check_origin=False, allow_directives=_DIRECTIVES)
     except (dns.exception.DNSException, ValueError) as wrong:
-        raise ValueError(f"its text is no zone: {wrong or type(wrong).__name__}") from None
+        raise ValueError(f"it is not a valid zone file: {wrong or type(wrong).__name__}") from None
     nodes = {name.canonicalize(): node for name, node in found.nodes.items()}
     for name in tuple(nodes):
         while name != zone and (name := name.parent()) not in nodes:
             nodes[name] = dns.node.Node()  # type: ignore[no-untyped-call]
-    return ZoneFile(zone, nodes)
+    return nodes
