@@ -147,11 +147,16 @@ class EventRecorder:
             self._look = self._clock.call_later(ENDED_AFTER_S, self._write_counts)
 
     async def _send(self, event: Occurrence, series: Series) -> None:
-        name = self._new_name(event)
+        name, is_taken = self._new_name(event), False
         for attempt in range(1, TRIES + 1):
             try:
                 await self._write(event, series, name)
                 return
+            except AlreadyExists:
+                if attempt > 1 and not is_taken:  # an earlier try stored it, and its response got lost
+                    series.name = name
+                    return
+                name, is_taken = self._new_name(event), True  # another component used it in the same instant
             except _PASSING as error:
                 if attempt == TRIES:
                     logger.warning("event %s of %s given up: %s", event.reason, event.involved["name"], error)
@@ -175,8 +180,5 @@ class EventRecorder:
             except NotFound:
                 # Events expire after an hour; the series goes on in a new object.
                 series.name = ""
-        try:
-            await self._client.create(EVENT, event_object(event, series, name, self._component, self._host))
-        except AlreadyExists:
-            logger.debug("event %s was stored by a try whose answer got lost", name)
+        await self._client.create(EVENT, event_object(event, series, name, self._component, self._host))
         series.name = name
