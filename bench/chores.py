@@ -97,7 +97,7 @@ async def nodes(kubeconfig: Path, count: int) -> AsyncIterator[HttpClient]:
     clock = SystemClock()
     client = HttpClient(read_kubeconfig(kubeconfig), clock, settings=TransportSettings(connections=2 * CLIENTS))
     cache = Cache(client, clock, trim=without_managers)
-    simulated = SimulatedNodes(SimConfig(nodes=count), client, cache, clock)
+    simulated = SimulatedNodes(SimConfig(nodes=count, fewest_writes=True), client, cache, clock)
     parts = [asyncio.ensure_future(part.run()) for part in (cache, simulated)]
     try:
         await simulated.ready.wait()

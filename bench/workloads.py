@@ -135,7 +135,8 @@ async def cluster(pods: int) -> AsyncIterator[Cluster]:
         parts = [asyncio.ensure_future(manager.run())]
         stack.push_async_callback(end, parts)
         if pods:
-            nodes = SimulatedNodes(SimConfig(nodes=pods // PODS_PER_NODE + 2), plane.client, manager.cache, clock)
+            config = SimConfig(nodes=pods // PODS_PER_NODE + 2, fewest_writes=True)
+            nodes = SimulatedNodes(config, plane.client, manager.cache, clock)
             scheduler = Scheduler(plane.client, manager.cache, clock, manager.context.recorder("scheduler"))
             parts += [asyncio.ensure_future(part.run()) for part in (nodes, scheduler)]
             await nodes.ready.wait()

@@ -147,7 +147,7 @@ async def simulated(sides: list[Side], nodes: int, clock: Clock) -> AsyncIterato
     async with asyncio.TaskGroup() as group:
         tasks: list[asyncio.Task[Any]] = []
         for side in sides:
-            world = SimulatedNodes(SimConfig(nodes=nodes), side.client, side.cache, clock)
+            world = SimulatedNodes(SimConfig(nodes=nodes, fewest_writes=True), side.client, side.cache, clock)
             for kind in SEEN:
                 side.cache.informer(kind)
             tasks += [group.create_task(side.cache.run()), group.create_task(world.run())]

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from kajitori.api.coordination import LEASE
-from kajitori.api.core import CONFIG_MAP, NODE, POD, SERVICE_ACCOUNT
+from kajitori.api.core import CONFIG_MAP, EVENT, NODE, POD, SERVICE_ACCOUNT
 from kajitori.api.errors import Forbidden, NotFound
 from kajitori.api.meta import Object, condition_is, condition_of, name_of
 from kajitori.api.resource import Resource
@@ -199,12 +199,36 @@ def test_a_node_that_was_said_to_be_silent_comes_back_with_its_pods() -> None:
             await plane.settle()
             await say(NODE, "simulated-1", Ready="Unknown")
             await say(POD, "web", Ready="False")
-            await plane.settle()
-            assert not condition_is(await plane.client.get(POD, "web", "default"), "Ready")
             await plane.virtual.advance(25)
             assert condition_is(await plane.client.get(NODE, "simulated-1"), "Ready")
             assert condition_is(await plane.client.get(POD, "web", "default"), "Ready")
 
+    asyncio.run(scenario())
+
+
+def test_rules_that_are_invalid_or_have_no_effect_are_reported_by_events() -> None:
+    async def scenario() -> None:
+        async with ControlPlane() as plane, simulated(plane, 1):
+            await plane.client.create(CONFIG_MAP, {"metadata": {"name": NAME}}, NAMESPACE)
+            for data in ({KEY: "pods: [{exitcode: 1}]"}, {KEY: "pods: [{logs: a}, {namespace: b}]", "more": ""}):
+                await plane.client.patch(CONFIG_MAP, NAME, {"data": data}, NAMESPACE)
+                await plane.virtual.advance(1)
+            said = "\n".join(event["message"] for event in (await plane.client.list(EVENT, NAMESPACE)).items)
+            for part in ("exitcode: unknown field", "key more is ignored", "pods[0]: logs", "pods[1] never applies"):
+                assert part in said
+
+    asyncio.run(scenario())
+
+
+def test_the_events_of_many_pods_are_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def scenario() -> None:
+        async with ControlPlane() as plane, simulated(plane, 1):
+            for number in range(10):
+                await plane.add(bound_pod(f"web-{number}", "simulated-1"))
+            await plane.virtual.advance(1)
+            assert len((await plane.client.list(EVENT)).items) == 7
+
+    monkeypatch.setattr("kajitori.sim.events.BURST", 7)
     asyncio.run(scenario())
 
 

@@ -5,8 +5,9 @@ from typing import Any
 import pytest
 
 from kajitori.api.meta import Object, condition_is
+from kajitori.sim.course import Surroundings, next_status
 from kajitori.sim.node import new_node, node_address
-from kajitori.sim.pods import Addresses, Step, next_step, started_status
+from kajitori.sim.pods import Addresses, is_settled
 
 
 def pod(**values: Any) -> Object:
@@ -16,21 +17,30 @@ def pod(**values: Any) -> Object:
     )
 
 
+def started_status(given: Object, host_ip: str, pod_ip: str, now_s: float) -> Object:
+    return next_status(given, Surroundings(host_ip, pod_ip), now_s).status
+
+
+READY = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
+DELETED = {"deletionTimestamp": "2030-01-01T00:00:00Z", "deletionGracePeriodSeconds": 30}
+
+
 @pytest.mark.parametrize(
-    ("given", "step"),
+    ("given", "settled"),
     [
-        (pod(), Step.START),
-        (pod(status={"phase": "Pending"}), Step.START),
-        (pod(status={"phase": "Running"}), Step.NOTHING),
-        (pod(status={"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}), Step.NOTHING),
-        (pod(status={"phase": "Running", "conditions": [{"type": "Ready", "status": "False"}]}), Step.JUDGE),
-        (pod(status={"phase": "Succeeded"}), Step.NOTHING),
-        (pod(status={"phase": "Running"}, metadata={"deletionTimestamp": "2030-01-01T00:00:00Z"}), Step.REMOVE),
-        (pod(metadata={"deletionTimestamp": "2030-01-01T00:00:00Z"}), Step.REMOVE),
+        (pod(), False),
+        (pod(status={"phase": "Pending"}), False),
+        (pod(status=READY), True),
+        (pod(status=READY | {"observedGeneration": 1}, metadata={"generation": 2}), False),
+        (pod(status={"phase": "Running", "conditions": [{"type": "Ready", "status": "False"}]}), False),
+        (pod(status={"phase": "Succeeded"}), True),
+        (pod(status=READY, metadata=DELETED), False),
+        (pod(status={"phase": "Failed"}, metadata=DELETED), False),
+        (pod(status={"phase": "Failed"}, metadata=DELETED | {"deletionGracePeriodSeconds": 0}), True),
     ],
 )
-def test_steps(given: Object, step: Step) -> None:
-    assert next_step(given) is step
+def test_which_pods_need_no_work(given: Object, settled: bool) -> None:
+    assert is_settled(given) is settled
 
 
 def test_a_pod_that_always_runs_is_ready() -> None:
@@ -52,6 +62,13 @@ def test_a_pod_that_may_end_has_succeeded(policy: str) -> None:
     assert status["phase"] == "Succeeded"
     assert condition_is({"status": status}, "Ready", "False")
     assert status["containerStatuses"][0]["state"]["terminated"]["exitCode"] == 0
+
+
+@pytest.mark.parametrize(("owner", "phase"), [("Job", "Succeeded"), ("Notebook", "Running")])
+def test_a_server_keeps_running_whatever_its_restart_policy_unless_a_job_owns_it(owner: str, phase: str) -> None:
+    spec = {"restartPolicy": "OnFailure", "containers": [{"name": "a", "ports": [{"containerPort": 80}]}]}
+    given = pod(spec=spec, metadata={"ownerReferences": [{"kind": owner}]})
+    assert started_status(given, "239.254.0.1", "239.0.0.1", 0.0)["phase"] == phase
 
 
 def test_a_pod_in_its_hosts_network_has_its_hosts_address() -> None:

@@ -139,7 +139,7 @@ metadata: {name: maru}
         assert cluster.get("boat.example.com", "maru")["apiVersion"] == "example.com/v1"
 
 
-def test_pods_log_and_use_what_their_rule_says(nursery):
+def test_pods_log_and_use_what_their_rule_says(nursery, monkeypatch):
     rules = """
 apiVersion: v1
 kind: ConfigMap
@@ -147,7 +147,8 @@ metadata: {name: simulated-pods, namespace: kube-system}
 data:
   rules.yaml: |
     pods:
-    - {labels: {app: web}, logs: "one\\ntwo\\n", cpu: 250m, memory: 64Mi}
+    - {labels: {app: web}, logs: "one\\ntwo\\n", cpu: 250m, memory: 64Mi,
+       exec: [{command: pg_isready, stdout: "up\\n"}, {command: psql, stderr: "no table", exitCode: 3}]}
 """
     with nursery.cluster() as cluster:
         cluster.apply(rules)
@@ -158,6 +159,13 @@ data:
         assert cluster.kubectl("logs", pod["metadata"]["name"], "--tail=1") == "two\n"
         with pytest.raises(AssertionError, match="simulated-1 is a simulated node, whose pods have no containers"):
             cluster.kubectl("exec", pod["metadata"]["name"], "--", "ls")
+        for websockets in ("true", "false"):
+            monkeypatch.setenv("KUBECTL_REMOTE_COMMAND_WEBSOCKETS", websockets)
+            assert cluster.kubectl("exec", "-i", "deploy/web", "--", "pg_isready", "-q", stdin="unread") == "up\n"
+            with pytest.raises(AssertionError, match="ended with 3: no table"):
+                cluster.kubectl("exec", "deploy/web", "--", "sh", "-c", "psql -l")
+        with pytest.raises(AssertionError, match=r"previous terminated container .* not found"):
+            cluster.kubectl("logs", "deploy/web", "--previous")
         used = cluster.kubectl("top", "pods", "--no-headers").split()
         assert used[1:3] == ["250m", "64Mi"]
         assert cluster.kubectl("top", "nodes", "--no-headers").split()[1:3] == ["500m", "12%"]

@@ -11,7 +11,7 @@ from collections.abc import Callable, Coroutine, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Protocol
 
 from kajitori.api import certificates, core, dynamic_resources, rbac
 from kajitori.api.gateway.definitions import definitions as gateway_definitions
@@ -70,9 +70,9 @@ from kajitori.apiserver.services.allocation import NODE_PORTS, ServiceHooks, num
 from kajitori.apiserver.services.claims import ServiceClaims
 from kajitori.apiserver.start_checks import WRITTEN, start_checks
 from kajitori.apiserver.streams.kubelets import Kubelets
-from kajitori.apiserver.streams.pods import PodStreams
+from kajitori.apiserver.streams.pods import PodStreams, SimulatedStreams
 from kajitori.apiserver.streams.proxies import Proxies
-from kajitori.apiserver.streams.resource_metrics import NODE_METRICS, POD_METRICS, ResourceMetrics
+from kajitori.apiserver.streams.resource_metrics import NODE_METRICS, POD_METRICS, Measuring, ResourceMetrics
 from kajitori.apiserver.streams.service_endpoints import ServiceEndpoints
 from kajitori.apiserver.streams.webhook_caller import WebhookCaller
 from kajitori.kit.addresses import with_port
@@ -86,6 +86,13 @@ log = logging.getLogger(__name__)
 _CSR = certificates.CERTIFICATE_SIGNING_REQUEST
 _CLAIM, _TEMPLATE = dynamic_resources.RESOURCE_CLAIM, dynamic_resources.RESOURCE_CLAIM_TEMPLATE
 CLUSTER_ISSUER = "https://kubernetes.default.svc.cluster.local"
+
+
+class Simulation(SimulatedStreams, Measuring, Protocol):
+    """Stands in for the kubelets of a test cluster."""
+
+    def hooks(self) -> Mapping[tuple[str, str], Sequence[RestHooks]]:
+        """Checks of the objects that configure it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,6 +143,7 @@ class SecurityConfig:
     """Whether this cluster's own nodes serve Ingresses and local-path volumes: then there is a default class."""
     joining: JoiningFacts | None = None
     """Facts for machines that join; None if no other machine reaches this server."""
+    simulation: Callable[[Objects], Simulation] | None = None
 
 
 @dataclass(slots=True, kw_only=True)
@@ -251,15 +259,16 @@ def build(
     aggregation = Aggregation(objects, registry, clock, endpoints, shown)
     lifetimes = TokenLifetimes(config.token_lifetime_max_s, extended=config.extends_tokens)
     tokens = TokenRequests(objects, issuer, config.audiences, clock, authorizer, lifetimes)
+    simulation = config.simulation(objects) if config.simulation else None
     handlers = {
         **IdentityReviews(authenticator, clock).handlers(),
         **AccessReviews(authorizer, roles, clock, access.incomplete).handlers(),
         **Bindings(objects, clock).handlers(),
         **Evictions(objects, clock).handlers(),
         **tokens.handlers(),
-        **PodStreams(objects, kubelets, authorizer).handlers(),
+        **PodStreams(objects, kubelets, authorizer, simulation).handlers(),
         **Proxies(objects, kubelets, endpoints).handlers(),
-        **ResourceMetrics(objects, kubelets, clock).handlers(),
+        **ResourceMetrics(objects, simulation or kubelets, clock).handlers(),
         **ComponentStatuses(config.components).handlers(),
     }
     signer = CertificateSigner(
@@ -291,6 +300,7 @@ def build(
         aggregation=aggregation,
         hooks={
             **_hooks_of(authorizer, roles),
+            **(simulation.hooks() if simulation else {}),
             **_policy_hooks(objects, registry, authorizer),
             (_CLAIM.group, _CLAIM.plural): [ClaimHooks(objects, authorizer)],
             (_TEMPLATE.group, _TEMPLATE.plural): [TemplateHooks(objects)],

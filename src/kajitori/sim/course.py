@@ -1,152 +1,189 @@
-"""The course of a pod that a rule describes: it waits, runs, becomes ready, ends, and is started again. Pure.
+"""The next status of a simulated pod, as a kubelet would report it. Pure.
 
 The next status follows from the present one, so that another process can go on with a pod.
 """
 
-from dataclasses import replace
+from collections.abc import Sequence
 from typing import NamedTuple
 
-from kajitori.api.meta import Object, condition_of, uid_of
-from kajitori.api.pods import TERMINAL
+from kajitori.api.meta import Object, condition_of, is_deleting
+from kajitori.api.pods import TERMINAL, ContainerKind, is_sidecar, is_terminal
 from kajitori.api.times import parse_timestamp, timestamp
-from kajitori.kit.backoff import Backoff
-from kajitori.sim.behaviour import Behaviour
-from kajitori.sim.pods import closed_gate
+from kajitori.client.events import NORMAL, WARNING
+from kajitori.sim.behaviour import DEFAULT, Behaviour
+from kajitori.sim.containers import Container, Event, Turn
+from kajitori.sim.pods import closed_gate, is_of_job
+from kajitori.sim.references import NOTHING, Missing
 
-_CRASHES = Backoff(initial_s=10.0, max_s=300.0)
-"""A kubelet's delays before a container is started again; the first time it does not wait."""
+RESIZE_PENDING = "PodResizePending"
+_DEADLINE = {"reason": "DeadlineExceeded", "message": "Pod was active on the node longer than the specified deadline"}
+_LISTS = {
+    "initContainers": "initContainerStatuses",
+    "containers": "containerStatuses",
+    "ephemeralContainers": "ephemeralContainerStatuses",
+}
+_AT_ONCE = Event(
+    NORMAL,
+    "Simulated",
+    "The pod succeeded at once, because its restartPolicy lets it end and it has no port or readiness probe. "
+    "A rule with runsFor in the ConfigMap kube-system/simulated-pods keeps it running",
+)
 
 
-_FORGIVEN_S = 600.0
-"""A container that ran this long is started again at once."""
+class Surroundings(NamedTuple):
+    """The facts outside a pod on which its status depends."""
+
+    host_ip: str
+    pod_ip: str
+    behaviour: Behaviour = DEFAULT
+    missing: Missing = NOTHING
+    resize_refusal: tuple[str, str] | None = None
+    """The reason and the message, if the node has no room for the resources in the spec."""
 
 
 class Next(NamedTuple):
-    """`status` is a strategic merge patch's, or None for no change; `look_s` is when to look again, or None."""
+    status: Object
+    """The `status` of a strategic merge patch; empty if nothing changes."""
+    due_s: float | None = None
+    """When the pod needs its next step."""
+    events: Sequence[Event] = ()
 
-    status: Object | None
-    look_s: float | None = None
 
-
-def next_status(pod: Object, behaviour: Behaviour, addresses: tuple[str, str], now_s: float) -> Next:
-    """`addresses` are those of the node and the pod."""
-    if behaviour.runs_s is None and pod["spec"].get("restartPolicy", "Always") != "Always":
-        behaviour = replace(behaviour, runs_s=0.0)
-    present = (pod.get("status") or {}).get("containerStatuses") or ()
-    if not present:
-        return _arrived(pod, behaviour, addresses, now_s)
-    state = present[0]["state"]
-    if running := state.get("running"):
-        return _running(pod, behaviour, present[0], parse_timestamp(running["startedAt"]), now_s)
-    if "terminated" in state or behaviour.waiting:
-        return Next(None)
-    if ended := (present[0].get("lastState") or {}).get("terminated"):
-        starts_s = parse_timestamp(ended["finishedAt"]) + _CRASHES.delay_s(present[0]["restartCount"])
+def next_status(pod: Object, around: Surroundings, now_s: float) -> Next:
+    if is_terminal(pod):
+        return Next({})
+    old = pod.get("status") or {}
+    turn = Turn(pod, around.behaviour, around.missing, now_s, resizes=around.resize_refusal is None)
+    inits, mains, extras = groups = [_containers(turn, field) for field in _LISTS]
+    began_s = parse_timestamp(old["startTime"]) if old.get("startTime") else now_s
+    deadline_s = pod["spec"].get("activeDeadlineSeconds")
+    status: Object = {}
+    if is_deleting(pod):
+        if any("running" in each.state for each in mains) and not turn.is_due(_stopped_s(pod, around.behaviour)):
+            return Next({}, turn.deadlines_s[0])
+        phase = "Failed"
+    elif deadline_s and turn.is_due(began_s + deadline_s):
+        phase, status = "Failed", dict(_DEADLINE)
+        turn.events.append(Event(NORMAL, _DEADLINE["reason"], _DEADLINE["message"]))
     else:
-        starts_s = parse_timestamp(pod["status"]["startTime"]) + behaviour.starts_s
-    if now_s < starts_s:
-        return Next(None, starts_s)
-    restarts = present[0]["restartCount"] + bool(ended)
-    return _started(pod, behaviour, restarts, ended, now_s)
-
-
-def killed_status(pod: Object, now_s: float) -> Object:
-    """The status of a pod whose containers were ended because it is deleted. Its owner may wait for this end."""
-    present = (pod.get("status") or {}).get("containerStatuses") or [{}]
-    began = (present[0].get("state") or {}).get("running") or {"startedAt": timestamp(now_s)}
-    ended = {"exitCode": 137, "reason": "Error", "finishedAt": timestamp(now_s), **began}
-    return _status(pod, "Failed", {"terminated": ended}, present[0].get("restartCount", 0), None, now_s, ready=False)
-
-
-def _arrived(pod: Object, behaviour: Behaviour, addresses: tuple[str, str], now_s: float) -> Next:
-    host, own = addresses
-    address = host if pod["spec"].get("hostNetwork") else own
-    about = {"hostIP": host, "hostIPs": [{"ip": host}], "podIP": address, "podIPs": [{"ip": address}]}
-    about["startTime"] = timestamp(now_s)
-    if not behaviour.starts_s and not behaviour.waiting:
-        started = _started(pod, behaviour, 0, None, now_s)
-        return Next({**about, **(started.status or {})}, started.look_s)
-    waiting = {"waiting": {"reason": behaviour.waiting or "ContainerCreating"}}
-    status = {**about, **_status(pod, "Pending", waiting, 0, None, now_s, ready=False)}
-    return Next(status, None if behaviour.waiting else now_s + behaviour.starts_s)
-
-
-def _started(pod: Object, behaviour: Behaviour, restarts: int, last: Object | None, now_s: float) -> Next:
-    if behaviour.runs_s == 0:
-        return _ended(pod, behaviour, restarts, now_s, now_s)
-    state = {"running": {"startedAt": timestamp(now_s)}}
-    status = _status(pod, "Running", state, restarts, last, now_s, ready=not behaviour.ready_s)
-    times = [now_s + after_s for after_s in (behaviour.ready_s, behaviour.runs_s) if after_s]
-    return Next(status, min(times, default=None))
-
-
-def _running(pod: Object, behaviour: Behaviour, container: Object, began_s: float, now_s: float) -> Next:
-    ends_s = None if behaviour.runs_s is None else began_s + behaviour.runs_s
-    if ends_s is not None and now_s >= ends_s:
-        return _ended(pod, behaviour, container["restartCount"], began_s, now_s)
-    ready_s = began_s + behaviour.ready_s
-    if now_s < ready_s:
-        return Next(None, ready_s if ends_s is None else min(ready_s, ends_s))
-    ready = condition_of(pod, "Ready")
-    if container["ready"] and ready is not None and (ready["status"] == "True") != bool(closed_gate(pod)):
-        return Next(None, ends_s)
-    last = (container.get("lastState") or {}).get("terminated")
-    status = _status(pod, "Running", container["state"], container["restartCount"], last, now_s, ready=True)
-    return Next(status, ends_s)
-
-
-def _ended(pod: Object, behaviour: Behaviour, restarts: int, began_s: float, now_s: float) -> Next:
-    policy, failed = pod["spec"].get("restartPolicy", "Always"), behaviour.exit_code != 0
-    ended = {
-        "exitCode": behaviour.exit_code,
-        "reason": "Error" if failed else "Completed",
-        "startedAt": timestamp(began_s),
-        "finishedAt": timestamp(now_s),
+        _advance(turn, inits, mains, extras, began_s)
+        phase = _phase(mains)
+    if phase in TERMINAL:
+        turn.deadlines_s.clear()
+        for each in (*inits, *mains, *extras):
+            each.kill()
+    if phase == "Succeeded" and around.behaviour.runs_s is None and not is_of_job(pod):
+        turn.events.append(_AT_ONCE)
+    status |= {"phase": phase, "observedGeneration": pod["metadata"].get("generation")}
+    status |= {
+        name: [each.status for each in group] for name, group in zip(_LISTS.values(), groups, strict=True) if group
     }
-    if policy == "Never" or (policy == "OnFailure" and not failed):
-        phase = "Failed" if failed else "Succeeded"
-        return Next(_status(pod, phase, {"terminated": ended}, restarts, None, now_s, ready=False))
-    if not restarts or now_s - began_s >= _FORGIVEN_S:
-        return _started(pod, behaviour, restarts + 1, ended, now_s)
-    wait_s = _CRASHES.delay_s(restarts)
-    message = f"back-off {wait_s:.0f}s restarting failed container"
-    waiting = {"waiting": {"reason": "CrashLoopBackOff", "message": message}}
-    return Next(_status(pod, "Running", waiting, restarts, ended, now_s, ready=False), now_s + wait_s)
+    if not old.get("startTime"):
+        address = around.host_ip if pod["spec"].get("hostNetwork") else around.pod_ip
+        status |= {"hostIP": around.host_ip, "hostIPs": [{"ip": around.host_ip}], "startTime": timestamp(now_s)}
+        status |= {"podIP": address, "podIPs": [{"ip": address}]}
+    if (whole := pod["spec"].get("resources")) and turn.resizes:
+        status |= {"resources": whole, "allocatedResources": whole.get("requests")}
+    changed = {name: value for name, value in status.items() if old.get(name) != value}
+    if conditions := _changed_conditions(pod, _conditions(pod, phase, inits, mains, around), timestamp(now_s)):
+        changed["conditions"] = conditions
+    return Next(changed, min(turn.deadlines_s, default=None), turn.events)
 
 
-def _status(
-    pod: Object, phase: str, state: Object, restarts: int, last: Object | None, now_s: float, *, ready: bool
-) -> Object:
-    gate = closed_gate(pod)
-    now, ended = timestamp(now_s), phase in TERMINAL
-    reason = "PodCompleted" if phase == "Succeeded" else "PodFailed" if ended else "ContainersNotReady"
+def _containers(turn: Turn, field: str) -> list[Container]:
+    if not (specs := turn.pod["spec"].get(field)):
+        return []
+    reported = {each["name"]: each for each in (turn.pod.get("status") or {}).get(_LISTS[field]) or ()}
+    return [Container(turn, spec, _kind(field, spec), reported.get(spec["name"])) for spec in specs]
 
-    def condition(kind: str, holds: bool, why: str) -> Object:
-        found = condition_of(pod, kind)
-        value = str(holds)
-        since = found["lastTransitionTime"] if found and found["status"] == value else now
-        return {"type": kind, "status": value, "lastTransitionTime": since, "reason": None if holds else why}
 
-    return {
-        "phase": phase,
-        "conditions": [
-            condition("PodReadyToStartContainers", not ended, reason),
-            condition("Initialized", True, reason),
-            condition("ContainersReady", ready, reason),
-            condition("Ready", ready and not gate, "ReadinessGatesNotReady" if ready else reason),
-        ],
-        "containerStatuses": [
-            {
-                "name": container["name"],
-                "image": container.get("image", ""),
-                "imageID": f"simulated://{container.get('image', '')}",
-                "containerID": f"simulated://{uid_of(pod)}-{container['name']}-{restarts}",
-                "ready": ready,
-                "started": "running" in state,
-                "restartCount": restarts,
-                "state": {"running": None, "waiting": None, "terminated": None, **state},
-                "lastState": {"terminated": last} if last else {},
-            }
-            for container in pod["spec"]["containers"]
-        ],
+def _kind(field: str, spec: Object) -> ContainerKind:
+    if field == "initContainers":
+        return ContainerKind.SIDECAR if is_sidecar(spec) else ContainerKind.INIT
+    return ContainerKind.MAIN if field == "containers" else ContainerKind.EPHEMERAL
+
+
+def _stopped_s(pod: Object, behaviour: Behaviour) -> float:
+    """When the containers of a deleted pod have ended. Its deletionTimestamp is the end of its grace period."""
+    if not behaviour.stops_s:
+        return 0.0
+    last_s = parse_timestamp(pod["metadata"]["deletionTimestamp"])
+    return min(last_s, last_s - (pod["metadata"].get("deletionGracePeriodSeconds") or 0) + behaviour.stops_s)
+
+
+def _advance(
+    turn: Turn, inits: list[Container], mains: list[Container], extras: list[Container], began_s: float
+) -> None:
+    """Volumes come first, then the init containers in their order, then all others."""
+    has_begun = any(each.status.get("containerID") or "running" in each.state for each in (*inits, *mains))
+    may_start = has_begun or (turn.is_due(began_s + turn.behaviour.starts_s) and not turn.missing.volume)
+    if not has_begun and turn.missing.volume:
+        turn.events.append(Event(WARNING, "FailedMount", turn.missing.volume))
+    is_initialized = any(each.status.get("containerID") for each in mains)
+    for each in (*inits, *mains, *extras):
+        if may_start:
+            each.advance()
+        else:
+            each.wait("PodInitializing" if inits else "ContainerCreating")
+        if each.kind in (ContainerKind.INIT, ContainerKind.SIDECAR) and not is_initialized:
+            may_start = bool(each.status.get("ready"))
+
+
+def _phase(mains: list[Container]) -> str:
+    if any("waiting" in each.state and not each.last_end for each in mains):
+        return "Pending"
+    if not all("terminated" in each.state for each in mains):
+        return "Running"
+    return "Failed" if any(each.state["terminated"].get("exitCode") for each in mains) else "Succeeded"
+
+
+def _conditions(
+    pod: Object, phase: str, inits: list[Container], mains: list[Container], around: Surroundings
+) -> dict[str, tuple[bool, str, str]]:
+    """The status, reason and message of a kubelet's conditions, by type."""
+    true = (True, "", "")
+    sidecars = [each for each in inits if each.kind is ContainerKind.SIDECAR]
+    initialized = containers = true
+    if not any(each.status.get("containerID") for each in mains) and (names := _unready(inits)):
+        initialized = (False, "ContainersNotInitialized", f"containers with incomplete status: [{names}]")
+    if phase == "Succeeded":
+        initialized, containers = (True, "PodCompleted", ""), (False, "PodCompleted", "")
+    elif phase == "Failed":
+        containers = (False, "PodFailed", "")
+    elif names := _unready([*sidecars, *mains]):
+        containers = (False, "ContainersNotReady", f"containers with unready status: [{names}]")
+    ready = containers
+    if containers is true and (gate := closed_gate(pod)):
+        message = f'corresponding condition of pod readiness gate "{gate}" does not exist.'
+        ready = (False, "ReadinessGatesNotReady", message)
+    has_sandbox = phase == "Running" or (phase == "Pending" and not around.missing.volume)
+    found = {
+        "PodReadyToStartContainers": (has_sandbox, "", ""),
+        "Initialized": initialized,
+        "Ready": ready,
+        "ContainersReady": containers,
+        "PodScheduled": true,
     }
+    if around.resize_refusal is not None and phase not in TERMINAL:
+        found[RESIZE_PENDING] = (True, *around.resize_refusal)
+    return found
+
+
+def _unready(containers: list[Container]) -> str:
+    return " ".join([each.spec["name"] for each in containers if not each.status.get("ready")])
+
+
+def _changed_conditions(pod: Object, wanted: dict[str, tuple[bool, str, str]], now: str) -> list[Object]:
+    """The entries of a strategic merge patch, which merges conditions by type. A condition without observedGeneration
+    counts as of the status's generation."""
+    changed: list[Object] = []
+    for kind, (holds, reason, message) in wanted.items():
+        old = condition_of(pod, kind) or {}
+        new = {"status": str(holds), "reason": reason or None, "message": message or None}
+        if "observedGeneration" in old:
+            new["observedGeneration"] = pod["metadata"].get("generation")
+        if fields := {name: value for name, value in new.items() if old.get(name) != value}:
+            changed.append({"type": kind, **fields, **({"lastTransitionTime": now} if "status" in fields else {})})
+    if RESIZE_PENDING not in wanted and condition_of(pod, RESIZE_PENDING) is not None:
+        changed.append({"type": RESIZE_PENDING, "$patch": "delete"})
+    return changed

@@ -1,7 +1,9 @@
 """The Node and the Lease of a simulated node. Pure: time comes in as seconds since the epoch."""
 
+from collections.abc import Mapping
+
 from kajitori.api.machines import SIMULATED
-from kajitori.api.meta import Object, name_of, owner_reference
+from kajitori.api.meta import Object, annotations_of, condition_of, name_of, owner_reference
 from kajitori.api.times import micro_timestamp, timestamp
 from kajitori.kit.version import VERSION
 
@@ -9,6 +11,9 @@ NAME_PREFIX = "simulated-"
 CAPACITY = {"cpu": "4", "memory": "32Gi", "ephemeral-storage": "100Gi", "pods": "110"}
 LEASE_NAMESPACE = "kube-node-lease"
 LEASE_DURATION_S = 40
+FAILURE = "kajitori.dev/simulated-failure"
+"""The annotation that makes a node fail until it is removed. Its value is one of FAILURES."""
+UNREACHABLE, NOT_READY = FAILURES = ("Unreachable", "NotReady")
 
 
 def lease_every_s(nodes: int) -> float:
@@ -52,19 +57,57 @@ def new_node(number: int, *, tainted: bool) -> Object:
     }
 
 
-def node_status(number: int, now_s: float) -> Object:
-    now = timestamp(now_s)
-    quiet = [
-        {"type": kind, "status": "False", "reason": reason, "message": message}
-        for kind, (reason, message) in _QUIET.items()
+def failure_of(node: Object) -> str:
+    """One of FAILURES, or "" for a healthy node."""
+    found = annotations_of(node).get(FAILURE, "")
+    return found if found in FAILURES else ""
+
+
+def failure_patch(failure: str | None) -> Object:
+    """The merge patch that makes a node fail, or with None return. Raises ValueError."""
+    if failure not in (None, *FAILURES):
+        raise ValueError(f"failure {failure!r}: choose {' or '.join(FAILURES)}")
+    return {"metadata": {"annotations": {FAILURE: failure}}}
+
+
+def node_conditions(failure: str, now_s: float) -> list[Object]:
+    """An unreachable node gets at once what the node controller would write after its grace period."""
+    states = {kind: ("False", *words) for kind, words in _QUIET.items()}
+    states["Ready"] = ("True", "KubeletReady", "kubelet is posting ready status")
+    if failure == NOT_READY:
+        states["Ready"] = ("False", "KubeletNotReady", "container runtime is down")
+    elif failure == UNREACHABLE:
+        states = dict.fromkeys(states, ("Unknown", "NodeStatusUnknown", "Kubelet stopped posting node status."))
+    times = dict.fromkeys(("lastHeartbeatTime", "lastTransitionTime"), timestamp(now_s))
+    return [
+        {"type": kind, "status": status, "reason": reason, "message": message, **times}
+        for kind, (status, reason, message) in states.items()
     ]
-    message = "kubelet is posting ready status"
-    ready = {"type": "Ready", "status": "True", "reason": "KubeletReady", "message": message}
-    times = {"lastHeartbeatTime": now, "lastTransitionTime": now}
+
+
+def changed_conditions(node: Object, now_s: float) -> list[Object]:
+    """The conditions to report; none while Ready agrees with the node's failure."""
+    *_, ready = wanted = node_conditions(failure_of(node), now_s)
+    return [] if (condition_of(node, "Ready") or {}).get("status") == ready["status"] else wanted
+
+
+def changed_allocatable(node: Object, before: Mapping[str, str]) -> dict[str, str | None]:
+    """A merge patch that makes the capacity allocatable, as a kubelet does for extended resources. `before` is the
+    capacity that was seen last; an allocatable amount that differs from it was set by a user, and stays."""
+    status = node.get("status") or {}
+    capacity, allocatable = status.get("capacity") or {}, status.get("allocatable") or {}
+    return {
+        name: capacity.get(name)
+        for name in sorted({*capacity, *before})
+        if allocatable.get(name) in (None, before.get(name)) and allocatable.get(name) != capacity.get(name)
+    }
+
+
+def node_status(number: int, now_s: float, failure: str = "") -> Object:
     return {
         "capacity": dict(CAPACITY),
         "allocatable": dict(CAPACITY),
-        "conditions": [condition | times for condition in (*quiet, ready)],
+        "conditions": node_conditions(failure, now_s),
         "addresses": [
             {"type": "InternalIP", "address": node_address(number)},
             {"type": "Hostname", "address": node_name(number)},

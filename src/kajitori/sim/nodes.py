@@ -1,40 +1,46 @@
-"""Runs simulated nodes: registers them, renews their leases, and reports the status of every pod that is bound to
-them."""
+"""Runs simulated nodes: registers them, renews their leases, lets them fail and return, and reads the rules for their
+pods."""
 
 import asyncio
 import logging
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from kajitori.api.coordination import LEASE
-from kajitori.api.core import CONFIG_MAP, NODE, POD
+from kajitori.api.core import CONFIG_MAP, NODE
 from kajitori.api.errors import AlreadyExists, Conflict, NotFound, StatusError
 from kajitori.api.machines import SIMULATED
-from kajitori.api.meta import Object, ObjectKey, condition_is, key_of, labels_of, name_of, uid_of
-from kajitori.api.pods import is_terminal
+from kajitori.api.meta import Object, ObjectKey, annotations_of, condition_is, key_of, labels_of, name_of
 from kajitori.api.times import micro_timestamp
 from kajitori.client.cache import Cache
+from kajitori.client.events import WARNING
 from kajitori.client.interface import Client, Disconnected, PatchType, WatchEventType
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.kit.workqueue import WorkQueue
-from kajitori.sim.behaviour import NAME, NAMESPACE, Behaviour, Rule, behaviour_of, read_rules
-from kajitori.sim.course import killed_status, next_status
+from kajitori.sim.behaviour import NAME, NAMESPACE, ignored, read_rules
+from kajitori.sim.containers import Event
+from kajitori.sim.events import Events
 from kajitori.sim.node import (
+    CAPACITY,
+    FAILURE,
+    FAILURES,
     LEASE_NAMESPACE,
+    UNREACHABLE,
+    changed_allocatable,
+    changed_conditions,
+    failure_of,
     lease_every_s,
     new_lease,
     new_node,
-    node_address,
     node_name,
     node_status,
 )
-from kajitori.sim.pods import Addresses, Step, next_step, readiness, started_status
+from kajitori.sim.running import SimulatedPods
 
 logger = logging.getLogger(__name__)
 
-BY_NODE = "node of simulated pods"
 RENEWED_AT_ONCE = 16
 """Leases that are renewed together share a transaction of the store, and cost half."""
 RETRY = Backoff(initial_s=0.2, max_s=10.0)
@@ -49,6 +55,10 @@ class SimConfig:
     workers: int = 16
     heartbeat_s: float = 0.0
     """The interval between renewals of a node's lease; 0 for a kubelet's."""
+    in_test_cluster: bool = False
+    """Whether the API server serves the logs, commands and metrics that rules describe."""
+    fewest_writes: bool = False
+    """For measurements of a control plane: pods get no events, and deleted ones no last status."""
 
 
 class SimulatedNodes:
@@ -60,13 +70,14 @@ class SimulatedNodes:
         self._clock = clock
         self._numbers = {node_name(number): number for number in range(1, config.nodes + 1)}
         self._nodes = cache.informer(NODE)
-        self._pods = cache.informer(POD)
-        self._pods.add_index(BY_NODE, _node_of)
         self._settings = cache.informer(CONFIG_MAP, namespace=NAMESPACE, field_selector=f"metadata.name={NAME}")
-        self._rules: tuple[Rule, ...] = ()
-        # Bounded by the number of pods, because a key is held once.
+        # Keys of pods, and without a namespace of nodes. Bounded by their number, because a key is held once.
         self._queue: WorkQueue[ObjectKey] = WorkQueue(clock, RETRY)
-        self._addresses = Addresses()
+        self._events = Events(client, clock)
+        record = None if config.fewest_writes else self._events.record
+        self._pods = SimulatedPods(self._numbers, client, cache, clock, self._queue, record)
+        self._capacities: dict[str, Mapping[str, str]] = {}
+        """The capacity that each node had at its last step."""
         self.ready = asyncio.Event()
         """Set when every node is registered."""
 
@@ -76,11 +87,11 @@ class SimulatedNodes:
         await self._remove_extra()
         numbers = iter(self._numbers.values())
         await asyncio.gather(*(self._register_each(numbers) for _ in range(self._config.workers)))
-        await self._pods.synced()
+        await self._pods.informer.synced()
         await self._settings.synced()
         unsubscribe = [
             self._settings.subscribe(self._on_rules),
-            self._pods.subscribe(self._on_pod),
+            self._pods.informer.subscribe(self._pods.on_pod),
             self._nodes.subscribe(self._on_node),
         ]
         self.ready.set()
@@ -93,6 +104,7 @@ class SimulatedNodes:
             for end in unsubscribe:
                 end()
             self._queue.close()
+            await self._events.close()
 
     async def _remove_extra(self) -> None:
         """Delete the simulated nodes of an earlier run that had more of them."""
@@ -126,11 +138,10 @@ class SimulatedNodes:
             node = await self._client.get(NODE, node_name(number))
         # Write the lease first: a node that reports ready without one would count as lost at once.
         await self._renew_lease(node)
-        await self._report(number)
+        await self._report(name_of(node), node_status(number, self._clock.now(), failure_of(node)))
 
-    async def _report(self, number: int) -> None:
-        patch = {"status": node_status(number, self._clock.now())}
-        await self._client.patch(NODE, node_name(number), patch, patch_type=PatchType.STRATEGIC, subresource="status")
+    async def _report(self, name: str, status: Object) -> None:
+        await self._client.patch(NODE, name, {"status": status}, patch_type=PatchType.STRATEGIC, subresource="status")
 
     async def _renew(self) -> None:
         """Renew the leases, a few together, spread evenly over the interval."""
@@ -144,14 +155,11 @@ class SimulatedNodes:
 
     async def _renew_node(self, name: str) -> None:
         node = self._nodes.get(ObjectKey("", name))
-        if node is None:  # it was deleted, and stays away as if its machine had been removed
+        # A deleted node stays away, as if its machine had been removed.
+        if node is None or failure_of(node) == UNREACHABLE:
             return
         try:
             await self._renew_lease(node)
-            if not condition_is(node, "Ready"):
-                # The node was silent for long and has been marked as not ready: report its status anew, as a kubelet
-                # does.
-                await self._report(self._numbers[name])
         except (StatusError, Disconnected) as error:
             logger.warning("lease of %s: %s", name, error)
 
@@ -164,93 +172,63 @@ class SimulatedNodes:
             await self._client.create(LEASE, new_lease(node, now_s), LEASE_NAMESPACE)
 
     def _on_rules(self, kind: WatchEventType, config_map: Object, _old: Object | None) -> None:
-        """Pods that run already follow the new rules from now on. A mistake leaves the old ones in force."""
-        try:
-            self._rules = read_rules(None if kind is WatchEventType.DELETED else config_map)
-        except BadConfiguration as error:
-            logger.warning("the rules for simulated pods stay as they are: %s", error)
+        """Invalid rules leave the old ones in force."""
+        if kind is WatchEventType.DELETED:
+            self._pods.follow(())
             return
-        for pod in self._pods.list():
-            self._on_pod(WatchEventType.MODIFIED, pod, pod)
+        try:
+            rules = read_rules(config_map)
+        except BadConfiguration as error:
+            self._warn(config_map, "InvalidRules", f"The previous rules stay in force: {error}")
+            return
+        for message in ignored(config_map, rules, in_test_cluster=self._config.in_test_cluster):
+            self._warn(config_map, "IgnoredRule", message)
+        self._pods.follow(rules)
 
-    def _on_node(self, _kind: WatchEventType, node: Object, old: Object | None) -> None:
-        """Look at the pods again when their node becomes ready again."""
-        if old is not None and condition_is(node, "Ready") and not condition_is(old, "Ready"):
-            for pod in self._pods.by_index(BY_NODE, name_of(node)):
-                self._on_pod(WatchEventType.MODIFIED, pod, pod)
+    def _warn(self, obj: Object, reason: str, message: str) -> None:
+        logger.warning("%s %s: %s", obj["kind"], name_of(obj), message)
+        self._events.record("", obj, Event(WARNING, reason, message))
 
-    def _on_pod(self, kind: WatchEventType, pod: Object, _old: Object | None) -> None:
-        if pod["spec"].get("nodeName") not in self._numbers:
+    def _on_node(self, kind: WatchEventType, node: Object, old: Object | None) -> None:
+        name = name_of(node)
+        if name not in self._numbers:
             return
         if kind is WatchEventType.DELETED:
-            self._addresses.release(uid_of(pod))
+            self._pods.revisit(name)
             return
-        self._address(pod)
-        if next_step(pod) is not Step.NOTHING or behaviour_of(pod, self._rules) is not None:
-            self._queue.add(key_of(pod))
+        failure, failed = (annotations_of(each).get(FAILURE) for each in (node, old or {"metadata": {}}))
+        if failure != failed and failure not in (None, *FAILURES):
+            self._warn(node, "IgnoredAnnotation", f"{FAILURE}={failure} is ignored: use {' or '.join(FAILURES)}")
+        is_resized = node.get("status", {}).get("capacity") != self._capacities.get(name, CAPACITY)
+        if is_resized or changed_conditions(node, self._clock.now()):
+            self._queue.add(key_of(node))
+        if old is not None and (failure != failed or condition_is(node, "Ready") != condition_is(old, "Ready")):
+            self._pods.revisit(name)
 
-    def _address(self, pod: Object) -> str:
-        known = pod.get("status", {}).get("podIP")
-        return self._addresses.of(uid_of(pod), [known] if known and not pod["spec"].get("hostNetwork") else [])
+    async def _step_node(self, key: ObjectKey) -> None:
+        if (node := self._nodes.get(key)) is None:
+            return
+        conditions = changed_conditions(node, self._clock.now())
+        allocatable = changed_allocatable(node, self._capacities.get(key.name, CAPACITY))
+        if conditions and failure_of(node) != UNREACHABLE:
+            await self._renew_lease(node)
+        if status := {name: part for name, part in (("conditions", conditions), ("allocatable", allocatable)) if part}:
+            await self._report(key.name, status)
+        self._capacities[key.name] = node.get("status", {}).get("capacity") or {}
 
     async def _work(self) -> None:
         while True:
             key = await self._queue.get()
             try:
-                await self._step(key)
+                await (self._pods.step(key) if key.namespace else self._step_node(key))
                 self._queue.forget(key)
             except (NotFound, Conflict):
                 self._queue.forget(key)
             except (StatusError, Disconnected) as error:
-                logger.warning("pod %s: %s; trying again", key, error)
+                logger.warning("%s: %s; trying again", key, error)
                 self._queue.add_failed(key)
             except Exception:
-                logger.exception("pod %s failed (a defect; it will be tried again)", key)
+                logger.exception("%s failed (a defect; it will be tried again)", key)
                 self._queue.add_failed(key)
             finally:
                 self._queue.done(key)
-
-    async def _step(self, key: ObjectKey) -> None:
-        pod = self._pods.get(key)
-        if pod is None or pod["spec"].get("nodeName") not in self._numbers:
-            return  # The pod is gone. Another one may have its name, and no node yet.
-        step, behaviour = next_step(pod), behaviour_of(pod, self._rules)
-        if step is Step.REMOVE:
-            if pod["metadata"].get("finalizers") and not is_terminal(pod):
-                await self._patch(key, pod, killed_status(pod, self._clock.now()))
-            await self._client.delete(POD, key.name, key.namespace, grace_period_s=0, uid=uid_of(pod))
-            return
-        if behaviour is not None:
-            await self._follow(key, pod, behaviour)
-            return
-        if step is Step.NOTHING:
-            return
-        if step is Step.JUDGE:
-            node = self._nodes.get(ObjectKey("", pod["spec"]["nodeName"]))
-            if node is not None and condition_is(node, "Ready"):  # otherwise `_on_node` brings it back
-                await self._patch(key, pod, {"conditions": [readiness(pod, self._clock.now())]})
-            return
-        host_ip = node_address(self._numbers[pod["spec"]["nodeName"]])
-        status = started_status(pod, host_ip, self._address(pod), self._clock.now())
-        await self._patch(key, pod, status)
-
-    async def _follow(self, key: ObjectKey, pod: Object, behaviour: Behaviour) -> None:
-        host_ip = node_address(self._numbers[pod["spec"]["nodeName"]])
-        now_s = self._clock.now()
-        status, look_s = next_status(pod, behaviour, (host_ip, self._address(pod)), now_s)
-        if look_s is not None:
-            self._queue.add_after(key, max(0.0, look_s - now_s))
-        if status is not None:
-            await self._patch(key, pod, status)
-
-    async def _patch(self, key: ObjectKey, pod: Object, status: Object) -> None:
-        # The uid keeps a new pod of the same name from getting this one's status.
-        patch = {"metadata": {"uid": uid_of(pod)}, "status": status}
-        await self._client.patch(
-            POD, key.name, patch, key.namespace, patch_type=PatchType.STRATEGIC, subresource="status"
-        )
-
-
-def _node_of(pod: Object) -> list[str]:
-    name = pod["spec"].get("nodeName")
-    return [name] if name else []

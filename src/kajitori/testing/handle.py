@@ -17,6 +17,7 @@ from kajitori.app.scratch.environment import environment_for
 from kajitori.app.scratch.requests import UNDISTURBED
 from kajitori.client.blocking import ApiFailure, BlockingClient
 from kajitori.client.kubeconfig import read_kubeconfig
+from kajitori.sim.node import UNREACHABLE, failure_patch
 from kajitori.testing.isolation import DEFAULTS
 from kajitori.testing.waiting import Condition, holds, state_of
 
@@ -128,6 +129,17 @@ class Cluster:
     def restart_server(self, down_s: float = 1.0) -> None:
         """Drop all connections, and refuse new ones for a while, as a restart of the API server does."""
         self.client.request("PUT", f"/kajitori/outage?seconds={down_s:g}")
+
+    def fail_node(self, name: str, failure: str = UNREACHABLE) -> None:
+        """Make a node `Unreachable` or `NotReady` until `recover_node`. Returns when its status says so."""
+        self._set_failure(name, failure, "Ready=Unknown" if failure == UNREACHABLE else "Ready=False")
+
+    def recover_node(self, name: str) -> None:
+        self._set_failure(name, None, "Ready")
+
+    def _set_failure(self, name: str, failure: str | None, result: str) -> None:
+        self.client.request("PATCH", f"/api/v1/nodes/{name}", failure_patch(failure), "application/merge-patch+json")
+        self.until("node", name, result)
 
     def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
         """The output of the bundled kubectl. Raises AssertionError with its words when it fails."""

@@ -8,17 +8,20 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+from kajitori.api.core import NODE
 from kajitori.api.manifests import Manifests, objects_in
 from kajitori.api.meta import Object
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.server import ApiServer, ApiServerConfig
+from kajitori.app.scratch.kubelets import SimulatedKubelets
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import PatchType
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
 from kajitori.kit.clock import VirtualClock
 from kajitori.scheduler.scheduler import NAME, Scheduler
+from kajitori.sim.node import UNREACHABLE, failure_patch
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
 from kajitori.testing.secured import secured_server
 
@@ -37,7 +40,17 @@ class SimulatedCluster:
 
     def client_of(self, user: str, *groups: str) -> LocalClient:
         """A client with the rights that RBAC gives this user, such as `system:serviceaccount:default:operator`."""
+        match user.split(":"):
+            case ["system", "serviceaccount", namespace, _]:
+                groups = (*groups, "system:serviceaccounts", f"system:serviceaccounts:{namespace}")
         return LocalClient(self._server, User(user, (*groups, "system:authenticated")))
+
+    async def fail_node(self, name: str, failure: str = UNREACHABLE) -> None:
+        """Make a node `Unreachable` or `NotReady` until `recover_node`."""
+        await self.client.patch(NODE, name, failure_patch(failure))
+
+    async def recover_node(self, name: str) -> None:
+        await self.client.patch(NODE, name, failure_patch(None))
 
     def start(self, part: Coroutine[Any, Any, None]) -> None:
         """Run an operator, or any task that uses `clock` for waiting, until the cluster ends."""
@@ -93,7 +106,7 @@ async def simulated_cluster(nodes: int = 3, heartbeat_s: float = 10.0) -> AsyncI
     """
     clock, rng = VirtualClock(), random.Random(0)
     with TemporaryDirectory() as keys:
-        async with secured_server(Path(keys), clock, rng=rng, config=_CONFIG) as secured:
+        async with secured_server(Path(keys), clock, rng=rng, config=_CONFIG, simulation=SimulatedKubelets) as secured:
             cluster = SimulatedCluster(secured.server, clock)
             client = cluster.client
             root_ca_pem = secured.keys.authority.certificate.decode()
@@ -101,7 +114,10 @@ async def simulated_cluster(nodes: int = 3, heartbeat_s: float = 10.0) -> AsyncI
             loops = ControllerManager(client, clock, rng=rng, settings=settings)
             scheduler = Scheduler(client, loops.cache, clock, EventRecorder(client, clock, NAME))
             simulation = SimulatedNodes(
-                SimConfig(nodes=nodes, workers=1, heartbeat_s=heartbeat_s), client, loops.cache, clock
+                SimConfig(nodes=nodes, workers=1, heartbeat_s=heartbeat_s, in_test_cluster=True),
+                client,
+                loops.cache,
+                clock,
             )
             try:
                 for part in (loops, scheduler, simulation):

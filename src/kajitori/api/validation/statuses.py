@@ -205,11 +205,12 @@ def _resurrected(field: str, status: Object, before: Object, spec: Object) -> Er
         if ended is None or again is None or (again.get("state") or {}).get("terminated") is not None:
             continue
         container = containers.get(was.get("name"))
-        if container is None or not _restarts(container, spec, ended.get("exitCode") or 0):
+        if container is None or not restarts_after(container, spec, ended.get("exitCode") or 0):
             yield forbidden(f"status.{field}[{index}].state", "may not be transitioned to non-terminated state")
 
 
-def _restarts(container: Object, spec: Object, exit_code: int) -> bool:
+def restarts_after(container: Object, spec: Object, exit_code: int) -> bool:
+    """Whether a container that has ended with this code may run again."""
     for rule in container.get("restartPolicyRules") or ():
         codes = rule.get("exitCodes") or {}
         inside = exit_code in (codes.get("values") or ())

@@ -41,11 +41,14 @@ _OWN_ROLES = {
         "list,watch discovery.k8s.io endpointslices",
         "create,patch,update core,events.k8s.io events",
     ),
-    # It runs many simulated kubelets with one identity, so the node authorizer does not apply. It may only end pods.
+    # It runs many simulated kubelets with one identity, so the node authorizer does not apply. It may only end pods,
+    # and read single Secrets and ConfigMaps to see whether a pod's references exist.
     "system:kajitori:simulator": (
         "get,list,watch,create,delete core nodes",
         "list,watch,delete core pods",
         "patch core nodes/status,pods/status",
+        "get core configmaps,secrets",
+        "create,patch core events",
     ),
 }
 # Node agents watch for deleted local-path volumes to remove their directories. The node authorizer allows each of them

@@ -1,14 +1,16 @@
 """pods/log, exec, attach, portforward: find the container, and the kubelet's path for it."""
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from operator import itemgetter
+from typing import Protocol
 from urllib.parse import urlencode
 
 from kajitori.api import core
 from kajitori.api.errors import BadRequest, Forbidden, InternalError, NotFound, ServiceUnavailable, StatusError
-from kajitori.api.meta import Object, name_of
+from kajitori.api.machines import SIMULATED
+from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.apiserver.requests.interfaces import Authorizer, Objects, Verdict, decided
 from kajitori.apiserver.requests.refusals import forbidden
 from kajitori.apiserver.requests.types import Handler, HandlerKey, Query, RequestContext, Response
@@ -19,6 +21,7 @@ from kajitori.apiserver.streams.dial_errors import dial_words
 from kajitori.apiserver.streams.kubelets import Kubelets
 from kajitori.apiserver.streams.protocol_bridge import TUNNELLED, V5, RemoteCommand, Tunnel
 from kajitori.apiserver.streams.relay import relay
+from kajitori.apiserver.streams.scripted_exec import Result, send_result
 from kajitori.apiserver.streams.tunnel import pass_through, wants_upgrade
 from kajitori.apiserver.streams.websocket import is_websocket, offered_protocols
 from kajitori.client.connection import Address
@@ -40,8 +43,19 @@ _REFUSAL_BYTES_MAX = 10 * 1024
 _REFUSALS: Mapping[int, type[StatusError]] = {400: BadRequest, 403: Forbidden, 404: NotFound, 503: ServiceUnavailable}
 
 
+class SimulatedStreams(Protocol):
+    """Stands in for the kubelets of simulated nodes. Both methods raise StatusError."""
+
+    def log(self, pod: Object, container: str, query: Query) -> bytes: ...
+
+    def run(self, pod: Object, container: str, command: Sequence[str]) -> Result: ...
+
+
 class PodStreams:
-    def __init__(self, objects: Objects, kubelets: Kubelets, authorizer: Authorizer) -> None:
+    def __init__(
+        self, objects: Objects, kubelets: Kubelets, authorizer: Authorizer, simulated: SimulatedStreams | None = None
+    ) -> None:
+        self._simulated = simulated
         self._objects = objects
         self._kubelets = kubelets
         self._authorizer = authorizer
@@ -68,6 +82,8 @@ class PodStreams:
             return Response(204, b"", "")
         options = {name: context.query.get(name) for name in _LOG_OPTIONS if context.query.get(name)}
         check_log_options(options)
+        if simulated := self._stand_in(pod):
+            return Response(200, simulated.log(pod, container, context.query), "text/plain")
         target = f"/containerLogs/{_where(pod)}/{container}"
         query = f"?{_in_order(options.items())}" if options else ""
         address = self._address(pod)
@@ -104,6 +120,10 @@ class PodStreams:
         if not wants_upgrade(context):
             raise BadRequest("Upgrade request required")
         await self._check_may_create(context)
+        if context.attributes.subresource == "exec" and (simulated := self._stand_in(pod)):
+            container = container_of(pod, context.query.get("container"))
+            asked = [name for name in _STREAMS if context.query.flag(name)]
+            return await send_result(context, asked, simulated.run(pod, container, context.query.all("command")))
         address = self._address(pod)
         target = f"{target}?{_in_order(query)}" if query else target
         if is_websocket(context.headers):
@@ -128,6 +148,10 @@ class PodStreams:
     async def _pod(self, context: RequestContext) -> Object:
         found = self._objects.cached(core.POD, context.name, context.namespace)
         return found or await self._objects.get(core.POD, context.name, context.namespace)
+
+    def _stand_in(self, pod: Object) -> SimulatedStreams | None:
+        node = self._objects.cached(core.NODE, pod["spec"].get("nodeName") or "") if self._simulated else None
+        return self._simulated if node is not None and SIMULATED in labels_of(node) else None
 
     def _address(self, pod: Object) -> Address:
         node = pod["spec"].get("nodeName")

@@ -1,4 +1,4 @@
-"""The client's half of SPDY/3.1, as far as exec and attach use it: bytes go in, events come out, no I/O.
+"""SPDY/3.1, as far as exec and attach use it: bytes go in, events come out, no I/O.
 
 The kubelet's protocol is SPDY draft 3.1: streams are opened by SYN_STREAM with compressed headers, carry DATA both ways
 and are half-closed by FIN. The headers of replies are not needed, so they are never decompressed. DATA is passed on as
@@ -59,7 +59,10 @@ class Data(NamedTuple):
 
 
 class SpdySession:
-    """`replies` collects frames that must be sent back; the owner takes them after each `receive`."""
+    """The client's half. `replies` collects frames to send back; the owner takes them after each `receive`."""
+
+    _OWN_PARITY = 1
+    """A client's numbers of streams and pings are odd, a server's even."""
 
     def __init__(self) -> None:
         self._compress = zlib.compressobj(zdict=DICTIONARY)
@@ -125,13 +128,46 @@ class SpdySession:
         if kind == _GOAWAY:
             self.gone = True
         elif kind == _PING:
-            if body[3:4] and not body[3] & 1:  # odd numbers answer our own pings, and we send none
+            if body[3:4] and body[3] & 1 != self._OWN_PARITY:  # the others answer our own pings, and we send none
                 self.replies += _control(_PING, body)
         elif kind in (_SYN_REPLY, _RST_STREAM, _HEADERS):
             if len(body) < 4:
                 raise SpdyError(f"a control frame of kind {kind} without a stream")
             if kind == _RST_STREAM or flags & _FIN:
                 yield Data(_WORD.unpack_from(body)[0] & _ID, b"", True, kind == _RST_STREAM)
+
+
+class SpdyServerSession(SpdySession):
+    """The server's half. It accepts every stream; `streams` has their numbers by the header `streamtype`."""
+
+    _OWN_PARITY = 0
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._decompress = zlib.decompressobj(zdict=DICTIONARY)
+        self.streams: dict[str, int] = {}
+
+    def _control(self, first: int, flags: int, body: bytes) -> Iterator[Data]:
+        yield from super()._control(first, flags, body)
+        if first & 0xFFFF != _SYN_STREAM:
+            return
+        try:
+            stream = _WORD.unpack_from(body)[0] & _ID
+            texts = list(_texts(self._decompress.decompress(body[10:], CONTROL_BYTES_MAX)))
+        except (struct.error, zlib.error) as error:
+            raise SpdyError(f"the headers of a stream cannot be read: {error}") from error
+        self.streams[dict(zip(texts[::2], texts[1::2], strict=False)).get("streamtype", "")] = stream
+        no_headers = self._compress.compress(_WORD.pack(0)) + self._compress.flush(zlib.Z_SYNC_FLUSH)
+        self.replies += _control(_SYN_REPLY, _WORD.pack(stream) + no_headers)
+
+
+def _texts(block: bytes) -> Iterator[str]:
+    """The names and values in a block of headers."""
+    at = _WORD.size
+    while at < len(block):
+        end = at + _WORD.size + _WORD.unpack_from(block, at)[0]
+        yield block[at + _WORD.size : end].decode(errors="replace")
+        at = end
 
 
 def _control(kind: int, body: bytes) -> bytes:

@@ -71,17 +71,10 @@ async def scratch_cluster(
     faults = Faults(clock)
     server = ApiServer(storage, registry, clock, around=faults.around)
     await server.start()
-    config = wiring.SecurityConfig(keys.pki, "10.89.0.1", has_ingress=False)
+    config = wiring.SecurityConfig(keys.pki, "10.89.0.1", has_ingress=False, simulation=SimulatedKubelets)
     guard = wiring.build(config, server.objects, registry, clock)
-    simulated = SimulatedKubelets(server.objects, clock).handlers()
     extension = guard.extension
-    server.install(
-        replace(
-            extension,
-            handlers={**extension.handlers, **simulated},
-            path_handlers={**extension.path_handlers, **faults.path_handlers()},
-        )
-    )
+    server.install(replace(extension, path_handlers={**extension.path_handlers, **faults.path_handlers()}))
     await guard.start()
     folder = keys.pki.directory
     pair = KeyPair(folder / "apiserver.crt", folder / "apiserver.key")
@@ -89,7 +82,7 @@ async def scratch_cluster(
     client = LocalClient(server)
     loops = ControllerManager(client, clock, settings=Settings(root_ca_pem=keys.pki.authority.certificate.decode()))
     scheduler = Scheduler(client, loops.cache, clock, EventRecorder(client, clock, NAME))
-    simulation = SimulatedNodes(SimConfig(nodes=nodes, workers=1), client, loops.cache, clock)
+    simulation = SimulatedNodes(SimConfig(nodes=nodes, workers=1, in_test_cluster=True), client, loops.cache, clock)
     parts = [asyncio.ensure_future(part.run()) for part in (loops, scheduler, simulation)]
     try:
         found = await server.serve(ADDRESS, port, tls.front)

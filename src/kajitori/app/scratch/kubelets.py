@@ -1,54 +1,85 @@
-"""Logs and resource usage of simulated pods, as their rules say: what a kubelet would answer."""
+"""Logs, commands and resource usage of simulated pods, as their rules say: what a kubelet would respond."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from kajitori.api.core import CONFIG_MAP, POD
+from kajitori.api.core import CONFIG_MAP, NODE, POD
+from kajitori.api.errors import BadRequest, Invalid, ServiceUnavailable
+from kajitori.api.field_errors import forbidden
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.pods import node_name
+from kajitori.apiserver.requests.hooks import RestHooks
 from kajitori.apiserver.requests.interfaces import Objects
-from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext, Response
-from kajitori.apiserver.rest.unstored import only
-from kajitori.apiserver.streams.pods import check_log_options, container_of
-from kajitori.apiserver.streams.resource_metrics import ResourceMetrics
+from kajitori.apiserver.requests.types import Query
+from kajitori.apiserver.streams.scripted_exec import Result
 from kajitori.configuration.section import BadConfiguration
-from kajitori.kit.clock import Clock
-from kajitori.sim.behaviour import NAME, NAMESPACE, Behaviour, behaviour_of, read_rules
+from kajitori.sim.behaviour import KEY, NAME, NAMESPACE, Behaviour, behaviour_of, read_rules
+from kajitori.sim.node import UNREACHABLE, failure_of
+
+_PULLS = {"ErrImagePull": "image can't be pulled", "ImagePullBackOff": "trying and failing to pull image"}
+_STATUSES = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
+
+
+class _RuleCheck(RestHooks):
+    """Rejects invalid rules, so that no test goes on without them."""
+
+    def settle(self, obj: Object, old: Object | None) -> None:
+        if name_of(obj) != NAME:
+            return
+        if namespace_of(obj) == NAMESPACE:
+            try:
+                read_rules(obj)
+            except BadConfiguration as error:
+                raise Invalid.of("", "ConfigMap", NAME, [forbidden("data", str(error))]) from error
+        elif KEY in (obj.get("data") or ()):
+            why = f"rules for simulated pods are read only from {NAMESPACE}"
+            raise Invalid.of("", "ConfigMap", NAME, [forbidden("metadata.namespace", why)])
 
 
 class SimulatedKubelets:
-    def __init__(self, objects: Objects, clock: Clock) -> None:
+    def __init__(self, objects: Objects) -> None:
         self._objects = objects
-        self._clock = clock
 
-    def handlers(self) -> Mapping[HandlerKey, Handler]:
-        metrics = ResourceMetrics(self._objects, self, self._clock)
-        return {("", "pods", "log"): self._log, **metrics.handlers()}
+    def hooks(self) -> Mapping[tuple[str, str], Sequence[RestHooks]]:
+        return {(CONFIG_MAP.group, CONFIG_MAP.plural): [_RuleCheck()]}
 
     def _behaviours(self, pods: Iterable[Object]) -> list[Behaviour]:
-        try:
-            rules = read_rules(self._objects.cached(CONFIG_MAP, NAME, NAMESPACE))
-        except BadConfiguration:  # the simulated nodes report it
-            rules = ()
-        return [behaviour_of(pod, rules) or Behaviour() for pod in pods]
+        rules = read_rules(self._objects.cached(CONFIG_MAP, NAME, NAMESPACE))
+        return [behaviour_of(pod, rules) for pod in pods]
 
-    async def _log(self, context: RequestContext) -> Response:
+    def _reach(self, name: str) -> None:
+        node = self._objects.cached(NODE, name)
+        if node is not None and failure_of(node) == UNREACHABLE:
+            raise ServiceUnavailable(f"error dialing backend: node {name} is unreachable")
+
+    def log(self, pod: Object, container: str, query: Query) -> bytes:
         """All lines of a log are as old as its container."""
-        only(context, "GET")
-        pod = await self._objects.get(POD, context.name, context.namespace)
-        container, query = container_of(pod, context.query.get("container")), context.query
-        check_log_options({name: query.get(name) for name in ("tailLines", "limitBytes") if query.get(name)})
+        self._reach(node_name(pod))
+        began = _logged_run(pod, container, previous=query.flag("previous")).get("startedAt")
         [behaviour] = self._behaviours([pod])
         lines = behaviour.logs.splitlines(keepends=True)
         if tail := query.get("tailLines"):
             lines = lines[max(0, len(lines) - int(tail)) :]
         if query.flag("timestamps"):
-            lines = [f"{_began(pod, container)} {line}" for line in lines]
+            lines = [f"{began} {line}" for line in lines]
         text = "".join(lines).encode()
-        if limit := query.get("limitBytes"):
-            text = text[: int(limit)]
-        return Response(200, text, "text/plain")
+        return text[: int(limit)] if (limit := query.get("limitBytes")) else text
+
+    def run(self, pod: Object, container: str, command: Sequence[str]) -> Result:
+        self._reach(node_name(pod))
+        if "running" not in (_status_of(pod, container).get("state") or ()):
+            raise BadRequest(f'container not found ("{container}")')
+        [behaviour], line = self._behaviours([pod]), " ".join(command)
+        for script in behaviour.scripts:
+            if script.command in line:
+                return Result(script.stdout.encode(), script.stderr.encode(), script.exit_code)
+        raise BadRequest(
+            f"{node_name(pod)} is a simulated node, whose pods have no containers: script the result of "
+            f"{command[0]!r} under `exec` in a rule of the ConfigMap {NAMESPACE}/{NAME}"
+        )
 
     async def summary_of(self, node: str) -> Object:
+        self._reach(node)
         pods = [
             pod
             for pod in self._objects.cached_list(POD)
@@ -75,8 +106,19 @@ def _usage(behaviour: Behaviour, shares: int) -> Mapping[str, Any]:
     }
 
 
-def _began(pod: Object, container: str) -> str:
-    statuses = pod.get("status", {}).get("containerStatuses") or ()
-    states = (status["state"] for status in statuses if status["name"] == container)
-    times = (detail.get("startedAt") for state in states for detail in state.values())
-    return str(next((time for time in times if time), pod["metadata"]["creationTimestamp"]))
+def _status_of(pod: Object, container: str) -> Object:
+    statuses = (each for field in _STATUSES for each in pod.get("status", {}).get(field) or ())
+    return next((each for each in statuses if each["name"] == container), {})
+
+
+def _logged_run(pod: Object, container: str, *, previous: bool) -> Object:
+    """The state of the run whose log is asked for. Raises BadRequest with a kubelet's message if there is none."""
+    status, named = _status_of(pod, container), f'container "{container}" in pod "{name_of(pod)}"'
+    state, last = status.get("state") or {}, (status.get("lastState") or {}).get("terminated")
+    found: Object | None = last if previous else state.get("running") or state.get("terminated") or last
+    if found:
+        return found
+    if previous:
+        raise BadRequest(f"previous terminated {named} not found")
+    reason = (state.get("waiting") or {}).get("reason", "ContainerCreating")
+    raise BadRequest(f"{named} is waiting to start: {_PULLS.get(reason, reason)}")

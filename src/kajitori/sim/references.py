@@ -1,0 +1,74 @@
+"""The Secrets and ConfigMaps without which a kubelet does not start a pod's containers. Pure."""
+
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from kajitori.api.meta import Object, namespace_of
+from kajitori.api.pods import containers_of
+
+SECRET, CONFIG_MAP = "Secret", "ConfigMap"
+_ROOT_CA = "kube-root-ca.crt"
+"""Every pod mounts it and every namespace gets it, so it is not worth a request."""
+_NO_KEY = {SECRET: "references non-existent secret key", CONFIG_MAP: "configmap references non-existent config key"}
+
+
+class Reference(NamedTuple):
+    """An object, or one key of it, that is needed by a `volume` or else by a `container`."""
+
+    kind: str
+    name: str
+    key: str
+    volume: str = ""
+    container: str = ""
+
+
+class Missing(NamedTuple):
+    """A kubelet's messages: about the first volume that cannot be mounted, and by container about its environment."""
+
+    volume: str = ""
+    environment: Mapping[str, str] = {}
+
+
+NOTHING = Missing()
+
+
+def references_of(pod: Object) -> Iterator[Reference]:
+    """All references that are not optional."""
+    for volume in pod["spec"].get("volumes") or ():
+        for holder in (volume, *((volume.get("projected") or {}).get("sources") or ())):
+            for field, kind in (("secret", SECRET), ("configMap", CONFIG_MAP)):
+                source = holder.get(field)
+                if source and not source.get("optional") and source.get("name") != _ROOT_CA:
+                    name = source.get("name") or source.get("secretName", "")
+                    for key in [item["key"] for item in source.get("items") or ()] or [""]:
+                        yield Reference(kind, name, key, volume=volume["name"])
+    for container in containers_of(pod["spec"]):
+        for entry in (*(container.get("envFrom") or ()), *(container.get("env") or ())):
+            for field, source in (entry.get("valueFrom") or entry).items():
+                kind = _ENVIRONMENT.get(field, "")
+                if kind and source and not source.get("optional"):
+                    yield Reference(kind, source.get("name", ""), source.get("key", ""), container=container["name"])
+
+
+_ENVIRONMENT = {"secretRef": SECRET, "secretKeyRef": SECRET, "configMapRef": CONFIG_MAP, "configMapKeyRef": CONFIG_MAP}
+
+
+def missing(pod: Object, found: Mapping[tuple[str, str], Object | None]) -> Missing:
+    """`found` has the objects of `references_of` by kind and name, and None for those that do not exist."""
+    environment: dict[str, str] = {}
+    for each in references_of(pod):
+        obj = found[each.kind, each.name]
+        if obj is None:
+            why = f'{each.kind.lower()} "{each.name}" not found'
+        elif not each.key or each.key in (obj.get("data") or ()):
+            continue
+        elif each.container:
+            why = f"couldn't find key {each.key} in {each.kind} {namespace_of(pod)}/{each.name}"
+        elif each.key in (obj.get("binaryData") or ()):
+            continue
+        else:
+            why = f"{_NO_KEY[each.kind]}: {each.key}"
+        if each.volume:
+            return Missing(f'MountVolume.SetUp failed for volume "{each.volume}" : {why}')
+        environment.setdefault(each.container, why)
+    return Missing("", environment) if environment else NOTHING

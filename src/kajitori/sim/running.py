@@ -1,0 +1,163 @@
+"""Runs the pods of all simulated nodes: gathers the facts for `course`, and writes what it decides."""
+
+from collections.abc import Callable, Mapping
+
+from kajitori.api.core import CONFIG_MAP, NODE, POD, SECRET
+from kajitori.api.errors import NotFound
+from kajitori.api.meta import Object, ObjectKey, condition_is, is_deleting, key_of, name_of, namespace_of, uid_of
+from kajitori.api.pods import TERMINAL, is_ready, is_terminal, node_name, phase
+from kajitori.api.times import timestamp
+from kajitori.client.cache import Cache
+from kajitori.client.events import NORMAL
+from kajitori.client.interface import Client, PatchType, WatchEventType
+from kajitori.kit.backoff import Backoff
+from kajitori.kit.clock import Clock
+from kajitori.kit.workqueue import WorkQueue
+from kajitori.sim import references, resizing
+from kajitori.sim.behaviour import DEFAULT, Rule, behaviour_of
+from kajitori.sim.containers import Event
+from kajitori.sim.course import RESIZE_PENDING, Surroundings, next_status
+from kajitori.sim.node import failure_of, node_address
+from kajitori.sim.pods import Addresses, is_settled
+
+BY_NODE = "node of simulated pods"
+_POLL = Backoff(initial_s=0.25, max_s=10.0)
+"""A pod that waits for a Secret, a ConfigMap or room on its node is retried, as a kubelet retries it."""
+_KINDS = {references.SECRET: SECRET, references.CONFIG_MAP: CONFIG_MAP}
+
+
+class SimulatedPods:
+    """`numbers` has the simulated nodes by name. Without `record`, pods are reported with the fewest writes: without
+    events, and without a last status unless a finalizer waits for it."""
+
+    def __init__(
+        self,
+        numbers: Mapping[str, int],
+        client: Client,
+        cache: Cache,
+        clock: Clock,
+        queue: WorkQueue[ObjectKey],
+        record: Callable[[str, Object, Event], None] | None,
+    ) -> None:
+        self._numbers, self._client, self._clock, self._queue, self._record = numbers, client, clock, queue, record
+        self._nodes = cache.informer(NODE)
+        self.informer = cache.informer(POD)
+        self.informer.add_index(BY_NODE, _node_of)
+        self._rules: tuple[Rule, ...] = ()
+        self._addresses = Addresses()
+        self._polls: dict[str, int] = {}
+        """The number of retries of each pod that waits, by uid."""
+
+    def follow(self, rules: tuple[Rule, ...]) -> None:
+        """Running pods follow the new rules, too."""
+        self._rules = rules
+        for pod in self.informer.list():
+            self.on_pod(WatchEventType.MODIFIED, pod, pod)
+
+    def revisit(self, node: str) -> None:
+        """Queue the pods of a node that has failed, returned or gone."""
+        for pod in self.informer.by_index(BY_NODE, node):
+            self._queue.add(key_of(pod))
+
+    def on_pod(self, kind: WatchEventType, pod: Object, old: Object | None) -> None:
+        if pod["spec"].get("nodeName") not in self._numbers:
+            return
+        if kind is WatchEventType.DELETED:
+            self._addresses.release(uid_of(pod))
+            self._polls.pop(uid_of(pod), None)
+            return
+        self._address(pod)
+        if old is not None and is_deleting(pod) and not is_deleting(old):
+            self._announce_stop(pod)
+        if not is_settled(pod) or (behaviour_of(pod, self._rules) is not DEFAULT and not is_terminal(pod)):
+            self._queue.add(key_of(pod))
+
+    def _announce_stop(self, pod: Object) -> None:
+        if self._record is None or self._is_down(pod):
+            return
+        for each in (pod.get("status") or {}).get("containerStatuses") or ():
+            if "running" in (each.get("state") or ()):
+                event = Event(
+                    NORMAL, "Killing", f"Stopping container {each['name']}", f"spec.containers{{{each['name']}}}"
+                )
+                self._record(node_name(pod), pod, event)
+
+    def _address(self, pod: Object) -> str:
+        known = pod.get("status", {}).get("podIP")
+        return self._addresses.of(uid_of(pod), [known] if known and not pod["spec"].get("hostNetwork") else [])
+
+    def _is_down(self, pod: Object) -> bool:
+        """Whether the pod's node has failed; `revisit` is called when it is back."""
+        node = self._nodes.get(ObjectKey("", node_name(pod)))
+        return node is not None and (bool(failure_of(node)) or not condition_is(node, "Ready"))
+
+    async def step(self, key: ObjectKey) -> None:
+        """Raises Conflict if the pod has changed meanwhile, which queues it again."""
+        pod = self.informer.get(key)
+        if pod is None or pod["spec"].get("nodeName") not in self._numbers:
+            return  # If the pod is gone, another one may have its name, and no node yet.
+        if self._is_down(pod):
+            if is_ready(pod):  # the node controller does this only after a grace period
+                unready = {"type": "Ready", "status": "False", "lastTransitionTime": timestamp(self._clock.now())}
+                await self._patch(pod, {"conditions": [unready]})
+            return
+        behaviour = behaviour_of(pod, self._rules)
+        leaves = is_deleting(pod)
+        if not (leaves and self._record is None and behaviour is DEFAULT and not pod["metadata"].get("finalizers")):
+            around = Surroundings(node_address(self._numbers[node_name(pod)]), self._address(pod), behaviour)
+            if not leaves and not is_terminal(pod):
+                around = around._replace(missing=await self._missing(pod), resize_refusal=self._resize_refusal(pod))
+            if await self._report(key, pod, around) not in TERMINAL:
+                return
+        if leaves and not is_settled(pod):
+            await self._client.delete(POD, key.name, key.namespace, grace_period_s=0, uid=uid_of(pod))
+
+    async def _report(self, key: ObjectKey, pod: Object, around: Surroundings) -> str:
+        """Write the next status. Returns the phase."""
+        now_s = self._clock.now()
+        status, due_s, events = next_status(pod, around, now_s)
+        if due_s is not None:
+            self._queue.add_after(key, due_s - now_s)
+        is_deferred = around.resize_refusal is not None and around.resize_refusal[0] == "Deferred"
+        if around.missing is not references.NOTHING or is_deferred:
+            polls = self._polls[uid_of(pod)] = self._polls.get(uid_of(pod), 0) + 1
+            self._queue.add_after(key, _POLL.delay_s(polls))
+        if status:
+            await self._patch(pod, status)
+        if self._record is not None:
+            for event in events:
+                self._record(node_name(pod), pod, event)
+        return str(status.get("phase") or phase(pod))
+
+    async def _patch(self, pod: Object, status: Object) -> None:
+        # The status follows from this version of the pod, which may be outdated in the cache.
+        patch = {"metadata": {"resourceVersion": pod["metadata"]["resourceVersion"]}, "status": status}
+        await self._client.patch(
+            POD, name_of(pod), patch, namespace_of(pod), patch_type=PatchType.STRATEGIC, subresource="status"
+        )
+
+    async def _missing(self, pod: Object) -> references.Missing:
+        found: dict[tuple[str, str], Object | None] = {}
+        for each in references.references_of(pod):
+            if (each.kind, each.name) not in found:
+                found[each.kind, each.name] = await self._get(each, namespace_of(pod))
+        return references.missing(pod, found) if found else references.NOTHING
+
+    async def _get(self, reference: references.Reference, namespace: str) -> Object | None:
+        try:
+            return await self._client.get(_KINDS[reference.kind], reference.name, namespace) if reference.name else None
+        except NotFound:
+            return None
+
+    def _resize_refusal(self, pod: Object) -> tuple[str, str] | None:
+        node = self._nodes.get(ObjectKey("", node_name(pod)))
+        status = pod.get("status") or {}
+        is_changed = status.get("observedGeneration") != pod["metadata"].get("generation")
+        if node is None or not status.get("startTime") or not (is_changed or condition_is(pod, RESIZE_PENDING)):
+            return None
+        return resizing.refusal(pod, node, self.informer.by_index(BY_NODE, name_of(node)))
+
+
+def _node_of(pod: Object) -> list[str]:
+    name = pod["spec"].get("nodeName")
+    return [name] if name else []
