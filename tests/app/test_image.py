@@ -12,6 +12,7 @@ import pytest
 
 from kajitori.app.image.build import build_image
 from kajitori.app.image.definition import read_definition
+from kajitori.app.image.mirrors import sources_from
 from kajitori.app.image.oci import canonical_name
 from kajitori.cli.interface import CommandError
 
@@ -126,7 +127,7 @@ def test_images_that_were_not_used_for_longest_make_room(tmp_path: Path, monkeyp
 MMDEBSTRAP = """#!/bin/sh
 for argument; do
     case $argument in --customize-hook=*) sh -c "${argument#--customize-hook=}" hook /tree || exit 1 ;; esac
-    last=$argument
+    case $argument in *.tar) last=$argument ;; esac
 done
 tar -cf "$last" --files-from /dev/null
 """
@@ -164,6 +165,12 @@ def test_commands_run_in_the_tree_of_packages_as_they_are_written(
         ('name = "a"\n[files]\n"app/" = ["/x"]', r"`app/` of \[files\] is \['/x'\], but has to be text"),
         ('name = "a"\n[config]\nenv = { A = ["b"] }', r"`A` of \[config.env\] is \['b'\]"),
         ('name = "a"\n[config]\nports = ["http"]', "port 'http'"),
+        ("# build\nFROM debian\nRUN true", "is a Dockerfile.*kajitori image load"),
+        ('name = "a"\n[config.env]\nUMASK = 0o022 # mode', "0o022 would become 18"),
+        ('name = "a"\n[files]\nmain.js = "/x"', "a key with a dot needs quotes"),
+        ('name = "a"\n[files]\npackages = ["nodejs"]', "wrong table"),
+        ('name = "a"\nsuite = "--help"', "not a Debian release"),
+        ('name = "a"\n[config]\nstop_signal = "STOPP"', "not a signal"),
     ],
 )
 def test_a_wrong_definition_says_what_is_wrong(tmp_path: Path, text: str, complaint: str) -> None:
@@ -185,6 +192,52 @@ def test_ports_and_variables_are_read_as_people_write_them(tmp_path: Path) -> No
     config = read_definition(path).config()
     assert list(config["ExposedPorts"]) == ["8080/tcp", "8443/tcp", "53/udp"]
     assert config["Env"] == ["DEBUG=true", "SIZE=3", "NAME=x"]
+
+
+def test_numbers_keep_their_text(tmp_path: Path) -> None:
+    text = 'name = "a"\n[config]\nuser = 1000\nworkdir = "app"\n[config.env]\nVERSION = 3.10\nMODE = "a = 0o7,"'
+    config = read_definition(_write(tmp_path, text)).config()
+    assert config == {"User": "1000", "WorkingDir": "/app", "Env": ["VERSION=3.10", "MODE=a = 0o7,"]}
+
+
+@pytest.mark.parametrize(
+    ("text", "warning"),
+    [
+        ('run = ["true"]', "`run` is ignored"),
+        ('[config.env]\nuser = "1000"', "`user` is below [config.env]"),
+        ('[config]\nentrypoint = ["node main.js"]', "make each argument an item"),
+    ],
+)
+def test_every_build_warns_about_a_line_that_misses_its_purpose(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], text: str, warning: str
+) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    for _ in range(2):
+        build_image(_write(tmp_path, f'name = "a"\n{text}\n[files]\napp = "/app"'), None)
+        assert warning in capsys.readouterr().err
+
+
+def test_the_hosts_debian_mirror_is_used_for_any_debian_release(tmp_path: Path) -> None:
+    (tmp_path / "security.list").write_text("https://security.test/debian\n")
+    targets = ["trixie https://vendor.test/", "trixie http://near.test/", "trixie-updates http://near.test/"]
+    targets.append(f"trixie-security mirror+file:{tmp_path}/security.list/")
+    assert sources_from(targets, "bookworm") == [
+        "deb http://near.test/ bookworm main",
+        "deb http://near.test/ bookworm-updates main",
+        "deb https://security.test/debian bookworm-security main",
+    ]
+    assert sources_from(targets, "sid") == ["deb http://near.test/ sid main"]
+    assert sources_from(targets, "noble") == []
+    assert sources_from(["noble-updates http://ubuntu.test/", "noble-security http://ubuntu.test/"], "bookworm") == []
+
+
+def test_a_missing_keyring_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "mmdebstrap").write_text("#!/bin/sh\necho 'W: GPG error: NO_PUBKEY 6ED0E7B82643E131' >&2; exit 25\n")
+    (tmp_path / "mmdebstrap").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    with pytest.raises(CommandError, match="apt-get install debian-archive-keyring"):
+        build_image(_write(tmp_path, 'name = "a"\npackages = ["nodejs"]'), None)
 
 
 def test_a_definition_in_another_encoding_says_how_to_save_it(tmp_path: Path) -> None:

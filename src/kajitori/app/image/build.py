@@ -1,18 +1,21 @@
 """`kajitori image build` makes one layer of packages (cached, and shared between images), and one of files."""
 
 import os
+import re
 import shlex
 import shutil
 import subprocess
-import tarfile
 import tempfile
 import time
+from collections.abc import Iterable
 from pathlib import Path
 
 import click
 
 from kajitori.app.image.cache import cache_folder, mark_used, trim
 from kajitori.app.image.definition import ImageDefinition, read_definition
+from kajitori.app.image.files import write_files_layer
+from kajitori.app.image.mirrors import host_sources, keyring_options
 from kajitori.app.image.oci import Layer, write_archive
 from kajitori.cli.interface import CommandError
 
@@ -23,6 +26,7 @@ _LEFT_OUT = ("/usr/share/doc/*", "/usr/share/man/*", "/usr/share/locale/*", "/us
 def build_image(definition_path: Path, output: Path | None) -> Path:
     """Build the archive and return its path; without any change in definition and files, the old one is returned."""
     definition = read_definition(definition_path)
+    _warn(str(definition_path), definition.warnings)
     cache = cache_folder()
     cache.mkdir(parents=True, exist_ok=True)
     built = cache / f"{definition.digest}.oci.tar"
@@ -38,13 +42,19 @@ def build_image(definition_path: Path, output: Path | None) -> Path:
     return output
 
 
+def _warn(subject: str, warnings: Iterable[str]) -> None:
+    for warning in warnings:
+        click.echo(f"warning: {subject}: {warning}", err=True)
+
+
 def _build(definition: ImageDefinition, cache: Path, built: Path) -> None:
     with tempfile.TemporaryDirectory(dir=cache) as scratch:
-        layers = []
-        if definition.packages:
-            layers.append(Layer.of(_packages_layer(definition, cache)))
+        packages = _packages_layer(definition, cache) if definition.packages else None
+        layers = [Layer.of(packages)] if packages else []
         if definition.files:
-            layers.append(Layer.of(_files_layer(definition, Path(scratch) / "files.tar")))
+            files = Path(scratch) / "files.tar"
+            _warn(definition.name, write_files_layer(definition.files, packages, files))
+            layers.append(Layer.of(files))
         if not layers:
             raise CommandError(f"image {definition.name} is empty: give it `packages` or [files]")
         write_archive(built, definition.name, layers, definition.config())
@@ -63,13 +73,18 @@ def _packages_layer(definition: ImageDefinition, cache: Path) -> Path:
         "mmdebstrap",
         "--quiet",
         "--variant=essential",
+        *keyring_options(definition.suite),
         f"--include={','.join(definition.packages)}",
         *(f"--dpkgopt=path-exclude={pattern}" for pattern in _LEFT_OUT),
         *(f"--customize-hook={_hook(number, line)}" for number, line in enumerate(definition.run)),
         definition.suite,
         str(staged),
     ]
-    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    sources = host_sources(definition.suite)
+    result = subprocess.run([*command, *sources], capture_output=True, text=True, check=False)
+    if result.returncode and sources and _RUNNING not in result.stderr and _NO_SUITE.search(result.stderr):
+        click.echo(f"the host's mirror does not provide {definition.suite}; using Debian's default mirror", err=True)
+        result = subprocess.run(command, capture_output=True, text=True, check=False)
     if result.returncode:
         staged.unlink(missing_ok=True)
         raise CommandError(_failure(definition, result.stderr))
@@ -80,6 +95,8 @@ def _packages_layer(definition: ImageDefinition, cache: Path) -> Path:
 _RUNNING = "kajitori runs line "
 """Printed before each line of `run`, so that a failure can be matched to its line and output."""
 PRINTED_LINES_MAX = 10
+_NO_SUITE = re.compile("does not have a Release file|Failed to fetch")
+_NO_KEY = re.compile("NO_PUBKEY|Missing key")
 
 
 def _hook(number: int, line: str) -> str:
@@ -91,23 +108,13 @@ def _failure(definition: ImageDefinition, printed: str) -> str:
     lines = printed.splitlines()
     why = [line for line in lines if line.startswith("E:")] or lines[-1:]
     begun = [index for index, line in enumerate(lines) if line.startswith(_RUNNING)]
+    if not begun and _NO_KEY.search(printed):
+        return (
+            f"the signature of {definition.suite} cannot be verified, because the host lacks its archive keys: install "
+            "or upgrade the keyring (apt-get install debian-archive-keyring; on Fedora, dnf install debian-keyring)"
+        )
     if not begun:
         return f"mmdebstrap could not install {' '.join(definition.packages)}: {'; '.join(why)}"
     command = definition.run[int(lines[begun[-1]].removeprefix(_RUNNING))]
     said = [line for line in lines[begun[-1] + 1 :] if not line.startswith("E:")][-PRINTED_LINES_MAX:]
     return f"image {definition.name}: `{command}` of `run` failed: {'; '.join(said) or 'it printed nothing'}"
-
-
-def _files_layer(definition: ImageDefinition, path: Path) -> Path:
-    """A layer of files that root owns, with their own modes; equal files give equal bytes."""
-
-    def normal(info: tarfile.TarInfo) -> tarfile.TarInfo:
-        info.uid = info.gid = 0
-        info.uname = info.gname = "root"
-        info.mtime = 0
-        return info
-
-    with tarfile.open(path, "w") as layer:
-        for source, target in definition.files:
-            layer.add(source, target.strip("/"), filter=normal)
-    return path
