@@ -1,13 +1,15 @@
 """The command line with a fake application behind it: options in, exit codes out."""
 
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import click
 import pytest
 
 from kajitori.cli.interface import CommandError
-from kajitori.cli.main import run
+from kajitori.cli.main import build_cli, run
 
 
 class Recorded:
@@ -108,3 +110,47 @@ def test_what_nobody_expected_still_ends_with_one_line(
 
     assert _run(monkeypatch, Failing(), "doctor") == 1
     assert capsys.readouterr().err.endswith(line)
+
+
+@pytest.mark.parametrize("command", ["up", "join", "controllers", "node"])
+def test_repeated_disable_options_add_up(monkeypatch: pytest.MonkeyPatch, command: str) -> None:
+    application = Recorded()
+    assert _run(monkeypatch, application, command, "--disable", "proxy", "--disable=dns,ingress") == 0
+    assert _run(monkeypatch, application, command, "--disable", "proxy", "--disable=") == 0
+    assert [arguments[-1].disable for _, arguments in application.calls] == [{"proxy", "dns", "ingress"}, set()]
+
+
+def _single_options(command: click.Command, *path: str) -> Iterator[tuple[str, ...]]:
+    for option in command.params:
+        if isinstance(option, click.Option) and not option.multiple and (option.secondary_opts or not option.is_flag):
+            name = option.opts[-1]
+            yield (*path, *((name, *option.secondary_opts) if option.is_flag else (f"{name}=one", f"{name}=two")))
+    for name, below in getattr(command, "commands", {}).items():
+        yield from _single_options(below, *path, name)
+
+
+def test_no_option_of_any_command_loses_a_value_silently(capsys: pytest.CaptureFixture[str]) -> None:
+    cli = build_cli(Recorded())  # type: ignore[arg-type]
+    lines = list(_single_options(cli))
+    assert ("up", "--port=one", "--port=two") in lines
+    for line in lines:
+        cli.make_context("kajitori", list(line))
+        warning = capsys.readouterr().err
+        assert "more than once" in warning, line
+        assert "two" not in warning.split(), "a value may be a secret"
+
+
+@pytest.mark.parametrize(
+    ("arguments", "warns"),
+    [
+        ("up --nodes 1 --nodes 2", True),
+        ("up --nodes 2 --nodes=2 --wait --wait --tls-san a --tls-san b", False),
+        ("node --data-dir /a add --data-dir /b", True),
+        ("kubectl get -o a -o b", False),
+    ],
+)
+def test_a_repeated_option_does_not_stop_the_command(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], arguments: str, warns: bool
+) -> None:
+    assert _run(monkeypatch, Recorded(), *arguments.split()) == 0
+    assert ("more than once" in capsys.readouterr().err) == warns

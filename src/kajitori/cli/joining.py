@@ -8,7 +8,7 @@ import click
 
 from kajitori.api.go_durations import duration_ns
 from kajitori.cli.interface import Application, JoinOptions
-from kajitori.cli.shared_options import absolute, data_dir_option, part_names, tunnel_option
+from kajitori.cli.shared_options import absolute, data_dir_option, disable_option, tunnel_option
 
 _TOKEN = re.compile(r"[a-z0-9]{6}\.[a-z0-9]{16}")
 _HASH = re.compile(r"sha256:[0-9a-f]{64}")
@@ -78,7 +78,7 @@ def add_joining(cli: click.Group, application: Application) -> None:
     @click.option("--control-plane", is_flag=True, help="Become a further server of the cluster, beside the node.")
     @click.option("--key", default="", help="Opens the keys that a server gets.")
     @click.option("--name", default="", help="The node's name. [default: this machine's host name]")
-    @click.option("--disable", callback=part_names, metavar="PART,...", help="Parts not to run: dns, ingress, proxy.")
+    @disable_option("Parts not to run: dns, ingress, proxy.")
     @click.option("--http-port", type=click.IntRange(1, 65535), help="HTTP port of the Ingress. [default: 80]")
     @click.option("--https-port", type=click.IntRange(1, 65535), help="HTTPS port of the Ingress. [default: 443]")
     @tunnel_option

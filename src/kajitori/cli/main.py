@@ -17,14 +17,15 @@ from kajitori.cli.interface import DISABLEABLE, Application, CommandError, PartO
 from kajitori.cli.joining import add_joining
 from kajitori.cli.proxy_options import PROXY
 from kajitori.cli.reference import markdown
+from kajitori.cli.repeated_options import ReportingGroup
 from kajitori.cli.scheduler_options import SCHEDULER
 from kajitori.cli.shared_options import (
     EXISTING_FILE,
     absolute,
     data_dir_option,
     default_data_dir,
+    disable_option,
     output_option,
-    part_names,
     tunnel_option,
     yes_option,
 )
@@ -51,7 +52,7 @@ class _Verbatim(click.Command):
 def build_cli(application: Application) -> click.Group:
     """The commands, connected to their implementation."""
 
-    @click.group(context_settings={"help_option_names": ["-h", "--help"]})
+    @click.group(cls=ReportingGroup, context_settings={"help_option_names": ["-h", "--help"]})
     @click.version_option(__version__, prog_name="kajitori")
     def cli() -> None:
         """Kubernetes, whole, written in Python."""
@@ -72,9 +73,7 @@ def build_cli(application: Application) -> click.Group:
     @click.option(
         "--store", help="sqlite, etcd (for several servers), memory or etcd://HOST:PORT,... [default: sqlite]"
     )
-    @click.option(
-        "--disable", callback=part_names, metavar="PART,...", help=f"Parts not to run: {', '.join(DISABLEABLE)}."
-    )
+    @disable_option(f"Parts not to run: {', '.join(DISABLEABLE)}.")
     @click.option("--http-port", type=click.IntRange(1, 65535), help="HTTP port of the Ingress. [default: 80]")
     @click.option("--https-port", type=click.IntRange(1, 65535), help="HTTPS port of the Ingress. [default: 443]")
     @click.option(
@@ -269,9 +268,7 @@ def _part_command(part: str, application: Application) -> click.Command:
     @declare
     @data_dir_option
     @click.option("--kubeconfig", type=EXISTING_FILE, help="Kubeconfig for the API server.")
-    @click.option(
-        "--disable", default="", callback=part_names, metavar="PART,...", help="Parts not to run in this process."
-    )
+    @disable_option("Parts not to run in this process.", default=frozenset())
     @click.option("--node", default="", help="Name of the node to run (for `node` only).")
     @click.pass_context
     def command(context: click.Context, /, **options: Any) -> None:

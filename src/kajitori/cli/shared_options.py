@@ -58,10 +58,19 @@ def tunnel_option(function: Callable[..., Any]) -> Callable[..., Any]:
     )(function)
 
 
-def part_names(_: click.Context, parameter: click.Parameter, value: str | None) -> frozenset[str] | None:
-    if value is None:
-        return None
-    names = frozenset(name.strip() for name in value.split(",") if name.strip())
+def disable_option(help_text: str, *, default: frozenset[str] | None = None) -> Callable[[Callable[..., Any]], Any]:
+    """`--disable` may be repeated; an empty value discards those before it."""
+
+    def names(_: click.Context, parameter: click.Parameter, values: tuple[str, ...]) -> frozenset[str] | None:
+        return _part_names(parameter, values) if values else default
+
+    return click.option("--disable", multiple=True, callback=names, metavar="PART,...", help=help_text)
+
+
+def _part_names(parameter: click.Parameter, values: tuple[str, ...]) -> frozenset[str]:
+    names: frozenset[str] = frozenset()
+    for value in values:
+        names = names.union(filter(None, map(str.strip, value.split(",")))) if value else frozenset()
     if unknown := sorted(names - set(DISABLEABLE)):
         raise click.BadParameter(f"{', '.join(unknown)}: choose from {', '.join(DISABLEABLE)}", param=parameter)
     return names
