@@ -29,3 +29,17 @@ def test_an_event_says_why_a_command_gave_no_answer(failure, message):
         assert {event["message"] for event in events if event["reason"] == "Unhealthy"} == {message}
 
     scenario(story)
+
+
+@pytest.mark.parametrize("handler", ["tcpSocket", "httpGet"])
+def test_a_probe_of_an_undeclared_port_is_discarded(handler):
+    async def story(node):
+        container = {"name": "main", "image": "app:1", "livenessProbe": {handler: {"port": "http"}}}
+        await node.create(pod_object(containers=[container]))
+        await node.advance(120)
+        assert "Killing" not in await node.reasons()
+        events = (await node.client.list(EVENT, "default")).items
+        (message,) = {event["message"] for event in events if event["reason"] == "Unhealthy"}
+        assert message.startswith('Liveness probe errored and resulted in unknown state: strconv.Atoi: parsing "http"')
+
+    scenario(story)

@@ -6,7 +6,7 @@ import pytest
 
 from kajitori.kit.clock import SystemClock
 from kajitori.kubelet.probes.hooks import HookFailed, HookTarget, run_hook
-from kajitori.kubelet.probes.http import HttpRequest, probe_http, redirected
+from kajitori.kubelet.probes.http import HttpRequest, ProbeError, probe_http, redirected, request_of
 from kajitori.kubelet.probes.prober import Beat
 
 
@@ -40,6 +40,8 @@ OK = b"HTTP/1.1 200 OK\r\n\r\n"
         (b"HTTP/1.1 302 Found\r\nLocation: login\r\n\r\n", True),
         (b"HTTP/1.1 302 Found\r\nLocation: ?ok=1\r\n\r\n", True),
         (b"HTTP/1.1 302 Found\r\nLocation: http://elsewhere.example/\r\n\r\n", True),
+        (b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n", True),
+        pytest.param(b"HTTP/1.1 200 OK\r\nContent-Length: 99999\r\n\r\n" + b"x" * 10240, True, id="long"),
         (b"HTTP/1.1 404 Not Found\r\n\r\n", False),
         (b"SSH-2.0-OpenSSH\r\n\r\n", False),
         (b"", False),
@@ -51,6 +53,27 @@ def test_an_answer_passes_as_it_does_for_gos_client(answer, passed):
 
     outcome, _ = served({"/app/health": answer, "/app/login": OK, "/app/health?ok=1": OK}, ask)
     assert outcome.passed is passed, outcome
+
+
+@pytest.mark.parametrize("framing", [b"Content-Length: 9\r\n\r\nok", b"Transfer-Encoding: chunked\r\n\r\n2\r\nok\r\n"])
+def test_a_body_that_breaks_off_is_an_error(framing):
+    def ask(port):
+        return probe_http(HttpRequest("http", "127.0.0.1", port, "/"), SystemClock(), 30)
+
+    with pytest.raises(ProbeError, match="unexpected EOF"):
+        served({"/": b"HTTP/1.1 200 OK\r\n" + framing}, ask)
+
+
+def test_path_and_headers_stay_text():
+    def probe(**http):
+        def ask(port):
+            return probe_http(request_of({"port": port, **http}, {}, "127.0.0.1"), SystemClock(), 30)
+
+        return served({"/is%20it/%C3%B6k%21?a=b": OK}, ask)
+
+    assert probe(path="is it/ök%21?a=b#top")[0].passed
+    outcome, heads = probe(httpHeaders=[{"name": "A", "value": "b\r\nC: d"}])
+    assert (outcome.passed, heads) == (False, [])
 
 
 def test_a_redirect_that_leads_away_is_told_with_its_page():

@@ -8,7 +8,7 @@ import asyncio
 import ssl
 from dataclasses import dataclass, replace
 from functools import cache
-from urllib.parse import urljoin, urlsplit
+from urllib.parse import quote, urljoin, urlsplit
 
 from kajitori.api.meta import Object
 from kajitori.kit.addresses import with_port
@@ -19,6 +19,7 @@ BODY_BYTES_MAX = 10 * 1024
 HEADER_BYTES_MAX = 64 * 1024
 REDIRECTS_MAX = 10
 PROBE_AGENT = "kube-probe"
+_IN_PATH = "/?%:@!$&'()*+,;=[]"
 _PORTS = {"http": 80, "https": 443}
 
 
@@ -62,8 +63,21 @@ class HttpAnswer:
     """The beginning of the body, for redirects only."""
 
 
-class UnknownPort(Exception):
+class ProbeError(Exception):
+    """The probe could not be made, so it counts neither as passed nor as failed. `state` is upstream's word for it."""
+
+    def __init__(self, message: str, state: str = "unknown") -> None:
+        super().__init__(message)
+        self.state = state
+
+
+class UnknownPort(ProbeError):
     """A port name that the container does not have."""
+
+
+@dataclass(slots=True)
+class _Progress:
+    in_body: bool = False
 
 
 class BadAnswer(Exception):
@@ -82,12 +96,12 @@ def resolve_port(port: int | str, container: Object) -> int:
             return int(declared["containerPort"])
     if port.isdigit():
         return int(port)
-    raise UnknownPort(f"couldn't find port: {port}")
+    raise UnknownPort(f'strconv.Atoi: parsing "{port}": invalid syntax (the container declares no port with this name)')
 
 
 def request_of(http: Object, container: Object, pod_ip: str, agent: str = PROBE_AGENT) -> HttpRequest:
     headers = tuple((h["name"], h.get("value") or "") for h in http.get("httpHeaders") or ())
-    path = http.get("path") or "/"
+    path = quote((http.get("path") or "/").partition("#")[0], safe=_IN_PATH)
     return HttpRequest(
         (http.get("scheme") or "HTTP").lower(),
         http.get("host") or pod_ip,
@@ -109,10 +123,14 @@ def _insecure() -> ssl.SSLContext:
 
 
 async def probe_http(request: HttpRequest, clock: Clock, timeout_s: float) -> Outcome:
-    """Passes for a status from 200 to 399."""
+    """Passes for a status from 200 to 399. Raises ProbeError if the response's body cannot be read."""
+    progress = _Progress()
     try:
-        return await within(clock, timeout_s, _follow(request))
+        return await within(clock, timeout_s, _follow(request, progress))
     except TimeoutError:
+        if progress.in_body:
+            why = "context deadline exceeded (Client.Timeout or context cancellation while reading body)"
+            raise ProbeError(why, "failure") from None
         why = "context deadline exceeded (Client.Timeout exceeded while awaiting headers)"
         return Outcome(False, f'Get "{request.url}": {why}')
     except OSError as error:
@@ -128,11 +146,11 @@ def describe(error: OSError) -> str:
     return f"connect: {(error.strerror or str(error)).lower()}"
 
 
-async def _follow(first: HttpRequest) -> Outcome:
+async def _follow(first: HttpRequest, progress: _Progress) -> Outcome:
     """Follows redirects. One to another host counts as success, because a probe asks only its own container."""
     request = first
     for _ in range(REDIRECTS_MAX):
-        answer = await get(request)
+        answer = await get(request, progress)
         if answer.status in (301, 302, 303, 307, 308) and answer.location:
             target = redirected(request, answer.location)
             if target.host == first.host:
@@ -163,8 +181,11 @@ def redirected(request: HttpRequest, location: str) -> HttpRequest:
     return replace(request, scheme=scheme, host=host, port=port or _PORTS[scheme], path=path, headers=headers)
 
 
-async def get(request: HttpRequest) -> HttpAnswer:
-    """Raises BadAnswer and OSError."""
+async def get(request: HttpRequest, progress: _Progress | None = None) -> HttpAnswer:
+    """Raises BadAnswer and OSError. With `progress` it reads the body too, and may raise ProbeError."""
+    for name, value in request.headers:
+        if any(character < " " and character != "\t" for character in value):
+            raise BadAnswer(f'net/http: invalid header field value for "{name}"')
     tls = _insecure() if request.scheme == "https" else None
     try:
         reader, writer = await asyncio.open_connection(request.host, request.port, ssl=tls, limit=HEADER_BYTES_MAX)
@@ -173,16 +194,18 @@ async def get(request: HttpRequest) -> HttpAnswer:
         if error.reason in ("WRONG_VERSION_NUMBER", "HTTP_REQUEST", "RECORD_LAYER_FAILURE"):
             raise PlainAnswer("http: server gave HTTP response to HTTPS client") from None
         raise BadAnswer(f"tls: {(error.reason or str(error)).replace('_', ' ').lower()}") from None
+    except ValueError:  # the host is no valid name
+        raise BadAnswer(f"dial tcp: lookup {request.host}: no such host") from None
     try:
         writer.write(_head(request))
-        return await _answer(reader)
+        return await _answer(reader, progress)
     except (ValueError, asyncio.LimitOverrunError):
         raise BadAnswer("net/http: HTTP/1.x transport connection broken: malformed HTTP response") from None
     finally:
         writer.close()
 
 
-async def _answer(reader: asyncio.StreamReader) -> HttpAnswer:
+async def _answer(reader: asyncio.StreamReader, progress: _Progress | None) -> HttpAnswer:
     """Returns the final answer; others, such as 103 Early Hints, may come before it. Lines may end in LF alone."""
     while True:
         first = (await reader.readline()).decode("latin-1")
@@ -201,7 +224,27 @@ async def _answer(reader: asyncio.StreamReader) -> HttpAnswer:
         if status == 101 or status >= 200:
             length = min(BODY_BYTES_MAX, int(headers.get("content-length") or 0)) if 300 <= status < 400 else 0
             body = await reader.read(length) if length else b""
+            if progress is not None and 200 <= status != 204 and not 300 <= status < 400:
+                progress.in_body = True
+                await _read_body(reader, headers)
             return HttpAnswer(status, headers.get("location", ""), body.decode(errors="replace"))
+
+
+async def _read_body(reader: asyncio.StreamReader, headers: dict[str, str]) -> None:
+    """Reads as much of a body as upstream does. Raises ProbeError if it breaks off."""
+    left = BODY_BYTES_MAX
+    length = None if "content-length" not in headers else int(headers["content-length"])
+    try:
+        if headers.get("transfer-encoding", "").lower() == "chunked":
+            while left > 0 and (size := int((await reader.readline()).partition(b";")[0], 16)):
+                left -= len(await reader.readexactly(min(size + 2, left)))
+        elif length is not None:
+            await reader.readexactly(min(length, left))
+        else:
+            while left > 0 and (data := await reader.read(left)):
+                left -= len(data)
+    except (EOFError, OSError, ValueError):
+        raise ProbeError("unexpected EOF", "failure") from None
 
 
 def user_agent(name: str) -> str:

@@ -1,6 +1,7 @@
 """Probes a container: decides when to probe, how, and what a number of passes or failures in a row means."""
 
 import asyncio
+import contextlib
 import logging
 import socket
 from collections.abc import Awaitable, Callable
@@ -14,16 +15,13 @@ from kajitori.api.meta import Object
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock, within
 from kajitori.kubelet.probes.expansion import expand
-from kajitori.kubelet.probes.http import Outcome, UnknownPort, describe, probe_http, request_of, resolve_port
+from kajitori.kubelet.probes.http import Outcome, ProbeError, describe, probe_http, request_of, resolve_port
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeDeadline, RuntimeFailure
 
 logger = logging.getLogger(__name__)
 
 OUTPUT_BYTES_MAX = 10 * 1024
-
-
-class ProbeError(Exception):
-    """The probe could not be made (the runtime was away), so it counts neither as passed nor as failed."""
+ATTEMPTS = 3
 
 
 class ProbeKind(StrEnum):
@@ -77,25 +75,29 @@ def period_of(probe: Object) -> float:
 
 
 async def look(probe: Object, target: Target, runtime: Runtime, clock: Clock) -> Outcome:
-    """Make one probe; raises ProbeError."""
+    """Make one probe. After an error it is retried at once, as upstream does; the last one raises ProbeError."""
+    for _ in range(ATTEMPTS - 1):
+        with contextlib.suppress(ProbeError):
+            return await _attempt(probe, target, runtime, clock)
+    return await _attempt(probe, target, runtime, clock)
+
+
+async def _attempt(probe: Object, target: Target, runtime: Runtime, clock: Clock) -> Outcome:
     timeout_s = timeout_of(probe)
     container = target.container
-    try:
-        if (command := (probe.get("exec") or {}).get("command")) is not None:
-            variables = {v["name"]: v["value"] for v in container.get("env") or () if "value" in v}
-            return await _exec([expand(word, variables) for word in command], target, runtime, timeout_s)
-        if (http := probe.get("httpGet")) is not None:
-            return await probe_http(request_of(http, container, target.ip()), clock, timeout_s)
-        if (tcp := probe.get("tcpSocket")) is not None:
-            host = tcp.get("host") or target.ip()
-            return await _connect(host, resolve_port(tcp["port"], container), clock, timeout_s)
-        if (grpc := probe.get("grpc")) is not None:
-            from kajitori.kubelet.probes.grpc import probe_grpc
+    if (command := (probe.get("exec") or {}).get("command")) is not None:
+        variables = {v["name"]: v["value"] for v in container.get("env") or () if "value" in v}
+        return await _exec([expand(word, variables) for word in command], target, runtime, timeout_s)
+    if (http := probe.get("httpGet")) is not None:
+        return await probe_http(request_of(http, container, target.ip()), clock, timeout_s)
+    if (tcp := probe.get("tcpSocket")) is not None:
+        host = tcp.get("host") or target.ip()
+        return await _connect(host, resolve_port(tcp["port"], container), clock, timeout_s)
+    if (grpc := probe.get("grpc")) is not None:
+        from kajitori.kubelet.probes.grpc import probe_grpc
 
-            return await probe_grpc(target.ip(), int(grpc["port"]), grpc.get("service") or "", timeout_s)
-    except UnknownPort as error:
-        return Outcome(False, str(error))
-    return Outcome(False, "missing probe handler")
+        return await probe_grpc(target.ip(), int(grpc["port"]), grpc.get("service") or "", timeout_s)
+    raise ProbeError("missing probe handler")
 
 
 async def _exec(command: list[str], target: Target, runtime: Runtime, timeout_s: float) -> Outcome:
@@ -120,6 +122,8 @@ async def _connect(host: str, port: int, clock: Clock, timeout_s: float) -> Outc
         return Outcome(False, f"dial tcp: lookup {host}: {error.strerror}")
     except OSError as error:
         return Outcome(False, f"dial tcp {address}: {describe(error)}")
+    except ValueError:  # the host is no valid name
+        return Outcome(False, f"dial tcp: lookup {host}: no such host")
     writer.close()
     return Outcome(True)
 
@@ -215,7 +219,7 @@ class Prober:
             self._looked(kind, "unknown", self._clock.monotonic() - began_s)
             if self._over(kind):
                 return None
-            self._failure("Unhealthy", f"{kind} probe errored and resulted in unknown state: {error}")
+            self._failure("Unhealthy", f"{kind} probe errored and resulted in {error.state} state: {error}")
             return None
         if self._over(kind):
             return None
