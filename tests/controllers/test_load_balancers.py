@@ -1,3 +1,6 @@
+import json
+from importlib.resources import files
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -6,7 +9,9 @@ from kajitori.api.core import CONFIG_MAP, NODE, SERVICE
 from kajitori.api.discovery import ENDPOINT_SLICE
 from kajitori.api.machines import CONTROL_PLANE_LABEL
 from kajitori.api.meta import condition_of
+from kajitori.configuration.support import markdown
 from kajitori.controllers.load_balancers import SERVED, LoadBalancerController, addresses_of, machines
+from kajitori.controllers.service_fields import FIELDS
 from kajitori.controllers.settings import Settings
 
 FIRST, SECOND = "192.0.2.1", "192.0.2.2"
@@ -185,3 +190,40 @@ def test_a_service_of_both_families_gets_addresses_of_both(loops: Any) -> None:
         assert given(loops, "four") == [FIRST, SECOND]
 
     loops.run([LoadBalancerController], scenario)
+
+
+PUBLIC = "198.41.0.1"
+CLOUD = "service.beta.kubernetes.io/"
+
+
+@pytest.mark.parametrize(
+    ("spec", "annotations", "addresses", "event"),
+    [
+        ({"loadBalancerIP": SECOND}, {}, [SECOND], ""),
+        ({"loadBalancerIP": "10.0.0.9"}, {}, [FIRST, SECOND], "FieldsIgnored"),
+        ({"loadBalancerIP": "nonsense"}, {}, [FIRST, SECOND, PUBLIC], "FieldsIgnored"),
+        ({}, {"metallb.io/address-pool": "lan"}, [FIRST, SECOND, PUBLIC], "FieldsIgnored"),
+        ({}, {"networking.gke.io/load-balancer-type": "Internal"}, [FIRST, SECOND], ""),
+        ({"loadBalancerIP": PUBLIC}, {f"{CLOUD}azure-load-balancer-internal": "true"}, [], "NoPrivateAddress"),
+        ({}, {f"{CLOUD}azure-allowed-ip-ranges": "10.0.0.0/8"}, [], "UnsupportedAnnotation"),
+    ],
+)
+def test_a_wish_is_honored_or_reported(
+    loops: Any, spec: dict[str, str], annotations: dict[str, str], addresses: list[str], event: str
+) -> None:
+    async def scenario() -> None:
+        put_service(loops, "web", **spec)
+        loops.api.edit(SERVICE, "web", lambda service: service["metadata"].update(annotations=annotations))
+        for number, address in enumerate((FIRST, SECOND, PUBLIC)):
+            loops.api.put(NODE, node(f"node-{number}", address))
+        await loops.settle()
+        assert given(loops, "web") == addresses
+        assert [event in each for each in loops.api.events()] == ([True] if event else [])
+
+    loops.run([LoadBalancerController], scenario)
+
+
+def test_every_field_of_a_service_has_a_class_in_the_manual() -> None:
+    messages = json.loads(files("kajitori.api.protobuf").joinpath("field_numbers.json").read_text())
+    assert {name for name in FIELDS if "/" not in name} == set(messages["io.k8s.api.core.v1.ServiceSpec"])
+    assert markdown(FIELDS) in (Path(__file__).parents[2] / "docs" / "load-balancers.md").read_text()

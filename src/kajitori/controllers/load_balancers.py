@@ -6,7 +6,7 @@ port of a machine belongs to one Service; the Service says in a condition which 
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
-from ipaddress import ip_address
+from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import NamedTuple
 
 from kajitori.api.core import CONFIG_MAP, NODE, SERVICE
@@ -26,9 +26,11 @@ from kajitori.api.meta import (
     set_condition,
 )
 from kajitori.api.times import timestamp
+from kajitori.configuration.support import Support
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own
 from kajitori.controllers.endpoints.slices import SERVICE_NAME_LABEL
+from kajitori.controllers.service_fields import annotations_in, is_internal
 
 SERVED = "kajitori.io/LoadBalancer"
 """The condition of Services that this loop cares for. Its message lists the addresses that it gave."""
@@ -39,6 +41,8 @@ _INGRESS = "the Ingress"
 _BY_SERVICE = "service of any slice"
 _BY_PORT = "ports of a load balancer"
 _EVERY, _WAITING = "every", "waiting"
+_NAMED_MAX = 8
+"""Addresses or annotations in one event."""
 
 Port = tuple[str, int]
 """Protocol and number."""
@@ -140,6 +144,8 @@ class LoadBalancerController(Controller):
         self.events = context.recorder(self.name)
         self._home = context.settings.control_plane_nodes
         self._home_ports = context.settings.machine_ports
+        self._reported: dict[ObjectKey, str] = {}
+        """The last message about ignored fields, for each existing Service that has some."""
 
     def sources(self) -> Iterable[Source]:
         return (
@@ -168,6 +174,7 @@ class LoadBalancerController(Controller):
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         service = self.services.get(key)
+        reported = self._reported.pop(key, "")
         if service is None:
             return None
         if not is_ours(service):
@@ -178,6 +185,10 @@ class LoadBalancerController(Controller):
             # Somebody else gave it an address.
             await self._write(service, service["status"]["loadBalancer"], None)
             return None
+        if message := "; ".join(self._ignored(service)):
+            self._reported[key] = message
+            if message != reported:
+                self.events.event(service, "Warning", "FieldsIgnored", message)
         addresses, problems = self._places(service)
         if addresses:
             condition = {"type": SERVED, "status": "True", "reason": "Served", "message": _listed(addresses)}
@@ -191,11 +202,33 @@ class LoadBalancerController(Controller):
         await self._write(service, {"ingress": ingress} if ingress else {}, condition)
         return None
 
+    def _machines(self, service: Object) -> list[Machine]:
+        families = service["spec"].get("ipFamilies") or ["IPv4"]
+        return [each for family in families for each in machines(self.nodes.list(), family)]
+
+    def _ignored(self, service: Object) -> Iterator[str]:
+        if text := service["spec"].get("loadBalancerIP"):
+            own = [each.address for each in self._machines(service)]
+            if own and _requested(service) not in [ip_address(address) for address in own]:
+                yield (
+                    f"loadBalancerIP {text} is ignored, because no ready machine has this address: choose one of "
+                    f"{_listed(own[:_NAMED_MAX])}, or route the address to a machine and put it into externalIPs"
+                )
+        if names := [name for name, _ in annotations_in(service, Support.IGNORED)]:
+            yield f"annotations for other load balancers are ignored: {_listed(names[:_NAMED_MAX])}"
+
     def _places(self, service: Object) -> tuple[list[str], list[tuple[str, str]]]:
         """The addresses at which all ports of a Service are free, and the reasons against others."""
         found, problems = [], []
-        families = service["spec"].get("ipFamilies") or ["IPv4"]
-        candidates = [each for family in families for each in machines(self.nodes.list(), family)]
+        if refused := [f"{name}: {entry.note}" for name, entry in annotations_in(service, Support.REJECTED)]:
+            return [], [("UnsupportedAnnotation", refused[0])]
+        candidates, wanted = self._machines(service), _requested(service)
+        if chosen := [each for each in candidates if ip_address(each.address) == wanted]:
+            candidates = chosen
+        if candidates and (is_internal(service) or (wanted is not None and not wanted.is_global)):
+            candidates = [each for each in candidates if not _is_public(each.address)]
+            if not candidates:
+                return [], [("NoPrivateAddress", "the Service asks for a private address, and no machine has one")]
         if _is_local(service):
             candidates = _near_pods(candidates, set(self._nodes_with_pods(service)), addresses_of(service))
         for machine in candidates:
@@ -244,6 +277,17 @@ class LoadBalancerController(Controller):
         if not conditions:
             del new["conditions"]
         await self.writes.update_status(SERVICE, service, new)
+
+
+def _requested(service: Object) -> IPv4Address | IPv6Address | None:
+    """The API does not validate `loadBalancerIP`."""
+    text = (service["spec"].get("loadBalancerIP") or "").strip()
+    return ip_address(text) if _family_of(text) else None
+
+
+def _is_public(address: str) -> bool:
+    """Simulated nodes have multicast addresses, which nobody can reach."""
+    return ip_address(address).is_global and not ip_address(address).is_multicast
 
 
 def _is_local(service: Object) -> bool:

@@ -197,6 +197,17 @@ def test_a_node_that_may_come_may_also_come_from_the_address_itself() -> None:
     assert compile_service(balanced, [BOTH], far).chains[f"lb-{WEB}"][0] == allowed.replace("192.0.2.7/32, ", "")
 
 
+@pytest.mark.parametrize(
+    ("ranges", "rule"),
+    [(" 10.0.0.1/8, 198.51.100.0/24", "ip saddr != { 10.0.0.0/8, 198.51.100.0/24 } drop"), ("fd00::/8", "drop")],
+)
+def test_the_annotation_limits_clients_too_and_closes_the_other_family(ranges: str, rule: str) -> None:
+    balanced = service(type="LoadBalancer")
+    balanced["metadata"]["annotations"] = {"service.beta.kubernetes.io/load-balancer-source-ranges": ranges}
+    balanced["status"] = {"loadBalancer": {"ingress": [{"ip": "192.0.2.7"}]}}
+    assert compile_service(balanced, [BOTH], replace(CONFIG, node_ip="")).chains[f"lb-{WEB}"][0] == rule
+
+
 def test_a_range_of_everybody_is_no_limit() -> None:
     balanced = service(type="LoadBalancer", loadBalancerSourceRanges=["0.0.0.0/0", "10.0.0.0/8"])
     balanced["status"] = {"loadBalancer": {"ingress": [{"ip": "192.0.2.7"}]}}

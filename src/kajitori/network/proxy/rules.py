@@ -7,6 +7,7 @@ session affinity, gets up to four chains:
     ep-   one endpoint; only with session affinity, which must remember each client's endpoint
 """
 
+import contextlib
 import hashlib
 import re
 from collections.abc import Iterable, Mapping
@@ -14,7 +15,7 @@ from dataclasses import dataclass, field
 from ipaddress import IPv4Network, ip_address, ip_network
 from typing import Any
 
-from kajitori.api.meta import Object, key_of, labels_of
+from kajitori.api.meta import Object, annotations_of, key_of, labels_of
 from kajitori.kit.addresses import Network, with_port
 from kajitori.network.family import IPV4, IPFamily, collapsed, within
 from kajitori.network.layout import POD_BRIDGE
@@ -38,6 +39,7 @@ from kajitori.network.proxy.table import (
 from kajitori.network.service_slices import slices_by_service
 from kajitori.network.tables.ruleset import Ruleset, difference, merge
 
+SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
 DEFAULT_AFFINITY_S = 10800
 
@@ -207,7 +209,7 @@ def _compile_port(service: Object, addresses: list[str], port: _Port, config: Ru
             door = port.chain("bal")
             chains[door] = _external(port, f"goto {port.chain('own')}")
         for ip in balancers:
-            entry, extra = _balancer_entry(port, spec, balancers, config.node_ip, door)
+            entry, extra = _balancer_entry(port, _source_ranges(service), balancers, config.node_ip, door)
             chains.update(extra)
             live.setdefault(f"{ip} . {port.protocol} . {port.number}", f"goto {entry}")
         if port.node_port:
@@ -287,18 +289,34 @@ def _external(port: _Port, local: str) -> tuple[str, ...]:
     )
 
 
+def _source_ranges(service: Object) -> list[str] | None:
+    """The clients of a load balancer; None for all. The annotation counts only without the field."""
+    annotated = annotations_of(service).get(SOURCE_RANGES, "").strip()
+    texts = service["spec"].get("loadBalancerSourceRanges") or (annotated.split(",") if annotated else None)
+    if texts is None:
+        return None
+    ranges = []
+    for text in texts:
+        with contextlib.suppress(ValueError):  # an invalid range allows nobody
+            ranges.append(str(ip_network(text.strip(), strict=False)))
+    return ranges
+
+
 def _balancer_entry(
-    port: _Port, spec: Mapping[str, Any], balancers: Iterable[str], node_ip: str, door: str
+    port: _Port, allowed: list[str] | None, balancers: Iterable[str], node_ip: str, door: str
 ) -> tuple[str, dict[str, tuple[str, ...]]]:
     """The chain for load balancer addresses: `door`, with a filter in front if the Service restricts its clients.
 
     A node that has such an address itself uses it as its source address, so it is allowed whenever the node itself is.
     """
     family = port.family
-    ranges = {cidr.strip() for cidr in family.of(spec.get("loadBalancerSourceRanges") or ())}
-    if not ranges or any(cidr.endswith("/0") for cidr in ranges):
+    ranges = set(family.of(allowed or ()))
+    # Charts write 0.0.0.0/0 for "everybody", also in dual-stack Services.
+    if allowed is None or any(cidr.endswith("/0") for cidr in ranges or allowed):
         return door, {}
+    chain = port.chain("lb")
+    if not ranges:
+        return chain, {chain: ("drop",)}
     if node_ip and any(within(node_ip, cidr) for cidr in ranges):
         ranges |= {f"{ip}/{family.bits}" for ip in balancers}
-    chain = port.chain("lb")
     return chain, {chain: (f"{family.nft} saddr != {{ {', '.join(sorted(ranges))} }} drop", f"goto {door}")}

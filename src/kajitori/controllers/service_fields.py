@@ -1,0 +1,73 @@
+"""The class of every field and well-known annotation of a Service; docs/load-balancers.md prints the table."""
+
+from collections.abc import Iterator
+from fnmatch import fnmatchcase
+
+from kajitori.api.meta import Object, annotations_of
+from kajitori.configuration.support import Entry, Support, ignored, implemented, rejected
+
+_CLOUD = "service.beta.kubernetes.io/"
+_INTERNAL = {
+    f"{_CLOUD}aws-load-balancer-internal": ("true", "0.0.0.0/0"),
+    f"{_CLOUD}aws-load-balancer-scheme": ("internal",),
+    f"{_CLOUD}azure-load-balancer-internal": ("true",),
+    f"{_CLOUD}oci-load-balancer-internal": ("true",),
+    f"{_CLOUD}openstack-internal-load-balancer": ("true",),
+    "cloud.google.com/load-balancer-type": ("internal",),
+    "networking.gke.io/load-balancer-type": ("internal",),
+    "load-balancer.hetzner.cloud/disable-public-network": ("true",),
+}
+"""The values that ask for an internal load balancer, by annotation."""
+
+FIELDS: dict[str, Entry] = {
+    **implemented(
+        "as upstream",
+        *("type", "ports", "selector", "clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy", "externalIPs"),
+        *("externalName", "sessionAffinity", "sessionAffinityConfig", "internalTrafficPolicy", "trafficDistribution"),
+        *("publishNotReadyAddresses", "healthCheckNodePort", "allocateLoadBalancerNodePorts"),
+        *("service.kubernetes.io/topology-mode", "service.kubernetes.io/topology-aware-hints"),
+    ),
+    **implemented(
+        "with `Local`, only machines with ready pods; a Service without any keeps its addresses, or gets all",
+        "externalTrafficPolicy",
+    ),
+    **implemented(
+        "other clients of the load balancer's addresses are dropped, in both IP families; node ports stay open",
+        "loadBalancerSourceRanges",
+        f"{_CLOUD}load-balancer-source-ranges",
+    ),
+    **implemented("the Service is left to another controller", "loadBalancerClass"),
+    **implemented(
+        "selects the machine with this address. Any other address is ignored with an event; if it is private, the "
+        "Service gets only private addresses",
+        "loadBalancerIP",
+    ),
+    **implemented("an internal load balancer gets only private addresses", *_INTERNAL),
+    **ignored(
+        "they configure another load balancer",
+        *(f"{_CLOUD}*", "service.kubernetes.io/*-load-balancer-*", "cloud.google.com/*", "networking.gke.io/*"),
+        *("oci.oraclecloud.com/*", "loadbalancer.openstack.org/*", "load-balancer.hetzner.cloud/*"),
+        *("metallb.io/*", "metallb.universe.tf/*", "kube-vip.io/*", "lbipam.cilium.io/*", "io.cilium/lb-*"),
+        "svccontroller.k3s.cattle.io/*",
+    ),
+    **rejected(
+        "a cloud's firewall cannot be applied; use `loadBalancerSourceRanges` instead",
+        *(f"{_CLOUD}aws-load-balancer-security-group*", f"{_CLOUD}azure-allowed-*"),
+        *(f"{_CLOUD}do-loadbalancer-allow-rules", f"{_CLOUD}do-loadbalancer-deny-rules"),
+        f"{_CLOUD}linode-loadbalancer-firewall-*",
+    ),
+}
+_PATTERNS = sorted((name for name in FIELDS if "*" in name), key=len, reverse=True)
+
+
+def annotations_in(service: Object, support: Support) -> Iterator[tuple[str, Entry]]:
+    """The Service's annotations of one class; the most specific entry of the table decides."""
+    for name in sorted(annotations_of(service)):
+        known = name if name in FIELDS else next((each for each in _PATTERNS if fnmatchcase(name, each)), None)
+        if known is not None and FIELDS[known].support is support:
+            yield name, FIELDS[known]
+
+
+def is_internal(service: Object) -> bool:
+    annotations = annotations_of(service)
+    return any(annotations.get(name, "").strip().lower() in values for name, values in _INTERNAL.items())
