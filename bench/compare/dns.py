@@ -11,6 +11,7 @@ import asyncio
 import contextlib
 import logging
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
@@ -26,7 +27,6 @@ import dns.message
 import dns.rcode
 from bench.compare.dns_cases import SERVICES, Case, Query, generate
 from bench.compare.dns_resolvers import ADDRESS, resolver
-from bench.names import free_port
 
 from kajitori.api.core import CONFIG_MAP, SERVICE
 from kajitori.client.cache import Cache
@@ -56,6 +56,19 @@ class Response:
 
     def __str__(self) -> str:
         return f"{self.rcode} TTL {self.ttl_s} {'; '.join(self.records[:6])}"
+
+
+def free_port() -> int:
+    """A port that is free for both UDP and TCP."""
+    while True:
+        with (
+            socket.socket() as stream,
+            socket.socket(type=socket.SOCK_DGRAM) as datagrams,
+            contextlib.suppress(OSError),
+        ):
+            stream.bind(("", 0))
+            datagrams.bind(stream.getsockname())
+            return int(stream.getsockname()[1])
 
 
 async def ask(query: Query, port: int) -> Response:
