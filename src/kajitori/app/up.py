@@ -81,12 +81,13 @@ def up(options: UpOptions) -> None:
 
 def refuse_bad_settings(layout: Layout, record: ClusterRecord) -> None:
     """Raises CommandError for a mistake in the options or in the files that they name."""
+    before = _record_of_before(layout) or ClusterRecord()
     if record.scheduler_config:
-        from kajitori.app.settings.scheduler import read_configuration
+        from kajitori.app.settings.scheduler import check_configuration
 
-        read_configuration(Path(record.scheduler_config))
+        check_configuration(Path(record.scheduler_config), in_use=before.scheduler_config == record.scheduler_config)
     if record.kubelet_config and record.nodes:
-        _check_kubelet_config(layout, record)
+        _check_kubelet_config(layout, record, in_use=before.kubelet_config == record.kubelet_config)
     if record.apiserver:
         from kajitori.app.settings.apiserver import read_settings
 
@@ -140,17 +141,17 @@ def start(layout: Layout, record: ClusterRecord, *, detach: bool, wait: bool, se
         os.execv(command[0], [*command, "--service" if within_service else "--foreground"])
 
 
-def _check_kubelet_config(layout: Layout, record: ClusterRecord) -> None:
+def _check_kubelet_config(layout: Layout, record: ClusterRecord, *, in_use: bool) -> None:
     """Refuse mistakes before anything runs, and report settings that have no effect."""
     from kajitori.app.nodes.configurations import kubelet_config
     from kajitori.app.settings.kubelet import read_settings, refuse_impossible
     from kajitori.kubelet.node.machine import read_machine
 
     file = kubelet_settings_file(layout, record)
-    settings = read_settings(file)
+    settings = read_settings(file, in_use=in_use)
     refuse_impossible(file, settings, read_machine(Path("/")), kubelet_config(layout, record, record.node_names[0]))
-    if settings.without_effect:
-        click.echo(f"{file}: without effect here: {', '.join(settings.without_effect)}", err=True)
+    if warning := settings.warning(file):
+        click.echo(f"warning: {warning}", err=True)
 
 
 def _record_of_before(layout: Layout) -> ClusterRecord | None:

@@ -40,6 +40,17 @@ def duration_s(text: str) -> float | None:
     return found_ns / 1e9 if found_ns >= 0 else None
 
 
+def _further_kinds(data: bytes) -> list[str]:
+    """The kinds of the documents after the first."""
+    from kajitori.api.yaml_documents import YamlError, load_yaml_documents
+
+    try:
+        others = load_yaml_documents(data.decode(errors="replace"))[1:]
+    except YamlError:
+        return []  # UTF-16, or text after the first document that is not YAML
+    return [str(each.get("kind", "a mapping")) if isinstance(each, dict) else "a value" for each in others]
+
+
 @dataclass(frozen=True, slots=True)
 class Section:
     """One mapping of a configuration file, with its place in the file."""
@@ -49,6 +60,8 @@ class Section:
     fields: Mapping[str, Any]
     lenient: bool = False
     """Whether unknown fields and repeated keys are only logged as warnings."""
+    in_use: bool = False
+    """Whether an existing cluster runs with this file, and has to keep starting after an upgrade."""
 
     @staticmethod
     def read(path: Path, *, lenient: bool = False) -> "Section":
@@ -65,6 +78,8 @@ class Section:
         section = Section(path, "", document, lenient)
         for key in repeated:
             section._strictly(BadConfiguration(f"{path}: {key}: keep one of them"))
+        if others := _further_kinds(data):
+            log.warning("%s: only the first document is read; ignored: %s", path, ", ".join(others))
         return section
 
     @staticmethod
@@ -76,6 +91,12 @@ class Section:
         if not self.lenient:
             raise error
         log.warning("%s (read without it)", error)
+
+    def newly_rejected(self, field: str, text: str) -> None:
+        """Rejects a value that earlier versions accepted; in a file that is in use, only warns about it."""
+        if not self.in_use:
+            raise self.error(field, text)
+        log.warning("warning: %s (tolerated, because the cluster already uses this file)", self.error(field, text))
 
     def of_kind(self, kind: str, group: str, versions: Sequence[str]) -> "Section":
         """Refuse a document of another kind."""
@@ -158,7 +179,7 @@ class Section:
             value = {}
         if not isinstance(value, dict):
             raise self.error(name, "must be a mapping")
-        return Section(self.file, self.at(name), value, self.lenient)
+        return Section(self.file, self.at(name), value, self.lenient, self.in_use)
 
     def has(self, name: str) -> bool:
         return self.fields.get(name) is not None
@@ -169,7 +190,7 @@ class Section:
             place = f"{self.at(name)}[{number}]"
             if not isinstance(value, dict):
                 raise BadConfiguration(f"{self.file}: {place}: must be a mapping")
-            yield Section(self.file, place, value, self.lenient)
+            yield Section(self.file, place, value, self.lenient, self.in_use)
 
     def _list(self, name: str) -> list[Any]:
         value = self.fields.get(name)

@@ -36,6 +36,8 @@ class KubeletConfig:
     """The authority whose client certificates the node's API accepts."""
     listen_address: str = "0.0.0.0"  # noqa: S104 -- every address of its namespace, with client certificates only
     port: int = 10250
+    debugging_handlers: bool = True
+    """Whether the node's API serves logs, exec, attach, port forwarding and profiles."""
     healthz_address: str = "127.0.0.1"
     healthz_port: int = 10248
     """The port where /healthz answers without TLS; 0 for none."""

@@ -7,8 +7,10 @@ import pytest
 
 from kajitori.app.record import ClusterRecord
 from kajitori.app.settings.kubelet import read_settings, refuse_impossible
+from kajitori.app.settings.kubelet_table import FIELDS
 from kajitori.app.up import record_of
 from kajitori.cli.interface import CommandError, UpOptions
+from kajitori.configuration.support import Support, markdown
 from kajitori.kubelet.config import KubeletConfig, Verification
 from kajitori.kubelet.node.machine import read_machine
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
@@ -129,7 +131,9 @@ def test_defaults_are_kept_beside_own_marks_where_that_is_asked_for(tmp_path: Pa
             "shutdownGracePeriodByPodPriority: cannot be combined with shutdownGracePeriod",
         ),
         ("staticPodURL: file:///etc/pod.yaml", "staticPodURL: 'file:///etc/pod.yaml': must begin with http://"),
-        ("cpuManagerPolicy: static", "cpuManagerPolicy: 'static': this agent has only none"),
+        ("cpuManagerPolicy: static", 'cpuManagerPolicy: "static": only "none" is supported'),
+        ("registerNode: false", "registerNode: false: only true is supported"),
+        ("reservedSystemCPUs: '0'", 'reservedSystemCPUs: "0": it is not supported'),
         ("shutdownGracePeriodCriticalPods: 10s", "shutdownGracePeriodCriticalPods: must be at most"),
         ("registerWithTaints: [{key: a}]", "registerWithTaints[0].effect: required"),
     ],
@@ -154,3 +158,79 @@ def test_a_cluster_remembers_the_file() -> None:
     first = record_of(UpOptions(data_dir=Path("/d"), kubelet_config="/k.yaml"), ClusterRecord())
     assert record_of(UpOptions(data_dir=Path("/d")), first).kubelet_config == "/k.yaml"
     assert record_of(UpOptions(data_dir=Path("/d"), kubelet_config=""), first).kubelet_config == ""
+
+
+UPSTREAM = """
+address allowedUnsafeSysctls authentication authorization cgroupDriver cgroupRoot cgroupsPerQOS clusterDNS clusterDomain
+configMapAndSecretChangeDetectionStrategy containerLogMaxFiles containerLogMaxSize containerLogMaxWorkers
+containerLogMonitorInterval containerRuntimeEndpoint contentType cpuCFSQuota cpuCFSQuotaPeriod cpuManagerPolicy
+cpuManagerPolicyOptions cpuManagerReconcilePeriod crashLoopBackOff enableContentionProfiling
+enableControllerAttachDetach enableDebugFlagsHandler enableDebuggingHandlers enableProfilingHandler enableServer
+enableSystemLogHandler enableSystemLogQuery enforceNodeAllocatable eventBurst eventRecordQPS evictionHard
+evictionMaxPodGracePeriod evictionMinimumReclaim evictionPressureTransitionPeriod evictionSoft evictionSoftGracePeriod
+failCgroupV1 failSwapOn featureGates fileCheckFrequency hairpinMode healthzBindAddress healthzPort httpCheckFrequency
+imageGCHighThresholdPercent imageGCLowThresholdPercent imageMaximumGCAge imageMinimumGCAge
+imagePullCredentialsVerificationPolicy imageServiceEndpoint iptablesDropBit iptablesMasqueradeBit
+kernelMemcgNotification kubeAPIBurst kubeAPIQPS kubeReserved kubeReservedCgroup kubeletCgroups
+localStorageCapacityIsolation logging makeIPTablesUtilChains maxOpenFiles maxParallelImagePulls maxPods
+memoryManagerPolicy memoryReservationPolicy memorySwap memoryThrottlingFactor mergeDefaultEvictionSettings
+nodeLeaseDurationSeconds nodeStatusMaxImages nodeStatusReportFrequency nodeStatusUpdateFrequency oomScoreAdj podCIDR
+podLogsDir podPidsLimit podsPerCore port preloadedImagesVerificationAllowlist protectKernelDefaults providerID
+qosReserved readOnlyPort registerNode registerWithTaints registryBurst registryPullQPS reservedMemory reservedSystemCPUs
+resolvConf rotateCertificates runOnce runtimeRequestTimeout seccompDefault serializeImagePulls serverTLSBootstrap
+showHiddenMetricsForVersion shutdownGracePeriod shutdownGracePeriodByPodPriority shutdownGracePeriodCriticalPods
+singleProcessOOMKill staticPodPath staticPodURL staticPodURLHeader streamingConnectionIdleTimeout syncFrequency
+systemCgroups systemReserved systemReservedCgroup tlsCertFile tlsCipherSuites tlsCurvePreferences tlsMinVersion
+tlsPrivateKeyFile topologyManagerPolicy topologyManagerPolicyOptions topologyManagerScope tracing userNamespaces
+volumePluginDir volumeStatsAggPeriod
+"""
+"""The fields in the reference of v1.36."""
+
+
+def test_every_field_of_upstream_has_a_class_in_the_manual() -> None:
+    assert set(FIELDS) == set(UPSTREAM.split())
+    assert markdown(FIELDS) in (Path(__file__).parents[3] / "docs" / "nodes.md").read_text()
+
+
+def test_every_field_is_treated_as_its_class_says(tmp_path: Path) -> None:
+    for name, entry in FIELDS.items():
+        path = written(tmp_path, f"{HEAD}{name}: [[]]")
+        if entry.support is Support.IGNORED:
+            assert read_settings(path).without_effect == (name,)
+        elif name != "mergeDefaultEvictionSettings":
+            with pytest.raises(CommandError, match=name):
+                read_settings(path)
+
+
+@pytest.mark.parametrize(
+    ("text", "field", "expected"),
+    [
+        ("evictionHard: {imagefs.available: 100%, pid.available: '100'}", "eviction_hard", {"pid.available": "100"}),
+        ("evictionHard: {}", "eviction_hard", {}),
+        ("evictionSoft: {nodefs.available: 100%}", "eviction_soft", {}),
+        ("evictionMinimumReclaim: {nodefs.available: 100%}", "eviction_minimum_reclaim", {"nodefs.available": "100%"}),
+        ("enforceNodeAllocatable: []", "limits_all_pods", False),
+        ("enableDebuggingHandlers: false", "debugging_handlers", False),
+    ],
+)
+def test_special_values_have_upstreams_meaning(tmp_path: Path, text: str, field: str, expected: object) -> None:
+    assert getattr(read_settings(written(tmp_path, HEAD + text)).applied(config()), field) == expected
+
+
+def test_a_signal_that_is_off_gets_no_default(tmp_path: Path) -> None:
+    text = "mergeDefaultEvictionSettings: true\nevictionHard: {imagefs.available: 0%, nodefs.available: 100%}"
+    found = read_settings(written(tmp_path, HEAD + text)).fields["eviction_hard"]
+    assert set(found) == {"memory.available", "nodefs.inodesFree", "imagefs.inodesFree"}
+
+
+def test_false_and_zero_are_reported_where_they_are_settings(tmp_path: Path) -> None:
+    text = "readOnlyPort: 0\noomScoreAdj: 0\nenableProfilingHandler: false\nevictionHard: {containerfs.available: 5%}"
+    reported = ("oomScoreAdj", "enableProfilingHandler", "evictionHard.containerfs.available")
+    assert read_settings(written(tmp_path, HEAD + text)).without_effect == reported
+
+
+def test_a_file_in_use_keeps_working_with_warnings(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    path = written(tmp_path, f"{HEAD}cgroupsPerQOS: false\n---\nkind: KubeProxyConfiguration\n")
+    assert read_settings(path, in_use=True).fields == {}
+    assert "cgroupsPerQOS: false" in caplog.text
+    assert "ignored: KubeProxyConfiguration" in caplog.text

@@ -127,7 +127,7 @@ class _Node:
     def services(self) -> list[Coroutine[Any, Any, None]]:
         """All services to run in parallel. Only a failing kubelet ends the node; the network's parts are restarted."""
         cache = Cache(self._client(self._name), self._clock)
-        settings = read_settings(kubelet_settings_file(self._layout, self._record))
+        settings = read_settings(kubelet_settings_file(self._layout, self._record), in_use=True)
         config, client = (
             settings.applied(kubelet_config(self._layout, self._record, self._name)),
             self._client(self._name),

@@ -11,9 +11,10 @@ from kajitori.app.flags import Flags
 from kajitori.app.prepare import SCHEDULER
 from kajitori.app.settings.scheduler import (
     configuration_of,
+    document_of,
     leading_options,
-    load_document,
     read_serving,
+    warn_about_ignored,
     whole_configuration,
 )
 from kajitori.app.status_port import Status, configuration_page
@@ -40,8 +41,9 @@ class Scheduling:
         self._clock = clock
         self._options = options
         self._client = client_of(options, SCHEDULER, clock)
-        self._document = load_document(options.scheduler_config)
+        self._document = document_of(options)
         self._settings = configuration_of(self._document)
+        warn_about_ignored(self._document)
         self._port, self._lease = read_serving(options.scheduler, self._settings)
         self._status = Status(self._client, "kube-scheduler", options.scheduler)
         told = whole_configuration(options, self._document)

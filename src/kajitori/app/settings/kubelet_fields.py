@@ -21,7 +21,8 @@ EVICTION_DEFAULTS = {
     "imagefs.available": "15%",
     "imagefs.inodesFree": "5%",
 }
-SIGNALS = (*EVICTION_DEFAULTS, "containerfs.available", "containerfs.inodesFree", "pid.available")
+IGNORED_SIGNALS = ("containerfs.available", "containerfs.inodesFree", "allocatableMemory.available")
+SIGNALS = (*EVICTION_DEFAULTS, "pid.available", *IGNORED_SIGNALS)
 RESERVABLE = ("cpu", "memory", "ephemeral-storage", "pid")
 NAMESPACED_SYSCTLS = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.", "net.")
 _WHOLE = 100
@@ -116,18 +117,36 @@ def reserved(top: Section, name: str) -> dict[str, str]:
     return found
 
 
-def thresholds(top: Section, name: str) -> dict[str, str]:
-    """Eviction thresholds by signal; "0" and "0%" switch a signal off."""
-    found = amounts(top, name)
-    for signal, text in found.items():
+def _levels(top: Section, name: str) -> dict[str, tuple[str, float]]:
+    """The text and the number of each signal's quantity or percentage."""
+    found = {}
+    for signal, text in amounts(top, name).items():
         check_signal(top, name, signal)
         try:
             amount = float(text[:-1]) if text.endswith("%") else value(text)
         except ValueError:
             amount = -1
-        if amount < 0 or (text.endswith("%") and amount > _WHOLE):
+        if not amount >= 0 or (text.endswith("%") and amount > _WHOLE):
             raise top.error(f"{name}.{signal}", f"{text!r}: must be a quantity like 100Mi, or a percentage like 10%")
-    return {signal: text for signal, text in found.items() if text not in ("0", "0%")}
+        found[signal] = text, amount
+    return found
+
+
+def thresholds(top: Section, name: str) -> dict[str, str]:
+    """Eviction thresholds by signal. Zero and 100% turn a signal off, so it is left out."""
+    levels = _levels(top, name).items()
+    return {signal: text for signal, (text, amount) in levels if amount and not (text[-1] == "%" and amount == _WHOLE)}
+
+
+def hard_thresholds(top: Section, name: str) -> dict[str, str]:
+    """`mergeDefaultEvictionSettings` adds only signals that the file does not name, so one that is off stays off."""
+    defaults = EVICTION_DEFAULTS if top.flag("mergeDefaultEvictionSettings") else {}
+    named = top.section(name).fields
+    return {signal: text for signal, text in defaults.items() if signal not in named} | thresholds(top, name)
+
+
+def reclaims(top: Section, name: str) -> dict[str, str]:
+    return {signal: text for signal, (text, _) in _levels(top, name).items()}
 
 
 def check_signal(top: Section, name: str, signal: str) -> None:
@@ -207,5 +226,5 @@ def swap(top: Section, name: str) -> bool:
 def enforcement(top: Section, name: str) -> bool:
     kinds = top.texts(name)
     if kinds not in (("pods",), ("none",), ()):
-        raise top.error(name, f"{', '.join(kinds)}: this agent enforces [pods] or [none]")
-    return kinds != ("none",)
+        raise top.error(name, f"{', '.join(kinds)}: only [pods], [none] and [] are supported")
+    return kinds == ("pods",)

@@ -1,5 +1,6 @@
 """Reads the scheduler's configuration file: its pods, its plugins, and its leader election."""
 
+import logging
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -9,7 +10,9 @@ from kajitori.api.meta import Object
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.app.components import SCHEDULER_PORT
 from kajitori.app.flags import Flags
+from kajitori.app.layout import Layout
 from kajitori.app.leader_election import LeaseSettings, has_equals, scheduler_lease
+from kajitori.app.record import read_record
 from kajitori.app.settings.parts import lease_of, port_of, tell_what_has_no_effect
 from kajitori.app.status_port import PortSettings
 from kajitori.cli.interface import CommandError, PartOptions
@@ -17,17 +20,43 @@ from kajitori.cli.scheduler_options import WITHOUT_EFFECT
 from kajitori.client.leader import LeaseTiming
 from kajitori.configuration.section import BadConfiguration, Section
 from kajitori.scheduler.configuration.document import SchedulerConfiguration, read_document
+from kajitori.scheduler.configuration.fields import ignored_fields
 from kajitori.scheduler.configuration.whole import whole
 
+logger = logging.getLogger(__name__)
 
-def load_document(path: Path | None) -> Section:
-    """The document; an empty one without a file. Raises CommandError."""
+
+def load_document(path: Path | None, *, in_use: bool = False) -> Section:
+    """The document; an empty one without a file. `in_use` is that of `Section`. Raises CommandError."""
     if path is None:
         return Section(Path("configuration"), "", {})
     try:
-        return Section.load(path, "KubeSchedulerConfiguration", "kubescheduler.config.k8s.io", ("v1",))
+        document = Section.load(path, "KubeSchedulerConfiguration", "kubescheduler.config.k8s.io", ("v1",))
     except BadConfiguration as error:
         raise CommandError(str(error)) from error
+    return replace(document, in_use=in_use)
+
+
+def document_of(options: PartOptions) -> Section:
+    """The document of a scheduler's process. Raises CommandError."""
+    path = options.scheduler_config
+    try:
+        record = read_record(Layout(options.data_dir)) if path else None
+    except CommandError:  # a scheduler that runs alone needs no data directory
+        record = None
+    return load_document(path, in_use=record is not None and Path(record.scheduler_config) == path)
+
+
+def check_configuration(path: Path, *, in_use: bool) -> None:
+    """Raises CommandError, and warns about fields without effect."""
+    document = load_document(path, in_use=in_use)
+    configuration_of(document)
+    warn_about_ignored(document)
+
+
+def warn_about_ignored(document: Section) -> None:
+    if fields := ", ".join(ignored_fields(document)):
+        logger.warning("warning: %s: ignored fields: %s", document.file, fields)
 
 
 def configuration_of(document: Section) -> SchedulerConfiguration:
@@ -60,7 +89,7 @@ def read_serving(arguments: Sequence[str], settings: SchedulerConfiguration) -> 
 
 def reaching(options: PartOptions) -> PartOptions:
     """The options of a scheduler that runs alone: without a kubeconfig in them, the one named in the file is used."""
-    kubeconfig = read_configuration(options.scheduler_config).kubeconfig
+    kubeconfig = configuration_of(document_of(options)).kubeconfig
     return replace(options, kubeconfig=Path(kubeconfig)) if kubeconfig and not options.kubeconfig else options
 
 

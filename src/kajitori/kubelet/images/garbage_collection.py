@@ -53,7 +53,7 @@ class ImageCollector:
         if limits.max_age_s:
             old = [image for image in self._unused(images) if now_s - self._idle_since_s(image) > limits.max_age_s]
             gone = await self._remove(old, None, "nobody has used it for long")
-        if disk_capacity and disk_used * 100 >= limits.high_percent * disk_capacity:
+        if disk_capacity and limits.high_percent < 100 and disk_used * 100 >= limits.high_percent * disk_capacity:
             needed = disk_used - disk_capacity * limits.low_percent // 100
             unused = [image for image in self._unused(images) if image.id not in gone]
             gone |= await self._remove(unused, needed, "the disk gets full")

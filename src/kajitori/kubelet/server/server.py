@@ -43,6 +43,8 @@ from kajitori.serving.profiles import Profiles
 
 logger = logging.getLogger(__name__)
 
+_DEBUGGING = ("exec", "attach", "portForward", "containerLogs", "logs", "runningpods", "debug", "configz", "checkpoint")
+
 Plain = Callable[[Request, list[str]], Awaitable[Answer]]
 Url = Callable[[Request, list[str]], Awaitable[str]]
 TLS_HANDSHAKE_TIMEOUT_S = 10.0
@@ -154,6 +156,8 @@ class NodeServer:
 
     async def _route(self, request: Request, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         first, *rest = request.path.strip("/").split("/")
+        if first in _DEBUGGING and not self._node.config.debugging_handlers:
+            raise Failure(HTTPStatus.METHOD_NOT_ALLOWED, "Debug endpoints are disabled.")
         if first == "containerLogs":
             await self._logs(request, rest, writer)
         elif first == "logs":

@@ -84,6 +84,8 @@ def _resources_fit(section: Section, ignored: frozenset[str]) -> ResourcesFit:
         raise scoring.error("requestedToCapacityRatio", f"{when} type RequestedToCapacityRatio")
     shape = _shape(scoring.section("requestedToCapacityRatio")) if ratio else ()
     strategy = Strategy(type_, _resources(scoring, 100), shape)
+    if section.has("scoringStrategy") and not scoring.text("type"):
+        scoring.newly_rejected("type", f"required: one of {', '.join(get_args(StrategyType))}")
     return ResourcesFit(strategy, ignored.union(section.texts("ignoredResources"), groups))
 
 
@@ -160,8 +162,17 @@ def _check_node_term(term: Section) -> None:
             requirement.only("key", "operator", "values")
             requirement.text("key", required=True)
             operators = ("In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt")
-            requirement.text("operator", required=True, one_of=operators)
-            requirement.texts("values")
+            operator = requirement.text("operator", required=True, one_of=operators)
+            if problem := _values_problem(operator, requirement.texts("values")):
+                requirement.newly_rejected("values", f"{operator} {problem}")
+
+
+def _values_problem(operator: str, values: tuple[str, ...]) -> str:
+    if operator in ("In", "NotIn"):
+        return "" if values else "needs at least one value"
+    if operator in ("Gt", "Lt"):
+        return "" if len(values) == 1 and values[0].lstrip("+-").isdecimal() else "needs exactly one integer"
+    return "takes no values" if values else ""
 
 
 _SPREAD_FIELDS = (
@@ -207,3 +218,5 @@ _MAKERS: dict[str, Callable[[Section], Plugin]] = {
     NodeAffinity.name: _node_affinity,
     PodTopologySpread.name: _spread,
 }
+CONFIGURABLE = frozenset({*_MAKERS, ResourcesFit.name})
+"""The plugins whose arguments have an effect."""
