@@ -7,6 +7,7 @@ from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.info import RequestInfo
 from kajitori.apiserver.requests.negotiation import accepted, accepted_as_object, encode_document
 from kajitori.apiserver.requests.refusals import method_not_allowed, no_such_resource
+from kajitori.apiserver.requests.responses import stored_response
 from kajitori.apiserver.requests.types import RequestContext, Response
 from kajitori.apiserver.rest import creating, deleting, patching, reading, scaling, updating
 from kajitori.apiserver.rest.backend import Backend
@@ -23,7 +24,7 @@ async def _shown(backend: Backend, context: RequestContext, body: bytes, status:
     accept = accepted(context.headers.get("accept", ""))
     include = context.query.get("includeObject", "Metadata")
     if accept.plain:
-        return Response(status, body)
+        return stored_response(body, status)
     resource, now_s, run = context.resource, backend.clock.now(), backend.aside.run
     size = bytes_to_render(resource, (body,), accept)
     return await run(size, object_response, resource, body, accept, now_s, status=status, include=include)

@@ -1,6 +1,6 @@
 """Encodes responses: head, gzip, chunks."""
 
-import gzip
+import zlib
 from collections.abc import Callable
 from email.utils import formatdate
 from functools import lru_cache
@@ -13,6 +13,7 @@ from kajitori.apiserver.requests.types import Response
 GZIP_MIN_BYTES = 128 * 1024
 """Smaller bodies are not compressed: sending them takes less time than compressing them (upstream's threshold)."""
 GZIP_LEVEL = 1
+_GZIP_FORMAT = 16 + zlib.MAX_WBITS
 
 _STATUS_LINES = {status.value: f"HTTP/1.1 {status.value} {status.phrase}\r\n".encode() for status in HTTPStatus}
 LAST_CHUNK = b"0\r\n\r\n"
@@ -69,7 +70,8 @@ def _names(response: Response, header: str) -> bool:
 def gzipped(response: Response) -> Response:
     """Slow for large bodies, so call it in a thread."""
     headers = (*response.headers, ("Content-Encoding", "gzip"), ("Vary", "Accept-Encoding"))
-    body = gzip.compress(response.body, GZIP_LEVEL, mtime=0)
+    packer = zlib.compressobj(GZIP_LEVEL, wbits=_GZIP_FORMAT)
+    body = b"".join((packer.compress(response.body), packer.compress(response.end), packer.flush()))
     return Response(response.status, body, response.content_type, headers, lines=response.lines)
 
 
@@ -84,4 +86,4 @@ def failure(status: int, reason: str, message: str) -> Response:
         "reason": reason,
         "code": status,
     }
-    return Response(status, orjson.dumps(document))
+    return Response(status, orjson.dumps(document, option=orjson.OPT_APPEND_NEWLINE))

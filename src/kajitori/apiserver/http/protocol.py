@@ -290,12 +290,14 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         self._next(close)
 
     def _head_of_whole(self, response: Response, *, close: bool) -> bytes:
-        framing = b"" if response.status in (204, 304) else b"Content-Length: %d\r\n" % len(response.body)
+        length = len(response.body) + len(response.end)
+        framing = b"" if response.status in (204, 304) else b"Content-Length: %d\r\n" % length
         return encoding.head(response, self._server.date.line(), framing, close=close)
 
     async def _write_large(self, response: Response, close: bool) -> None:
         self.write(self._head_of_whole(response, close=close))
         if await pour(self, cut(response.body)):
+            self.write(response.end)
             self._stream = None
             self._next(close)
 
@@ -309,9 +311,9 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         if bodiless:
             self._transport.write(top)
         elif len(body) < 16384:
-            self._transport.write(top + body)
+            self._transport.write(b"".join((top, body, response.end)))
         else:
-            self._transport.writelines((top, body))
+            self._transport.writelines((top, body, response.end))
 
     def _start_stream(self, response: Response, incoming: Incoming) -> None:
         chunked = incoming.version == "1.1"

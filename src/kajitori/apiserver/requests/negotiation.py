@@ -205,10 +205,11 @@ def _decode_yaml(body: bytes) -> Any:
 
 
 def encode_document(document: Any, accept: Accepted) -> bytes:
+    """Compact JSON ends with a newline and indented JSON does not, as upstream's."""
     if accept.protobuf:
         from kajitori.api.protobuf import encode_metadata
 
         return encode_metadata(document)
     if accept.yaml:
         return dump_yaml(document)
-    return orjson.dumps(document, option=orjson.OPT_INDENT_2 if accept.pretty else 0)
+    return orjson.dumps(document, option=orjson.OPT_INDENT_2 if accept.pretty else orjson.OPT_APPEND_NEWLINE)

@@ -25,6 +25,6 @@ def indented(response: Response) -> Response:
         return response
     try:
         document = orjson.loads(response.body)
-        return replace(response, body=orjson.dumps(document, option=orjson.OPT_INDENT_2))
+        return replace(response, body=orjson.dumps(document, option=orjson.OPT_INDENT_2), end=b"")
     except (orjson.JSONDecodeError, TypeError):
         return response

@@ -22,6 +22,11 @@ def json_response(document: Any, status: int = 200) -> Response:
     return Response(status, orjson.dumps(document))
 
 
+def stored_response(body: bytes, status: int = 200) -> Response:
+    """The response with an object's stored JSON."""
+    return Response(status, body, end=b"\n")
+
+
 def status_response(error: StatusError, accept: str = "") -> Response:
     """The Status of a refusal, in JSON or in what the request accepts; `retryAfterSeconds` also as a header."""
     headers: tuple[tuple[str, str], ...] = ()

@@ -203,6 +203,8 @@ class Response:
     lines: bytes = b""
     """More headers, as they stand on the wire. The pipeline sets them on every answer, shared ones too, in the step in
     which it is written."""
+    end: bytes = b""
+    """Sent after `body`: the final newline of a stored object, which is not copied for it."""
 
 
 CONNECTION_TAKEN = Response(status=101)

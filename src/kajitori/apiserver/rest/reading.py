@@ -10,6 +10,7 @@ from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_field_selector, parse_label_selector
 from kajitori.apiserver.requests.negotiation import Accepted, Form, accepted, accepted_of_watch
+from kajitori.apiserver.requests.responses import stored_response
 from kajitori.apiserver.requests.types import RequestContext, Response, Source
 from kajitori.apiserver.rest import conversion, protobuf_watch
 from kajitori.apiserver.rest.backend import Backend, in_version, not_found
@@ -98,7 +99,7 @@ async def get(backend: Backend, context: RequestContext) -> Response:
         body = body_in_version(resource, entry.body)
     include = query.get("includeObject", "Metadata")
     if accept.plain:
-        return Response(200, body)
+        return stored_response(body)
     now_s = backend.clock.now()
     return await backend.aside.run(len(body), object_response, resource, body, accept, now_s, include=include)
 

@@ -9,6 +9,7 @@ from kajitori.api.errors import NotAcceptable
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.negotiation import Accepted, Form, encode_document
+from kajitori.apiserver.requests.responses import stored_response
 from kajitori.apiserver.requests.types import Response
 from kajitori.apiserver.rest.backend import in_version
 from kajitori.apiserver.rest.table import check_included, table_of
@@ -50,7 +51,7 @@ def object_response(
 ) -> Response:
     """The answer with one object. `body` is in the resource's version already."""
     if accept.plain:
-        return Response(status, body)
+        return stored_response(body, status)
     if accept.form is Form.METADATA_LIST:
         kind = _internal(resource, resource.kind, "Unstructured")
         raise NotAcceptable(f"{_ASKED}List, but the requested object is not a list (*{kind})")
@@ -79,7 +80,7 @@ def list_response(
     said = {"continue": "", **metadata} if _custom(resource) else metadata
     if accept.plain:
         top = {"kind": kind, "apiVersion": resource.api_version, "metadata": said}
-        return Response(200, b"".join((orjson.dumps(top)[:-1], b',"items":[', *_items(resource, bodies), b"]}")))
+        return Response(200, b"".join((orjson.dumps(top)[:-1], b',"items":[', *_items(resource, bodies), b"]}\n")))
     items = [orjson.loads(body) for body in bodies]
     if accept.form is Form.TABLE:
         document = table_of(resource, items, accept.version, now_s, include=include)
