@@ -9,11 +9,17 @@ import sys
 import time
 import urllib.error
 import urllib.request
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from kajitori.app.scratch.envtest import flags_of
+from kajitori.app.scratch.server_flags import checked, flags_of
+from kajitori.app.settings.runtime_config import read_runtime_config
+from kajitori.cli.apiserver_options import APISERVER
+from kajitori.cli.interface import CommandError
+from kajitori.client.blocking import BlockingClient
+from kajitori.client.kubeconfig import ClusterAccess
 
 KAJITORI = str(Path(sys.executable).parent / "kajitori")
 
@@ -64,6 +70,8 @@ def test_an_api_server_that_starts_again_with_the_same_etcd_has_its_objects(asse
                 f"--cert-dir={certificates}",
                 f"--token-auth-file={tmp_path / 'tokens'}",
                 "--allow-privileged=true",
+                "--runtime-config=batch/v1=false,resource.k8s.io/v1beta2",
+                "--feature-gates=Unknown=true",
             )
             where = (f"--secure-port={port}", "--bind-address=127.0.0.1", f"--etcd-servers={etcd}")
             server = subprocess.Popen(
@@ -73,7 +81,16 @@ def test_an_api_server_that_starts_again_with_the_same_etcd_has_its_objects(asse
                 assert answer(f"https://127.0.0.1:{port}/healthz") == "ok"
                 maps = f"https://127.0.0.1:{port}/api/v1/namespaces/default/configmaps"
                 if attempt == 0:
-                    answer(maps, json.dumps({"metadata": {"name": "kept"}}).encode(), "secret")
+                    access = ClusterAccess(
+                        server=f"https://127.0.0.1:{port}", insecure_skip_tls_verify=True, token="secret"
+                    )
+                    with closing(BlockingClient(access)) as client:
+                        headers = {"Authorization": "Bearer secret"}
+                        created, _ = client._exchange("POST", maps, b'{"metadata": {"name": "kept"}}', headers)
+                        assert "--feature-gates is ignored" in created.headers["Warning"]
+                        assert [each["metadata"]["name"] for each in client.all("services")] == ["kubernetes"]
+                        versions = {kind.api_version for kind in client.kinds()}
+                        assert "resource.k8s.io/v1beta2" in versions and "batch/v1" not in versions
                 assert json.loads(answer(f"{maps}/kept", token="secret"))["metadata"]["name"] == "kept"
             finally:
                 server.terminate()
@@ -91,3 +108,20 @@ def test_the_help_names_flags_as_envtest_looks_for_them(assets):
 
 def test_a_flag_without_a_value_means_true():
     assert flags_of(["--a", "--b=1", "--b=2", "--c="]) == {"a": ["true"], "b": ["1", "2"], "c": [""]}
+    assert flags_of(["-v", "4", "--a"]) == {"v": ["4"], "a": ["true"]}
+
+
+def test_every_flag_is_passed_on_or_named_as_ignored_and_invalid_values_are_rejected():
+    names = [option.name for option in APISERVER.options]
+    passed, ignored = checked({name: ["1"] for name in (*names, "profiling")})
+    assert ([text[2:].partition("=")[0] for text in passed], ignored) == (names, ["profiling"])
+    assert checked({"allow-privileged": ["True"]})[0] == ("--allow-privileged=true",)
+    with pytest.raises(CommandError, match="--allow-privileged"):
+        checked({"allow-privileged": ["perhaps"]})
+
+
+def test_runtime_config_reports_what_it_does_not_implement():
+    found = read_runtime_config(["api/all=false", "apps/v1/deployments=true", "example.com/v1alpha1=true"])
+    assert [each.plural for each in found.resources if each.group in ("apps", "batch")] == ["deployments"]
+    assert "ignored for v1: the server needs it" in "\n".join(found.ignored)
+    assert "example.com/v1alpha1 is ignored" in found.ignored[-1]

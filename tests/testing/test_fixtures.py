@@ -37,7 +37,7 @@ def test_a_failed_test_reports_events_and_changes(pytester: pytest.Pytester):
         import pytest
 
         def test_broken(cluster, bad_day):
-            cluster.disturb()
+            cluster.disturb({"on": "^LIST", "answer": 500})
             assert os.environ["KUBECONFIG"] == str(cluster.kubeconfig)
             cluster.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "left"}, "data": {"a": "b"}})
             rules = {"rules.yaml": "pods: [{logs: no database}]"}
@@ -61,7 +61,14 @@ def test_a_failed_test_reports_events_and_changes(pytester: pytest.Pytester):
     """)
     secret = "{apiVersion: v1, kind: Secret, metadata: {name: %s}, stringData: {password: hunter2}}"
     pytester.makefile(".yaml", many=MANY, secret=secret % "db", **{"invalid-secret": secret % "DB"})
-    result = pytester.runpytest_subprocess("-p", "no:cacheprovider", "--cluster-seed=7", "-Werror", "--showlocals")
+    result = pytester.runpytest_subprocess(
+        "-p",
+        "no:cacheprovider",
+        "--cluster-seed=7",
+        "-Werror",
+        "-Wdefault::kajitori.testing.observed.UnusedFaultWarning",
+        "--showlocals",
+    )
     result.assert_outcomes(failed=1, errors=1)
     result.stdout.no_fnmatch_line("*ResourceWarning*")
     result.stdout.fnmatch_lines(
@@ -72,6 +79,7 @@ def test_a_failed_test_reports_events_and_changes(pytester: pytest.Pytester):
             "*FAILURES*",
             "*cluster: events*",
             "*RegisteredNode*",
+            "fired 0 times: {'on': '^LIST', 'answer': 500}",
             "default/web:",
             "no database",
             "*changes since*",
@@ -81,6 +89,7 @@ def test_a_failed_test_reports_events_and_changes(pytester: pytest.Pytester):
             "+  password: <redacted>",
             "+++ Deployment default/many",
             "+++ Pod default/many-*",
+            "*UnusedFaultWarning: these fault rules never fired*LIST*",
         ]
     )
     assert "hunter2" not in result.stdout.str() and "aHVudGVyMg" not in result.stdout.str()

@@ -1,18 +1,26 @@
 """Fresh clusters for tests, as their users see them."""
 
 import asyncio
+import gzip
+import json
 import os
+import select
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
 
+from kajitori.api.errors import BadRequest
 from kajitori.app.kubectl import kubectl_path
+from kajitori.app.scratch.fault_rules import ERRORS, FIELDS, read_rule
 from kajitori.client.blocking import ApiFailure, BlockingClient
 from kajitori.testing.nursery import Cluster, Nursery
 from kajitori.testing.waiting import holds
 
+MANUAL = Path(__file__).parents[2] / "docs" / "testing-operators.md"
 WEB = """
 apiVersion: apps/v1
 kind: Deployment
@@ -187,8 +195,109 @@ def test_faults_by_rule(nursery):
         cluster.disturb()
         cluster.client.create(obj)
         cluster.delete("configmap", "a")
-        with pytest.raises(ApiFailure, match="answer 418: choose from 409"):
+        with pytest.raises(ApiFailure, match="answer 418: choose from 400"):
             cluster.disturb({"answer": 418})
+
+
+def config_map(name):
+    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
+
+
+def test_a_test_sees_its_faults_and_the_requests_of_others_but_meets_neither(nursery):
+    with nursery.cluster() as cluster, closing(BlockingClient(cluster.client.access)) as operator:
+        unused = {"on": "^LIST", "answer": 500}
+        fault = cluster.disturb(*({"on": "^POST", "answer": code, "times": 1} for code in ERRORS), unused)
+        cluster.kubectl("create", "configmap", "own")
+        assert (fault.fired, cluster.requests()) == (0, [])
+        with pytest.raises(AssertionError, match="fired 0 of 1 times"):
+            fault.wait(within_s=0)
+        for _ in range(len(ERRORS) + 1):
+            with suppress(ApiFailure):
+                operator.create(config_map("theirs"))
+        cluster.disturb()
+        assert (fault.fired, fault.unused()) == (len(ERRORS), [unused])
+        seen = [(each.code, each.faulted) for each in cluster.requests("^POST .*/configmaps$")]
+        assert seen == [*((code, True) for code in ERRORS), (201, False)]
+        cluster.clear_requests()
+        assert cluster.requests() == []
+        with ThreadPoolExecutor(1) as thread:
+            for name in "ab":
+                thread.submit(cluster.apply, config_map(name)).result()
+                cluster.restart_server(down_s=0)
+
+
+def test_faults_reach_a_watch_that_is_open(nursery):
+    path = "/api/v1/namespaces/default/configmaps?watch=true"
+    with nursery.cluster() as cluster:
+        command = [kubectl_path(), "get", "--raw", path]
+        with subprocess.Popen(command, env=cluster.environment, stdout=subprocess.PIPE, text=True) as watch:
+            assert "kube-root-ca.crt" in watch.stdout.readline()
+            late = cluster.disturb({"answer": 503}, {"on": "^WATCH", "late_s": 1e6})
+            assert late.counts == [0, 0]
+            cluster.apply([config_map("first"), config_map("second")])
+            late.wait()
+            assert not select.select([watch.stdout], [], [], 0)[0]
+            expired = cluster.disturb({"on": "^WATCH", "answer": 410})
+            events = [json.loads(line)["object"] for line in watch.stdout]
+        assert [each.get("code") or each["metadata"]["name"] for each in events] == ["first", "second", 410]
+        assert (late.counts, expired.fired) == ([0, 1], 1)
+
+
+@pytest.mark.parametrize("name", [*FIELDS, "unknown"])
+def test_every_field_of_a_fault_rule_is_checked_and_documented(name):
+    for value in (-1, [1], True):
+        with pytest.raises(BadRequest, match=name):
+            read_rule({name: value})
+    assert (f"`{name}`" in MANUAL.read_text()) == (name in FIELDS)
+
+
+def test_an_operator_gets_the_permissions_of_its_service_account(nursery):
+    with nursery.cluster() as cluster:
+        cluster.kubectl("create", "serviceaccount", "operator")
+        with pytest.raises(ApiFailure, match='"system:serviceaccount:default:operator" cannot list'):
+            cluster.client_of("system:serviceaccount:default:operator").all("pods")
+        with cluster.acting_as("operator"):
+            assert "system:serviceaccount:default:operator" in cluster.run(str(kubectl_path()), "auth", "whoami")
+            assert "kubernetes-admin" in cluster.kubectl("auth", "whoami")
+
+
+def test_a_cluster_takes_flags_of_the_api_server(nursery):
+    pod = "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {containers: [{name: c, image: 'a:1'}]}}"
+    flags = ["--enable-admission-plugins=AlwaysPullImages", "runtime-config=api/beta=true"]
+    with nursery.cluster(apiserver=flags) as cluster:
+        assert cluster.apply(pod)[0]["spec"]["containers"][0]["imagePullPolicy"] == "Always"
+        beta = "{apiVersion: resource.k8s.io/v1beta2, kind: DeviceClass, metadata: {name: gpu}, spec: {}}"
+        cluster.kubectl("apply", "-f-", stdin=beta)
+        assert cluster.apply(beta)[0]["apiVersion"] == "resource.k8s.io/v1beta2"
+        assert cluster.get("deviceclass", "gpu")["apiVersion"] == "resource.k8s.io/v1"
+    for flag, message in {
+        "--feature-gates=A=true": "no such option",
+        "--etcd-cafile=a": "keeps its objects in memory",
+        "--max-requests-inflight=many": "not a valid integer",
+        "--enable-admission-plugins=Typo": "Typo",
+        "--runtime-config=batch/v1=false": "need all default API versions",
+    }.items():
+        with pytest.raises((ValueError, RuntimeError), match=message), nursery.cluster(apiserver=[flag]):
+            pass
+
+
+@pytest.mark.parametrize("size", [1, 20_000, 300_000])
+def test_compact_json_ends_with_one_newline_as_upstreams(nursery, size):
+    maps, table = "/api/v1/namespaces/default/configmaps", "application/json;as=Table;g=meta.k8s.io;v=v1"
+    with nursery.cluster() as cluster:
+
+        def body(method, path, data=None, **headers):
+            response, text = cluster.client._exchange(method, path, data, headers)
+            return gzip.decompress(text) if response.headers["Content-Encoding"] else text
+
+        texts = [
+            body("POST", maps, json.dumps(config_map("a") | {"data": {"a": "a" * size}}).encode()),
+            *(body("GET", path) for path in (maps, f"{maps}/a", f"{maps}/absent", "/apis")),
+            body("GET", f"{maps}/a", **{"Accept-Encoding": "gzip"}),
+            body("GET", maps, Accept=table),
+        ]
+        assert body("GET", f"{maps}/a?pretty=true").endswith(b"\n}")
+        assert {text[-2:] for text in (*texts, body("DELETE", f"{maps}/a"))} == {b"}\n"}
 
 
 def test_an_outage_ends(nursery):

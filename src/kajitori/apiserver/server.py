@@ -29,6 +29,7 @@ from kajitori.apiserver.http.listener import HttpServer
 from kajitori.apiserver.http.protocol import Application
 from kajitori.apiserver.metrics.requests import Metrics
 from kajitori.apiserver.metrics.server import measure
+from kajitori.apiserver.notices import with_notices
 from kajitori.apiserver.paths import PathTable
 from kajitori.apiserver.pipeline import Pipeline
 from kajitori.apiserver.requests.info import RequestInfo
@@ -83,6 +84,8 @@ class ApiServerConfig:
     version: str = VERSION
     flags: Sequence[str] = ()
     """`--name=value`, as they were given: what /flagz shows."""
+    notices: Sequence[str] = ()
+    """Warnings for clients about flags that are ignored."""
 
 
 class ApiServer:
@@ -118,7 +121,7 @@ class ApiServer:
             lambda callback: asyncio.get_running_loop().call_soon(callback),
         )
         self._pipeline = Pipeline(registry, clock, self.metrics, self._flow, self._dispatch)
-        self._http = HttpServer(around(self._pipeline), clock, self.config.limits)
+        self._http = HttpServer(around(with_notices(self._pipeline, self.config.notices)), clock, self.config.limits)
         self._compactor = Compactor(storage, clock, self.config.compaction_s)
         self._tasks: list[asyncio.Task[None]] = []
         self._remote: Mapping[tuple[str, str], Handler] = {}

@@ -137,6 +137,7 @@ class SecurityConfig:
     administrators: str = ""
     """A group that is bound to cluster-admin once: who takes that away has taken it away."""
     has_ingress: bool = True
+    has_dns: bool = True
     has_gateways: bool = False
     """Whether the kinds of the Gateway API are installed."""
     has_volumes: bool = True
@@ -381,6 +382,7 @@ def _facts(config: SecurityConfig, trust: Trust) -> ClusterFacts:
         trusted=trust.published,
         administrators=config.administrators,
         has_ingress=config.has_ingress,
+        has_dns=config.has_dns,
         has_volumes=config.has_volumes,
         joining=joining,
     )

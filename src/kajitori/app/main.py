@@ -72,11 +72,11 @@ class Kajitori:
 
         remove_node(data_dir, name, force=force)
 
-    def test(self, command: Sequence[str], nodes: int) -> int:
+    def test(self, command: Sequence[str], nodes: int, apiserver: Sequence[str] = ()) -> int:
         gc.disable()  # nothing that a start makes is garbage; the collector is enabled when the cluster is ready
         from kajitori.app.scratch.command import run_with_cluster
 
-        return run_with_cluster(command, nodes)
+        return run_with_cluster(command, nodes, apiserver)
 
     def envtest(self) -> Path:
         from kajitori.app.scratch.envtest import write_programs

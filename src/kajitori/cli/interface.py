@@ -146,7 +146,7 @@ class Application(Protocol):
     def node_remove(self, data_dir: Path, name: str, *, force: bool) -> None:
         """Remove a node from the running cluster. It is drained first, unless `force` is set."""
 
-    def test(self, command: Sequence[str], nodes: int) -> int:
+    def test(self, command: Sequence[str], nodes: int, apiserver: Sequence[str] = ()) -> int:
         """Run a command with a cluster of its own; returns the command's exit code."""
 
     def envtest(self) -> Path:

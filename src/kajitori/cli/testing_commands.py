@@ -16,14 +16,20 @@ def add_testing_commands(cli: click.Group, application: Application, data_dir: C
     @click.option(
         "--nodes", type=click.IntRange(0, 1000), default=1, show_default=True, help="Number of simulated nodes."
     )
+    @click.option(
+        "--apiserver-arg",
+        multiple=True,
+        metavar="NAME=VALUE",
+        help="An option of the API server, such as enable-admission-plugins=NAME. Can be repeated.",
+    )
     @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
-    def test(nodes: int, command: tuple[str, ...]) -> None:
+    def test(nodes: int, apiserver_arg: tuple[str, ...], command: tuple[str, ...]) -> None:
         """Run COMMAND with a new cluster in KUBECONFIG, and remove the cluster afterwards.
 
-        The cluster is in memory and has control loops, a scheduler and simulated nodes. It needs no root. The exit code
+        The cluster is in memory and has controllers, a scheduler and simulated nodes. It needs no root. The exit code
         is that of COMMAND.
         """
-        sys.exit(application.test(command, nodes))
+        sys.exit(application.test(command, nodes, apiserver_arg))
 
     @cli.command("envtest")
     def envtest() -> None:

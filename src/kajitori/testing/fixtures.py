@@ -10,6 +10,7 @@ def test_rollout(cluster):
 pods have logged, and every object that has changed since the test began.
 """
 
+import warnings
 from collections.abc import Generator, Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
@@ -21,6 +22,7 @@ import pytest
 from kajitori.client.blocking import ApiFailure
 from kajitori.testing.isolation import DEFAULTS
 from kajitori.testing.nursery import Cluster, Nursery
+from kajitori.testing.observed import UnusedFaultWarning
 from kajitori.testing.report import sections
 
 _CLUSTER = pytest.StashKey[Cluster]()
@@ -45,8 +47,18 @@ class _IsolatingNursery(Nursery):
             try:
                 with DEFAULTS.claimed(found.kubeconfig, found.client.access.server, first=first):
                     yield found
+                _warn_of_unused_faults(found)
             finally:
                 self.running.remove(found)
+
+
+def _warn_of_unused_faults(cluster: Cluster) -> None:
+    unused = []
+    with suppress(OSError):  # the test has ended its cluster
+        unused = [rule for fault in cluster.faults for rule in fault.unused()]
+    if unused:
+        message = f"these fault rules never fired: {unused}; compare `on` with cluster.requests()"
+        warnings.warn(UnusedFaultWarning(message), stacklevel=1)
 
 
 _OWN: set[Cluster] = set()
@@ -59,7 +71,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "cluster(nodes): the number of simulated nodes that the test's cluster has")
+    config.addinivalue_line("markers", "cluster(nodes, apiserver): the simulated nodes and API server flags of a test")
 
 
 @pytest.fixture(scope="session")

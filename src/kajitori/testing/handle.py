@@ -2,11 +2,13 @@
 
 import asyncio
 import os
+import re
 import shutil
 import subprocess
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager
+from dataclasses import replace
 from itertools import takewhile
 from pathlib import Path
 from typing import Any
@@ -14,17 +16,17 @@ from typing import Any
 from kajitori.api.manifests import Manifests
 from kajitori.app.kubectl import kubectl_path
 from kajitori.app.scratch.environment import environment_for
-from kajitori.app.scratch.requests import UNDISTURBED
+from kajitori.app.scratch.requests import UNDISTURBED, UNDISTURBED_KUBECONFIG
 from kajitori.client.blocking import ApiFailure, BlockingClient
-from kajitori.client.kubeconfig import read_kubeconfig
+from kajitori.client.kubeconfig import ClusterAccess, read_kubeconfig, write_kubeconfig
 from kajitori.sim.node import UNREACHABLE, failure_patch
 from kajitori.testing.isolation import DEFAULTS
+from kajitori.testing.observed import POLL_S, Fault, RecordedRequest
 from kajitori.testing.waiting import Condition, holds, state_of
 
 __tracebackhide__ = True
 """Keeps pytest from printing the arguments of these functions, which may be Secrets."""
 
-BETWEEN_LOOKS_S = 0.02
 BAD_DAY: Sequence[Mapping[str, Any]] = (
     {"on": "", "share": 0.02, "answer": 503},
     {"on": "", "share": 0.02, "answer": 429},
@@ -42,8 +44,8 @@ _STOOD_STILL = (
 
 
 class Cluster:
-    """A running cluster with the administrator's rights. `client` has all requests; the methods are for tests. Both
-    meet no faults."""
+    """A running cluster, with the administrator's permissions. `client` can send any request. Faults do not affect
+    `client` or these methods, except the program that `run` starts."""
 
     def __init__(self, kubeconfig: Path, pid: int = 0) -> None:
         self.kubeconfig = kubeconfig
@@ -51,6 +53,9 @@ class Cluster:
         """The cluster's process; 0 for one that somebody else has started."""
         self.client = BlockingClient(read_kubeconfig(kubeconfig), {UNDISTURBED: "true"})
         self.began_at = self.revision()
+        self.faults: list[Fault] = []
+        """The results of all calls of `disturb`."""
+        self._clients = [self.client]
 
     @property
     def environment(self) -> dict[str, str]:
@@ -64,7 +69,32 @@ class Cluster:
 
     def close(self) -> None:
         """Close the connections; the cluster keeps running."""
-        self.client.close()
+        for client in self._clients:
+            client.close()
+
+    def kubeconfig_of(self, service_account: str, namespace: str = "default") -> Path:
+        """A kubeconfig with the permissions of an existing ServiceAccount, such as the operator's."""
+        access = self._access_of(service_account, namespace)
+        path = self.kubeconfig.with_name(f"{access.namespace}.{service_account.rpartition(':')[2]}.kubeconfig")
+        write_kubeconfig(path, access, user=service_account)
+        return path
+
+    def acting_as(self, service_account: str, namespace: str = "default") -> AbstractContextManager[None]:
+        """Within this context, programs and client libraries that load the default kubeconfig get `kubeconfig_of`."""
+        return DEFAULTS.claimed(self.kubeconfig_of(service_account, namespace), self.client.access.server)
+
+    def client_of(self, service_account: str, namespace: str = "default") -> BlockingClient:
+        """A client like `client`, with the permissions of an existing ServiceAccount."""
+        self._clients.append(BlockingClient(self._access_of(service_account, namespace), {UNDISTURBED: "true"}))
+        return self._clients[-1]
+
+    def _access_of(self, account: str, namespace: str) -> ClusterAccess:
+        """`account` may also be the user name `system:serviceaccount:NAMESPACE:NAME`."""
+        if account.startswith("system:serviceaccount:"):
+            namespace, account = account.split(":")[-2:]
+        path = self.client.kind("serviceaccount").path(namespace, account)
+        token = self.client.request("POST", f"{path}/token", {"spec": {"expirationSeconds": 86_400}})["status"]["token"]
+        return replace(self.client.access, client_certificate=b"", client_key=b"", token=token, namespace=namespace)
 
     def revision(self) -> str:
         """The newest resourceVersion."""
@@ -101,7 +131,7 @@ class Cluster:
                     + "".join(f"\n  {line}" for line in self.events(name, namespace)[-5:])
                     + (_STOOD_STILL if _in_event_loop() else "")
                 )
-            time.sleep(BETWEEN_LOOKS_S)
+            time.sleep(POLL_S)
 
     def _found(self, kind: str, name: str, namespace: str) -> dict[str, Any] | None:
         try:
@@ -118,17 +148,31 @@ class Cluster:
         found.sort(key=lambda event: int(event["metadata"]["resourceVersion"]))
         return [_event_line(event) for event in found]
 
-    def disturb(self, *rules: Mapping[str, Any], seed: int = 0) -> None:
-        """Give clients faults by rules (`app/scratch/faults.py` has their fields); without any, the faults end."""
-        self.client.request("PUT", "/kajitori/faults", {"rules": rules, "seed": seed})
+    def disturb(self, *rules: Mapping[str, Any], seed: int = 0) -> Fault:
+        """Replace the fault rules for clients (`app/scratch/fault_rules.py`); without any, the faults end. The result
+        says how often they have fired."""
+        ids = self.client.request("PUT", "/kajitori/faults", {"rules": rules, "seed": seed})["ids"]
+        self.faults.append(Fault(self.client, rules, ids))
+        return self.faults[-1]
 
-    def have_bad_day(self, seed: int) -> None:
+    def requests(self, on: str = "") -> list[RecordedRequest]:
+        """The requests of all clients but the test's own, oldest first. `on` is a regular expression for
+        `METHOD /path`. Raises AssertionError if there were too many to record."""
+        found = self.client.request("GET", "/kajitori/requests")
+        if found["dropped"]:
+            raise AssertionError(f"the first {found['dropped']} requests were dropped: call clear_requests() earlier")
+        return [RecordedRequest(**each) for each in found["items"] if re.search(on, "{method} {path}".format(**each))]
+
+    def clear_requests(self) -> None:
+        self.client.request("DELETE", "/kajitori/requests")
+
+    def have_bad_day(self, seed: int) -> Fault:
         """Give clients some of every fault that real clusters have; the same seed makes the same choices."""
-        self.disturb(*BAD_DAY, seed=seed)
+        return self.disturb(*BAD_DAY, seed=seed)
 
     def restart_server(self, down_s: float = 1.0) -> None:
         """Drop all connections, and refuse new ones for a while, as a restart of the API server does."""
-        self.client.request("PUT", f"/kajitori/outage?seconds={down_s:g}")
+        self.client.request("PUT", f"/kajitori/outage?seconds={down_s:f}")
 
     def fail_node(self, name: str, failure: str = UNREACHABLE) -> None:
         """Make a node `Unreachable` or `NotReady` until `recover_node`. Returns when its status says so."""
@@ -143,7 +187,7 @@ class Cluster:
 
     def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
         """The output of the bundled kubectl. Raises AssertionError with its words when it fails."""
-        return self.run(str(kubectl_path()), *arguments, stdin=stdin)
+        return _output((str(kubectl_path()), *arguments), self._undisturbed(), stdin)
 
     def install_chart(self, chart: str | Path, release: str, *options: str, namespace: str = "default") -> str:
         """Install a chart with the `helm` on PATH, and wait until it is ready."""
@@ -151,16 +195,28 @@ class Cluster:
         if helm is None:
             raise LookupError("helm is not on PATH: see https://helm.sh/docs/intro/install")
         names = ("--namespace", namespace, "--create-namespace")
-        return self.run(helm, "upgrade", "--install", release, str(chart), *names, "--wait", *options)
+        command = (helm, "upgrade", "--install", release, str(chart), *names, "--wait", *options)
+        return _output(command, self._undisturbed(), None)
 
     def run(self, *command: str, stdin: str | None = None) -> str:
-        """Run a program that uses this cluster, and return its output."""
-        done = subprocess.run(
-            command, env=self.environment, input=stdin, capture_output=True, text=True, timeout=300, check=False
-        )
-        if done.returncode:
-            raise AssertionError(f"{_shown(command)} ended with {done.returncode}: {done.stderr or done.stdout}")
-        return done.stdout
+        """Run the program under test with this cluster, and return its output. It meets faults like any client, and has
+        the permissions of `acting_as`."""
+        acting = Path(os.environ.get("KUBECONFIG", ""))
+        kubeconfig = acting if self.pid and acting.parent == self.kubeconfig.parent else self.kubeconfig
+        return _output(command, environment_for(kubeconfig, os.environ), stdin)
+
+    def _undisturbed(self) -> dict[str, str]:
+        own = self.kubeconfig.with_name(UNDISTURBED_KUBECONFIG)
+        return environment_for(own if own.exists() else self.kubeconfig, os.environ)
+
+
+def _output(command: Sequence[str], environment: Mapping[str, str], stdin: str | None) -> str:
+    done = subprocess.run(
+        command, env=environment, input=stdin, capture_output=True, text=True, timeout=300, check=False
+    )
+    if done.returncode:
+        raise AssertionError(f"{_shown(command)} ended with {done.returncode}: {done.stderr or done.stdout}")
+    return done.stdout
 
 
 def _shown(command: Sequence[str]) -> str:

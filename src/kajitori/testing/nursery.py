@@ -16,12 +16,14 @@ import subprocess
 import sys
 import tempfile
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any, Self
 
 from kajitori.app.scratch.environment import CACHE
+from kajitori.app.scratch.server_flags import for_test_cluster
+from kajitori.cli.interface import CommandError
 from kajitori.testing.handle import BAD_DAY, Cluster
 from kajitori.testing.waiting import Condition
 
@@ -66,11 +68,15 @@ class Nursery:
         shutil.rmtree(self._folder, ignore_errors=True)
 
     @contextmanager
-    def cluster(self, nodes: int = 1) -> Iterator[Cluster]:
-        """A new cluster, removed afterwards."""
+    def cluster(self, nodes: int = 1, apiserver: Sequence[str] = ()) -> Iterator[Cluster]:
+        """A new cluster, removed afterwards. `apiserver` has flags such as `--enable-admission-plugins=NAME`."""
         if not isinstance(nodes, int) or nodes < 0:
             raise ValueError(f"nodes={nodes!r}: must be a whole number, 0 or more")
-        answer = self._ask(nodes=nodes)
+        try:
+            flags = for_test_cluster([apiserver] if isinstance(apiserver, str) else apiserver)
+        except CommandError as error:
+            raise ValueError(str(error)) from None
+        answer = self._ask(nodes=nodes, apiserver=flags)
         kubeconfig = Path(answer["kubeconfig"])
         try:
             with closing(Cluster(kubeconfig, answer["pid"])) as found:

@@ -12,23 +12,37 @@ _LINES_MAX = 400
 _DIFF_LINES_MAX, _DIFFS_LINES_MAX = 150, 1000
 """The length of one object's diff, and of all diffs. Further objects are only named."""
 _NAMED_MAX = 400
+_REQUESTS_MAX = 50
 
 
 def sections(cluster: Cluster, since: str) -> Iterator[tuple[str, str]]:
     """Titles and texts. `since` is the revision at which the test began."""
     parts: dict[str, Callable[[], list[str]]] = {
         "events": lambda: _newest(cluster.events()),
+        "fault rules": lambda: _newest(_faults(cluster)),
+        "last requests of clients": lambda: _newest(_requests(cluster), _REQUESTS_MAX),
         "logs of pods": lambda: _newest(list(_logs(cluster))),
         "changes since the test began": lambda: _diffs(list(object_changes(cluster.client, since))),
     }
     for title, lines in parts.items():
         try:
-            yield title, "\n".join(lines())
-        except ApiFailure as error:
+            if text := "\n".join(lines()):
+                yield title, text
+        except (ApiFailure, AssertionError) as error:
             yield title, f"not available: {error}"
         except Exception as error:  # the report of the test itself matters more
             yield "it does not respond", repr(error)
             return
+
+
+def _faults(cluster: Cluster) -> list[str]:
+    counted = (pair for fault in cluster.faults for pair in zip(fault.rules, fault.counts, strict=True))
+    return [f"fired {count} times: {rule}" for rule, count in counted]
+
+
+def _requests(cluster: Cluster) -> list[str]:
+    """Their queries are left out, because that of `exec` may contain a password."""
+    return list(map(str, cluster.requests()))
 
 
 def _logs(cluster: Cluster) -> Iterator[str]:
@@ -40,9 +54,9 @@ def _logs(cluster: Cluster) -> Iterator[str]:
                 yield f"{namespace}/{name}:\n{text}"
 
 
-def _newest(texts: list[str]) -> list[str]:
+def _newest(texts: list[str], most: int = _LINES_MAX) -> list[str]:
     lines = [line for text in texts for line in text.splitlines()]
-    left_out = len(lines) - _LINES_MAX
+    left_out = len(lines) - most
     return [f"... {left_out} earlier lines", *lines[left_out:]] if left_out > 0 else lines
 
 

@@ -47,6 +47,8 @@ class ClusterFacts:
     """A group that gets every permission by a binding. If the binding is deleted, it is not created again."""
     has_ingress: bool = True
     """Whether one of our nodes serves Ingresses. Only then is there a default IngressClass."""
+    has_dns: bool = True
+    """Whether there is a Service kube-dns; an API server that runs alone has none."""
     has_volumes: bool = True
     """Whether our nodes provide local-path volumes."""
     joining: JoiningFacts | None = None
@@ -82,7 +84,8 @@ def defaults(facts: ClusterFacts) -> Iterator[tuple[Resource, Object]]:
                 "preemptionPolicy": "PreemptLowerPriority",
             },
         )
-    yield core.SERVICE, _dns_service(facts)
+    if facts.has_dns:
+        yield core.SERVICE, _dns_service(facts)
     yield (
         networking.SERVICE_CIDR,
         {

@@ -148,7 +148,7 @@ async def _serve(
     clock: Clock,
     stopping: asyncio.Event,
 ) -> None:
-    registry = Registry()
+    registry = Registry(settings.versions.resources)
     keys = pki_files.ensure(layout.pki, alternative_names(record), clock.now())
     tls = _tls(settings.tls.settings(layout, settings.authentication.trust))
     encrypted = await encrypted_storage(storage, settings.encryption_file, clock)
@@ -167,6 +167,7 @@ async def _serve(
         dns_ips=network.dns_ips,
         has_ingress=(has_ingress := bool(record.nodes) and "ingress" not in record.disable),
         has_gateways=has_ingress,
+        has_dns=bool(record.nodes) or "dns" not in record.disable,
         has_volumes=bool(record.nodes or record.simulated_nodes),
         signing_s=loops.signing_s,
         signing_authorities=signing_authorities(loops.authorities),

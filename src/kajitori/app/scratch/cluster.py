@@ -1,15 +1,17 @@
 """One whole cluster in this process: API server over TLS, control loops, scheduler and simulated nodes, in memory."""
 
 import asyncio
-from collections.abc import AsyncIterator
+import ssl
+from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from kajitori.api.core import SERVICE_ACCOUNT
 from kajitori.api.errors import NotFound
-from kajitori.api.registry import Registry
+from kajitori.api.registry import BUILTIN, Registry
 from kajitori.apiserver import wiring
+from kajitori.apiserver.audit.settings import build_auditor
 from kajitori.apiserver.authn.pki import Pair, issue_person
 from kajitori.apiserver.authn.pki_files import Pki, ensure
 from kajitori.apiserver.http.tls import KeyPair, ServingTls, TlsSettings
@@ -18,8 +20,12 @@ from kajitori.apiserver.server import ApiServer
 from kajitori.app.record import MASTERS
 from kajitori.app.scratch.faults import Faults
 from kajitori.app.scratch.kubelets import SimulatedKubelets
+from kajitori.app.scratch.requests import UNDISTURBED_KUBECONFIG
+from kajitori.app.settings.apiserver import read_settings
+from kajitori.cli.interface import CommandError
 from kajitori.client.events import EventRecorder
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
+from kajitori.configuration.section import BadConfiguration
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
 from kajitori.kit.clock import Clock, SystemClock
@@ -36,22 +42,25 @@ class Keys:
 
     pki: Pki
     administrator: Pair
+    undisturbed: Pair
+    """The same user with another certificate, whose requests meet no faults."""
 
     @classmethod
     def made_in(cls, folder: Path, now_s: float) -> "Keys":
         own = ensure(folder, (ADDRESS, "localhost"), now_s)
-        return cls(own, issue_person(own.authority, "kubernetes-admin", (MASTERS,), now_s))
+        return cls(own, *(issue_person(own.authority, "kubernetes-admin", (MASTERS,), now_s) for _ in range(2)))
 
-    def access(self, port: int) -> ClusterAccess:
+    def access(self, port: int, pair: Pair) -> ClusterAccess:
         return ClusterAccess(
             server=f"https://{ADDRESS}:{port}",
             certificate_authority=self.pki.authority.certificate,
-            client_certificate=self.administrator.certificate,
-            client_key=self.administrator.key,
+            client_certificate=pair.certificate,
+            client_key=pair.key,
         )
 
     def write_kubeconfig(self, path: Path, port: int) -> None:
-        write_kubeconfig(path, self.access(port), user="admin")
+        write_kubeconfig(path, self.access(port, self.administrator))
+        write_kubeconfig(path.with_name(UNDISTURBED_KUBECONFIG), self.access(port, self.undisturbed))
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,16 +72,33 @@ class ScratchCluster:
 
 @asynccontextmanager
 async def scratch_cluster(
-    keys: Keys, storage: MemoryStorage, *, nodes: int = 1, port: int = 0, clock: Clock | None = None
+    keys: Keys,
+    storage: MemoryStorage,
+    *,
+    nodes: int = 1,
+    port: int = 0,
+    clock: Clock | None = None,
+    apiserver: Sequence[str] = (),
 ) -> AsyncIterator[ScratchCluster]:
-    """Run a cluster, and yield it when its nodes are registered and the default namespace is ready for pods."""
+    """Run a cluster, and yield it when its nodes are registered and the default namespace is ready for pods.
+
+    `apiserver` has the flags that `server_flags` has checked. Raises CommandError.
+    """
     clock = clock or SystemClock()
-    registry = Registry()
-    faults = Faults(clock)
-    server = ApiServer(storage, registry, clock, around=faults.around)
-    await server.start()
+    settings = read_settings(apiserver)
+    if not set(BUILTIN) <= set(settings.versions.resources):
+        raise CommandError("--runtime-config: a test cluster's controllers need all default API versions; use envtest")
+    registry = Registry(settings.versions.resources)
+    faults = Faults(clock, ssl.PEM_cert_to_DER_cert(keys.undisturbed.certificate.decode()))
+    server = ApiServer(storage, registry, clock, settings.server, around=faults.around)
     config = wiring.SecurityConfig(keys.pki, "10.89.0.1", has_ingress=False, simulation=SimulatedKubelets)
-    guard = wiring.build(config, server.objects, registry, clock)
+    await server.start()
+    try:
+        auditor = build_auditor(settings.audit, clock) if settings.audit else None
+        guard = wiring.build(replace(settings.applied(config), auditor=auditor), server.objects, registry, clock)
+    except BadConfiguration as error:
+        await server.stop()
+        raise CommandError(str(error)) from error
     extension = guard.extension
     server.install(replace(extension, path_handlers={**extension.path_handlers, **faults.path_handlers()}))
     await guard.start()

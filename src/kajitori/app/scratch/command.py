@@ -16,6 +16,7 @@ from pathlib import Path
 from kajitori.app.readiness import end_with_parent
 from kajitori.app.scratch.cluster import Keys, scratch_cluster
 from kajitori.app.scratch.environment import KUBECONFIG, environment_for
+from kajitori.app.scratch.server_flags import for_test_cluster
 from kajitori.cli.interface import CannotRun
 from kajitori.storage.memory import MemoryStorage
 
@@ -26,14 +27,15 @@ _TOKEN_WARNING = (
 )
 
 
-def run_with_cluster(command: Sequence[str], nodes: int) -> int:
-    """Returns the command's exit code; for a signal 128 and its number, as shells do. Raises CannotRun."""
+def run_with_cluster(command: Sequence[str], nodes: int, apiserver: Sequence[str] = ()) -> int:
+    """Returns the command's exit code; for a signal 128 and its number, as shells do. Raises CommandError."""
     import uvloop
 
+    flags = for_test_cluster(apiserver)
     if os.access(_POD_TOKEN, os.R_OK):
         sys.stderr.write(_TOKEN_WARNING)
     with _temporary_directory() as folder:
-        return uvloop.run(_run(command, nodes, folder))
+        return uvloop.run(_run(command, nodes, flags, folder))
 
 
 @contextmanager
@@ -58,7 +60,7 @@ def _temporary_directory() -> Iterator[Path]:
         os.waitpid(child, 0)
 
 
-async def _run(command: Sequence[str], nodes: int, folder: Path) -> int:
+async def _run(command: Sequence[str], nodes: int, flags: Sequence[str], folder: Path) -> int:
     loop, received = asyncio.get_running_loop(), list[int]()
     process: asyncio.subprocess.Process | None = None
 
@@ -71,7 +73,7 @@ async def _run(command: Sequence[str], nodes: int, folder: Path) -> int:
         loop.add_signal_handler(number, pass_on, number)
     keys, kubeconfig = Keys.made_in(folder / "pki", time.time()), folder / "cluster" / KUBECONFIG
     kubeconfig.parent.mkdir()
-    async with scratch_cluster(keys, MemoryStorage(), nodes=nodes) as cluster:
+    async with scratch_cluster(keys, MemoryStorage(), nodes=nodes, apiserver=flags) as cluster:
         gc.freeze()
         gc.enable()
         keys.write_kubeconfig(kubeconfig, cluster.port)

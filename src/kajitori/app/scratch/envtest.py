@@ -17,6 +17,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from kajitori.app.scratch.server_flags import RUNTIME_CONFIG, checked, flags_of
 from kajitori.cli.apiserver_options import APISERVER
 from kajitori.cli.interface import CommandError, PartOptions
 from kajitori.kit.files import replace_file
@@ -27,8 +28,12 @@ _SCRIPT = """\
 #!/bin/sh
 exec {python} -m kajitori.app.scratch.envtest {program} "$@"
 """
-_OWN = ("advertise-address", "bind-address", "cert-dir", "etcd-servers", "secure-port")
+_ADDRESSES = ("advertise-address", "bind-address")
+_LOOPBACK = ("", "127.0.0.1", "localhost")
+_OWN = (*_ADDRESSES, "cert-dir", "etcd-servers", "secure-port")
 """Flags that have no option of the same name."""
+_OF_ETCD = ("advertise-client-urls", "data-dir", "listen-client-urls", "listen-peer-urls", "unsafe-no-fsync")
+"""The flags that envtest gives to etcd."""
 
 
 def write_programs() -> Path:
@@ -43,15 +48,6 @@ def write_programs() -> Path:
         replace_file(folder / program, _SCRIPT.format(python=sys.executable, program=program).encode(), 0o755)
     replace_file(folder / "kubectl", f'#!/bin/sh\nexec {kubectl_path()} "$@"\n'.encode(), 0o755)
     return folder
-
-
-def flags_of(arguments: Sequence[str]) -> dict[str, list[str]]:
-    """Flags with their values: `--name=value`, or `--name`, which means true."""
-    found: dict[str, list[str]] = {}
-    for argument in arguments:
-        name, _, value = argument.removeprefix("--").partition("=")
-        found.setdefault(name, []).append(value if "=" in argument else "true")
-    return found
 
 
 # --- etcd
@@ -72,6 +68,10 @@ class _Etcd(http.server.BaseHTTPRequestHandler):
 
 def run_etcd(flags: Mapping[str, Sequence[str]]) -> None:
     url = urlsplit(flags.get("listen-client-urls", ["http://127.0.0.1:2379"])[0].split(",")[0])
+    if url.scheme != "http":
+        raise CommandError(f"--listen-client-urls {url.geturl()}: only http:// is supported")
+    if ignored := sorted(flags.keys() - set(_OF_ETCD)):
+        sys.stderr.write(f"ignored, because the objects are in SQLite: --{', --'.join(ignored)}\n")
     _Etcd.data_dir = str(Path(flags.get("data-dir", ["default.etcd"])[0]).absolute())
     http.server.ThreadingHTTPServer((url.hostname or "127.0.0.1", url.port or 2379), _Etcd).serve_forever()
 
@@ -80,23 +80,28 @@ def run_etcd(flags: Mapping[str, Sequence[str]]) -> None:
 
 
 def run_apiserver(flags: Mapping[str, Sequence[str]]) -> None:
-    """Run the API server with upstream's flags; those that it does not have are named and ignored."""
+    """Run the API server with upstream's flags; its clients are warned about those that it ignores."""
     from kajitori.app.layout import Layout
     from kajitori.app.parts.run import run_part
     from kajitori.app.record import ClusterRecord, write_record
 
-    known = {option.name for option in APISERVER.options}
-    if unknown := sorted(flags.keys() - known - set(_OWN)):
-        sys.stderr.write(f"without effect: --{', --'.join(unknown)}\n")
-    certificates = Path(flags.get("cert-dir", [tempfile.mkdtemp(prefix="kajitori-")])[0])
-    given = [f"--{name}={value}" for name in flags if name in known for value in flags[name]]
+    implemented, others = checked(flags)
+    ignored = [name for name in others if name not in _OWN]
+    ignored += [name for name in _ADDRESSES if flags.get(name, [""])[-1] not in _LOOPBACK]
+    if ignored:
+        sys.stderr.write(f"ignored: --{', --'.join(ignored)}\n")
+    given = [*implemented, *(f"--ignored={name}" for name in ignored)]
+    certificates = Path(flags.get("cert-dir", [""])[-1] or tempfile.mkdtemp(prefix="kajitori-"))
     if "tls-cert-file" not in flags and (certificates / "apiserver.crt").exists():
         given.append(f"--tls-cert-file={certificates / 'apiserver.crt'}")
         given.append(f"--tls-private-key-file={certificates / 'apiserver.key'}")
     layout = Layout(certificates / "kajitori")
-    layout.root.mkdir(mode=0o700, exist_ok=True)
-    port = int(flags.get("secure-port", ["6443"])[0])
-    write_record(layout, ClusterRecord(port=port, nodes=0, store=_store_of(flags.get("etcd-servers", [""])[0])))
+    layout.root.mkdir(mode=0o700, parents=True, exist_ok=True)
+    port = flags.get("secure-port", ["6443"])[-1]
+    if not port.isdecimal() or not 0 < int(port) < 1 << 16:
+        raise CommandError(f"--secure-port {port}: must be from 1 to 65535")
+    store = _store_of(flags.get("etcd-servers", [""])[-1])
+    write_record(layout, ClusterRecord(port=int(port), nodes=0, store=store, disable=("dns",)))
     run_part("apiserver", PartOptions(data_dir=layout.root, apiserver=tuple(given)))
 
 
@@ -115,7 +120,7 @@ def _store_of(servers: str) -> str:
 def main() -> None:
     program, *arguments = sys.argv[1:]
     if "--help" in arguments:  # envtest looks there for flags that come and go with versions
-        names = [*_OWN, *(option.name for option in APISERVER.options)]
+        names = [*_OWN, RUNTIME_CONFIG, *(option.name for option in APISERVER.options)]
         sys.stdout.writelines(f"  --{name}\n" for name in names)
         return
     try:

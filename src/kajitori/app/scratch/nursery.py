@@ -5,7 +5,7 @@ process that begins with that one's objects, so that it is ready after some 50 m
 
 Requests are lines on standard input, answers are lines on standard output, both in JSON:
 
-    {"id": 1, "nodes": 2, "port": 0}        ->  {"id": 1, "pid": 4711, "port": 40123, "kubeconfig": "..."}
+    {"id": 1, "nodes": 2, "apiserver": []}  ->  {"id": 1, "pid": 4711, "port": 40123, "kubeconfig": "..."}
                                                 {"id": 1, "error": "..."}
 
 A cluster ends when it gets SIGTERM, and all of them end with the nursery, which ends at an empty line or with
@@ -46,7 +46,9 @@ async def _ripe(keys: Keys, nodes: int) -> MemoryStorage:
 async def _live(folder: Path, keys: Keys, storage: MemoryStorage, request: dict[str, Any]) -> None:
     stopping = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopping.set)
-    async with scratch_cluster(keys, storage, nodes=request["nodes"], port=request.get("port", 0)) as cluster:
+    async with scratch_cluster(
+        keys, storage, nodes=request["nodes"], port=request.get("port", 0), apiserver=request.get("apiserver", ())
+    ) as cluster:
         kubeconfig = folder / str(request["id"]) / KUBECONFIG  # libraries remember clients by this name
         kubeconfig.parent.mkdir()
         keys.write_kubeconfig(kubeconfig, cluster.port)

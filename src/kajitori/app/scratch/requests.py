@@ -2,3 +2,5 @@
 
 UNDISTURBED = "x-kajitori-undisturbed"
 """Requests with this header meet no faults."""
+UNDISTURBED_KUBECONFIG = "undisturbed.kubeconfig"
+"""The file beside a cluster's kubeconfig whose client certificate has the same effect."""

@@ -31,6 +31,7 @@ from kajitori.apiserver.services.allocation import NODE_PORTS
 from kajitori.apiserver.wiring import CLUSTER_ISSUER, SecurityConfig
 from kajitori.app.flags import Flags
 from kajitori.app.settings.certificates import TlsOptions, read_front_proxy, read_tls, read_trust
+from kajitori.app.settings.runtime_config import ServedVersions, read_runtime_config
 from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration
 
@@ -65,6 +66,7 @@ class ServerSettings:
     plugin_settings: PluginSettings = field(default_factory=PluginSettings)
     allow_privileged: bool = True
     node_ports: range = NODE_PORTS
+    versions: ServedVersions = field(default_factory=ServedVersions)
     server: ApiServerConfig = field(default_factory=ApiServerConfig)
 
     def applied(self, config: SecurityConfig) -> SecurityConfig:
@@ -105,6 +107,9 @@ def _settings(flags: Flags) -> ServerSettings:
         # its mistakes are reported now; the code that serves reads the file again, with its plugins
         read_encryption(encryption)
     flags.only_with("encryption-provider-config-automatic-reload", "encryption-provider-config")
+    # Only servers for tests are given these two flags.
+    versions = read_runtime_config(flags.list("runtime-config"))
+    notices = (*versions.ignored, *(f"kube-apiserver flag --{name} is ignored" for name in flags.list("ignored")))
     return ServerSettings(
         authentication=_authentication(flags, issuers),
         authorization=_authorization(flags),
@@ -130,7 +135,8 @@ def _settings(flags: Flags) -> ServerSettings:
         plugins_off=frozenset(flags.list("disable-admission-plugins")),
         allow_privileged=flags.flag("allow-privileged", True),
         node_ports=_node_ports(flags),
-        server=_server(flags),
+        versions=versions,
+        server=replace(_server(flags), notices=notices),
     )
 
 

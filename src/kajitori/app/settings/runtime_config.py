@@ -1,0 +1,75 @@
+"""Reads `--runtime-config`, which turns API versions on and off in servers for tests."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from kajitori.api.meta import Object
+from kajitori.api.registry import BUILTIN
+from kajitori.api.resource import Resource
+from kajitori.configuration.section import BadConfiguration
+
+_BETAS = {
+    "admissionregistration.k8s.io/v1beta1": ("mutatingadmissionpolicies", "mutatingadmissionpolicybindings"),
+    "networking.k8s.io/v1beta1": ("ipaddresses", "servicecidrs"),
+    "resource.k8s.io/v1beta2": ("deviceclasses", "resourceclaims", "resourceclaimtemplates", "resourceslices"),
+    "storage.k8s.io/v1beta1": ("volumeattributesclasses",),
+}
+"""The versions that are off by default and have the fields of v1. Upstream's other ones are not implemented."""
+_WILDCARDS = ("api/all", "api/ga", "api/beta", "api/alpha")
+_ESSENTIAL = ("", "apiextensions.k8s.io", "apiregistration.k8s.io", "rbac.authorization.k8s.io")
+"""The groups that the API server itself needs."""
+_VALUES = {"": True, "true": True, "false": False}
+
+
+@dataclass(frozen=True, slots=True)
+class ServedVersions:
+    resources: tuple[Resource, ...] = BUILTIN
+    ignored: tuple[str, ...] = ()
+    """Messages about the settings that are not implemented."""
+
+
+def read_runtime_config(entries: Sequence[str]) -> ServedVersions:
+    """The versions to serve; a specific key wins over a general one. Raises BadConfiguration."""
+    if not entries:
+        return ServedVersions()
+    wanted: dict[str, bool] = {}
+    for entry in entries:
+        key, _, value = entry.partition("=")
+        if value.lower() not in _VALUES:
+            raise BadConfiguration(f"--runtime-config {entry}: the value must be true or false")
+        wanted["v1" if key in ("api/v1", "/v1") else key] = _VALUES[value.lower()]
+    served, ignored, known = [], [], set(_WILDCARDS)
+    for resource in (*BUILTIN, *_betas()):
+        is_beta = "beta" in resource.version
+        keys = (f"{resource.api_version}/{resource.plural}", resource.api_version)
+        known.update(keys)
+        key = next((key for key in (*keys, "api/beta" if is_beta else "api/ga", "api/all") if key in wanted), "")
+        if not wanted.get(key, True) and resource.group in _ESSENTIAL:
+            ignored.append(f"--runtime-config {key}=false is ignored for {resource.api_version}: the server needs it")
+        elif not wanted.get(key, not is_beta):
+            continue
+        served.append(resource)
+    for key in (key for key, is_on in wanted.items() if is_on):
+        if key not in known:
+            ignored.append(f"--runtime-config {key} is ignored: this API version is not implemented")
+        elif key in _WILDCARDS and key != "api/ga":
+            ignored.append(f"--runtime-config {key}: no alpha version is served, nor resource.k8s.io/v1beta1")
+    return ServedVersions(tuple(served), tuple(dict.fromkeys(ignored)))
+
+
+def _betas() -> Iterator[Resource]:
+    for resource in BUILTIN:
+        for api_version, plurals in _BETAS.items():
+            if api_version.startswith(f"{resource.group}/") and resource.plural in plurals:
+                yield _in_version(resource, api_version)
+
+
+def _in_version(stored: Resource, api_version: str) -> Resource:
+    def to_stored(obj: Object) -> Object:
+        return obj | {"apiVersion": stored.api_version}
+
+    def from_stored(obj: Object) -> Object:
+        return obj | {"apiVersion": api_version}
+
+    version = api_version.partition("/")[2]
+    return replace(stored, version=version, stored_as=stored, to_stored=to_stored, from_stored=from_stored)
