@@ -51,6 +51,8 @@ def refuse_foreign(layout: Layout) -> None:
     found = entries(layout)
     if layout.volumes.is_dir() and all(path.name.startswith("pvc-") for path in volume_directories(layout)):
         found.remove(layout.volumes)
+    if layout.restore_draft in found:  # a restore was killed
+        found = [path for path in found if path not in (layout.restore_draft, layout.lock)]
     if found and not is_ours(layout):
         raise CommandError(
             f"{layout.root} is not empty (it has {found[0].name}) and is no data directory of Kajitori: "

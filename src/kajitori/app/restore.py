@@ -81,7 +81,8 @@ def _stopped_server(layout: Layout) -> ClusterRecord | None:
     if running := asyncio.run(running_members(layout, SystemClock())):
         raise CommandError(
             f"other servers are still running ({', '.join(running)}) and would continue as a second cluster: stop them "
-            "with `kajitori down`, then run this again"
+            "with `kajitori down`, then run this again; if one of them is restored already, run `kajitori store "
+            "rejoin` here instead"
         )
     return record
 

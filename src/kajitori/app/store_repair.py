@@ -35,6 +35,8 @@ def rejoin(data_dir: Path, address: str = "") -> None:
     with _stopped_server(layout, host) as record:
         others = (with_port(host, CLIENT_PORT),) if host else ()
         asyncio.run(begin_anew(layout, record, SystemClock(), others))
+        if layout.store.exists():  # A backup was restored here too; the next start would begin a cluster from it.
+            layout.store.replace(layout.moved_store)
         if host:
             write_servers(layout.servers, remembered((with_port(host, record.port),), read_servers(layout.servers)))
     click.echo(f"this server takes the data from the others: {_START}", err=True)

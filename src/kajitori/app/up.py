@@ -131,7 +131,7 @@ def start(layout: Layout, record: ClusterRecord, *, detach: bool, wait: bool, se
         _prepare_network(record)
         if _containers_run(layout, record):
             command.append("--adopting")
-    others = known_members(layout)[1:] if record.store == ETCD and record.control_plane else ()
+    others = known_members(layout)[1:] if record.control_plane and (layout.etcd.data / "member").exists() else ()
     if others:
         quorum = f"{(len(others) + 1) // 2 + 1} of {len(others) + 1} servers"
         click.echo(f"waiting for a quorum: {quorum} must run (the others: {', '.join(others)})", err=True)

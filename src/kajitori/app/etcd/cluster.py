@@ -15,9 +15,11 @@ from kajitori.app.etcd.member import (
     peer_url,
     store_url,
 )
+from kajitori.app.known_servers import read_servers
 from kajitori.app.layout import Layout
 from kajitori.app.record import ClusterRecord
 from kajitori.cli.interface import CommandError
+from kajitori.client.servers import host_and_port
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock
 from kajitori.kit.files import replace_file
@@ -80,12 +82,14 @@ async def refuse_superseded(layout: Layout, record: ClusterRecord, clock: Clock)
                     return not any(each.name == name or own_url in each.peer_urls for each in await cluster.members())
         return False
 
-    others = known_members(layout)[1:]
+    # A restored server knows no members, and the backup may have been restored on another one too.
+    former = (with_port(host_and_port(server)[0], CLIENT_PORT) for server in read_servers(layout.servers))
+    others = known_members(layout)[1:] or tuple(former)
     for address, without in zip(others, await asyncio.gather(*map(goes_on_without, others)), strict=True):
         if without:
             raise CommandError(
                 f"the cluster at {address} continues without this server, after a restore or its removal: run "
-                "`kajitori down`, `kajitori store rejoin` and `kajitori up` here"
+                f"`kajitori down`, `kajitori store rejoin {host_and_port(address)[0]}` and `kajitori up` here"
             )
 
 
