@@ -84,7 +84,7 @@ def make(layout: Layout, *, with_runtime: bool) -> None:
     """Create the folder and, for nodes, the folder of their sockets. Raises CommandError."""
     try:
         if with_runtime:
-            layout.runtime.mkdir(mode=0o700, parents=True, exist_ok=True)
+            _make_runtime(layout.runtime)
     except OSError as error:
         raise CommandError(
             f"{error.filename} cannot be made ({error.strerror}), and nodes keep their sockets there: "
@@ -102,6 +102,16 @@ def make(layout: Layout, *, with_runtime: bool) -> None:
     for folder in (layout.root, layout.volumes):
         if folder.exists():
             _keep_to_oneself(folder)
+
+
+def _make_runtime(folder: Path) -> None:
+    """Pods with a user namespace must pass through it. Each node protects its own folder, except in older versions."""
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    for node in folder.iterdir():
+        if node.is_dir() and node.stat().st_mode & 0o066:
+            node.chmod(0o700)
+    folder.chmod(0o711)
+    folder.parent.chmod(folder.parent.stat().st_mode | 0o011)
 
 
 def _keep_to_oneself(folder: Path) -> None:

@@ -15,7 +15,7 @@ from kajitori.app import data_dir
 from kajitori.app.confirmation import confirm
 from kajitori.app.failure import one_line
 from kajitori.app.layout import Layout
-from kajitori.app.locks import host_is_free, is_running, lock_data_dir, supervisor_of
+from kajitori.app.locks import host_is_free, is_running, lock_data_dir, remove_host_lock, supervisor_of
 from kajitori.app.processes import STOP_LIMIT_S, end_orphans, end_process, stop_limit_s
 from kajitori.app.record import ETCD, OF_FIRST_MACHINE, BrokenRecord, ClusterRecord, read_record
 from kajitori.app.service_unit import Service
@@ -55,6 +55,8 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
 
             delete_itself(layout, record)
         left = data_dir.remove(layout, keep_record=bool(failure), keep_volumes=keep_volumes) if purge else []
+        if purge and nodes:
+            remove_host_lock()
     finally:
         os.close(held)
     if failure:

@@ -1,5 +1,6 @@
 """File locks, which end with their holder: one running cluster per data directory, one with real nodes per host."""
 
+import contextlib
 import fcntl
 import os
 import time
@@ -24,6 +25,9 @@ def _lock(path: Path, note: str) -> int | str:
         held = os.read(descriptor, 4096).decode(errors="replace").strip()
         os.close(descriptor)
         return held or "another process"
+    if not os.fstat(descriptor).st_nlink:  # a purge has just removed the file
+        os.close(descriptor)
+        return _lock(path, note)
     try:
         os.ftruncate(descriptor, 0)
         os.write(descriptor, note.encode())
@@ -80,6 +84,15 @@ def _host_is_taken(holder: str) -> CommandError:
 def host_is_free() -> bool:
     """Whether no cluster with nodes runs on this host."""
     return _holder(HOST_LOCK) is None
+
+
+def remove_host_lock() -> None:
+    """Remove the lock's file and, if it is then empty, its directory, unless another cluster holds the lock."""
+    if HOST_LOCK.exists() and isinstance(taken := _lock(HOST_LOCK, ""), int):
+        HOST_LOCK.unlink()
+        os.close(taken)
+    with contextlib.suppress(OSError):
+        HOST_LOCK.parent.rmdir()
 
 
 def is_running(layout: Layout) -> bool:

@@ -218,9 +218,14 @@ def build_cli(application: Application) -> click.Group:
 
     @image.command("load")
     @data_dir_option
-    @click.argument("archives", nargs=-1, required=True, type=EXISTING_FILE)
+    @click.argument(
+        "archives",
+        nargs=-1,
+        required=True,
+        type=click.Path(path_type=Path, exists=True, dir_okay=False, allow_dash=True),
+    )
     def image_load(data_dir: Path, archives: tuple[Path, ...]) -> None:
-        """Load OCI or Docker archives into every node of the cluster."""
+        """Load OCI or Docker archives into every node of the cluster; - reads one from standard input."""
         application.image_load(data_dir, archives)
 
     @cli.command(hidden=True)

@@ -7,6 +7,7 @@ NetworkError
 """
 
 from kajitori.kit.addresses import with_port
+from kajitori.kit.distribution import install_command
 
 
 class NetworkError(Exception):
@@ -15,7 +16,7 @@ class NetworkError(Exception):
 
 class CommandMissing(NetworkError):
     def __init__(self, program: str, package: str) -> None:
-        super().__init__(f"{program} is not installed; run: apt-get install {package}")
+        super().__init__(f"{program} is not installed; run: {install_command(package)}")
 
 
 class CommandFailed(NetworkError):

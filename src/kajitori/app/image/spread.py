@@ -14,7 +14,8 @@ from pathlib import Path
 
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
-from kajitori.kubelet.images.loaded import CtrFailed, ctr, ctr_command, loaded
+from kajitori.kubelet.images.loaded import CtrFailed, ctr, loaded
+from kajitori.kubelet.runtime.ctr import ctr_command
 
 logger = logging.getLogger(__name__)
 

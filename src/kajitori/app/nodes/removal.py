@@ -12,6 +12,8 @@ from kajitori.app.prepare import kubelet_serving
 from kajitori.app.record import ClusterRecord, node_number
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.mounts import remove_tree
+from kajitori.kubelet.node.leftovers import remove_shared_leftovers
+from kajitori.kubelet.node.logind import Logind
 from kajitori.kubelet.node.purge import halt_node, purge_node
 from kajitori.kubelet.pods.log_places import purge_logs
 from kajitori.network.removal import remove_all, remove_node_network
@@ -48,5 +50,8 @@ async def remove_node_traces(layout: Layout, node: str) -> None:
 
 
 async def remove_network(record: ClusterRecord) -> None:
+    """Remove what all nodes of the host share: the network, and settings and caches of other programs."""
     if note := await remove_all(cluster_network(record)):
         click.echo(note, err=True)
+    remove_shared_leftovers()
+    await Logind().remove_settings()

@@ -1,14 +1,20 @@
 """Writes the cgroups above those of containers: one for each pod, for each quality of service, and for all pods."""
 
 import contextlib
+import logging
 import os
 from collections.abc import Iterator
 from pathlib import Path
 
 from kajitori.kubelet.runtime.interface import Resources
 
+logger = logging.getLogger(__name__)
+
 CGROUP_ROOT = Path("/sys/fs/cgroup")
 CONTROLLERS = ("cpu", "memory", "pids", "cpuset", "io")
+INIT = "init"
+"""The cgroup for the processes of a container in which the node runs. kind and Docker in Docker use the same name."""
+MOVE_TRIES = 100
 
 
 def cpu_weight(shares: int) -> int:
@@ -73,10 +79,28 @@ def limits_swap(cgroup: str, root: Path) -> bool:
 
 def _enable_controllers(root: Path, directory: Path) -> None:
     """Every ancestor must pass the controllers on to its children."""
+    _vacate(root)
     for ancestor in reversed(directory.parents):
         if ancestor.is_relative_to(root):
             for controller in CONTROLLERS:
                 _write(ancestor / "cgroup.subtree_control", f"+{controller}")
+
+
+def _vacate(root: Path) -> None:
+    """Move the processes of the topmost cgroup into a child, if this is a container.
+
+    Only the machine's real root cgroup, which has no `cgroup.type`, may have processes and also pass controllers on
+    (cgroup-v2.rst, "No Internal Process Constraint"). Processes may fork meanwhile, so this is repeated.
+    """
+    if not (root / "cgroup.type").exists():
+        return
+    for _ in range(MOVE_TRIES):
+        if not (pids := (root / "cgroup.procs").read_text().split()):
+            return
+        (root / INIT).mkdir(exist_ok=True)
+        for pid in pids:
+            _write(root / INIT / "cgroup.procs", pid)
+    logger.warning("pods cannot start: the processes of %s cannot be moved into %s", root, root / INIT)
 
 
 def _write(path: Path, content: str) -> None:

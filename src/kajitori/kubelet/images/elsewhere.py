@@ -23,7 +23,8 @@ from kajitori.client.credentials import tls_context
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.images.archives import pass_on
-from kajitori.kubelet.images.loaded import LIMIT_S, ctr_command
+from kajitori.kubelet.images.loaded import LIMIT_S
+from kajitori.kubelet.runtime.ctr import ctr_command
 
 logger = logging.getLogger(__name__)
 

@@ -2,10 +2,10 @@
 
 import asyncio
 import contextlib
-from collections.abc import AsyncGenerator, Iterable
+from collections.abc import AsyncGenerator
 from pathlib import Path
 
-from kajitori.kubelet.runtime.containerd_config import CRI_NAMESPACE
+from kajitori.kubelet.runtime.ctr import ctr_command
 
 PIECE_BYTES = 1 << 18
 LIMIT_S = 600.0
@@ -34,10 +34,6 @@ async def ctr(socket: Path, *arguments: str) -> str:
     if process.returncode:
         raise CtrFailed(errors.decode(errors="replace").strip())
     return output.decode(errors="replace")
-
-
-def ctr_command(socket: Path, arguments: Iterable[str]) -> list[str]:
-    return ["ctr", "--address", str(socket), "--namespace", CRI_NAMESPACE, *arguments]
 
 
 async def list_loaded(socket: Path) -> list[str]:

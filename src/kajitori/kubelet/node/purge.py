@@ -15,8 +15,9 @@ from kajitori.kit.clock import Clock, within
 from kajitori.kit.mounts import current_mounts_under, remove_tree, unmount
 from kajitori.kubelet.cgroups.files import cgroup_directories, remove_cgroup
 from kajitori.kubelet.cgroups.systemd import stop_slice
+from kajitori.kubelet.node.leftovers import remove_task_files, task_ids
 from kajitori.kubelet.runtime.cgroup_names import slice_of
-from kajitori.kubelet.runtime.containerd import Containerd
+from kajitori.kubelet.runtime.containerd import Containerd, process_exit
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure
 
@@ -31,10 +32,12 @@ async def purge_node(
 ) -> None:
     """Stop and remove everything that this containerd runs. If `runtime` is given and answers, networks are torn down
     too."""
+    tasks = task_ids(config)
     if runtime is not None and Containerd(config, clock).running is not None:
         with contextlib.suppress(TimeoutError, RuntimeFailure):
             await within(clock, SANDBOX_STOP_TIMEOUT_S, _remove_sandboxes(runtime))
     await halt_node(config, cgroup, clock)
+    remove_task_files(config, tasks)
     for directory in (*mounts_below, config.state, config.root):
         await unmount_below(directory, clock)
     await _remove_cgroups(config, cgroup, clock)
@@ -54,6 +57,31 @@ async def halt_node(config: ContainerdConfig, cgroup: str, clock: Clock) -> None
     for pid in _processes(config, cgroup):
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
+
+
+async def terminate_containers(config: ContainerdConfig, cgroup: str, clock: Clock, grace_s: float) -> None:
+    """Send SIGTERM to the main process of each container, and wait up to `grace_s` for them. containerd is not needed.
+
+    Sandboxes are left running: the end of one kills all containers that share its process namespace.
+    """
+    inside = _processes(config, cgroup) - _shims(config)[0]
+    main = []
+    for pid in inside:
+        with contextlib.suppress(OSError, StopIteration):
+            if next(_ancestors(pid)) not in inside and not _is_sandbox(pid):
+                os.kill(pid, signal.SIGTERM)
+                main.append(pid)
+
+    async def ended() -> None:
+        for pid in main:
+            await process_exit(pid)
+
+    with contextlib.suppress(TimeoutError):
+        await within(clock, grace_s, ended())
+
+
+def _is_sandbox(pid: int) -> bool:
+    return Path(f"/proc/{pid}/cmdline").read_bytes() == b"/pause\0"
 
 
 def _processes(config: ContainerdConfig, cgroup: str) -> set[int]:

@@ -12,9 +12,12 @@ from pathlib import Path
 
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.distribution import install_command
+from kajitori.kit.files import replace_file
 from kajitori.kit.process_identity import ProcessIdentity, identify, read_running, write_identity
 from kajitori.kubelet.command import run
-from kajitori.kubelet.runtime.containerd_config import CRI_NAMESPACE, ContainerdConfig, config_toml, read_host_traits
+from kajitori.kubelet.runtime.containerd_config import ContainerdConfig, config_toml, read_host_traits, snapshotter_file
+from kajitori.kubelet.runtime.ctr import ctr_command, major_version
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure, RuntimeUnavailable
 from kajitori.kubelet.runtime.pause_image import PAUSE_IMAGE, host_architecture, pause_archive
 
@@ -67,6 +70,7 @@ class Containerd:
         """Keep a containerd running until cancelled; after that it goes on running."""
         failures = 0
         while True:
+            self._protect_state()
             began_s = self._clock.monotonic()
             identity = self.running or self._start()
             await process_exit(identity.pid)
@@ -76,11 +80,26 @@ class Containerd:
             logger.warning("containerd (pid %d) ended; starting it again in %.1f s", identity.pid, delay_s)
             await self._clock.sleep(delay_s)
 
+    def _protect_state(self) -> None:
+        """The root of a pod with a user namespace (containerd 2 and later) is an ordinary user on the host, and must
+        reach the pod's file system below the state directory. Early releases leave CRI's own directories there open to
+        all users (CVE-2024-25621), so those are closed first."""
+        config = self._config
+        config.state.mkdir(mode=0o700, parents=True, exist_ok=True)
+        config.run_state.mkdir(mode=0o711, exist_ok=True)
+        for name in ("io.containerd.grpc.v1.cri", "io.containerd.sandbox.controller.v1.shim"):
+            (config.run_state / name).mkdir(exist_ok=True)
+            (config.run_state / name).chmod(0o700)
+        config.run_state.chmod(0o711)
+        config.state.chmod(0o711 if major_version(config.binary) >= 2 else 0o700)
+
     def _start(self) -> ProcessIdentity:
         config = self._config
-        for directory in (config.root, config.data, config.state, config.cni_conf_dir):
+        for directory in (config.root, config.data, config.cni_conf_dir):
             directory.mkdir(parents=True, exist_ok=True)
-        config.config_file.write_text(config_toml(config, read_host_traits(config.root.resolve())))
+        traits = read_host_traits(config.root.resolve())
+        config.config_file.write_text(config_toml(config, traits))
+        replace_file(snapshotter_file(config.socket), traits.snapshotter.encode())
         command = [config.binary, "--config", str(config.config_file), "--log-level", "warn"]
         with config.log_file.open("ab") as log:
             try:
@@ -89,7 +108,7 @@ class Containerd:
                 )
             except FileNotFoundError:
                 raise ContainerdError(
-                    f"{config.binary} is not installed; install it with: apt-get install containerd runc"
+                    f"{config.binary} is not installed; install it with: {install_command('containerd')}"
                 ) from None
         identity = identify(self._child.pid)
         if identity is None:
@@ -161,8 +180,6 @@ class Containerd:
 
 async def import_archive(socket: Path, archive: Path) -> None:
     """Load an image archive (OCI or Docker) so that CRI finds it; raises ContainerdError."""
-    code, output = await run(
-        "ctr", "--address", str(socket), "--namespace", CRI_NAMESPACE, "images", "import", str(archive)
-    )
+    code, output = await run(*ctr_command(socket, ("images", "import", str(archive))))
     if code:
         raise ContainerdError(f"importing {archive} failed: {output}")

@@ -4,9 +4,10 @@ import json
 from dataclasses import dataclass
 from pathlib import Path
 
+from kajitori.kit.kernel_modules import load_module
 from kajitori.kit.mounts import MOUNTINFO, mount_points
 from kajitori.kubelet.runtime.host_containerd import HOST_CONFIG, read_host_containerd, toml_tables
-from kajitori.kubelet.runtime.pause_image import PAUSE_IMAGE
+from kajitori.kubelet.runtime.pause_image import PAUSE_IMAGE, host_architecture
 
 CAP_SYS_RESOURCE = 24
 OWN_RUNTIME = "runc"
@@ -56,6 +57,11 @@ class ContainerdConfig:
         return self.state / "containerd"
 
 
+def snapshotter_file(socket: Path) -> Path:
+    """The file with the name of the snapshotter that the containerd at `socket` uses."""
+    return socket.with_name("snapshotter")
+
+
 @dataclass(frozen=True, slots=True)
 class HostTraits:
     """Properties of this host that containerd's configuration depends on."""
@@ -69,13 +75,20 @@ def read_host_traits(root: Path) -> HostTraits:
     """`root` is the directory for snapshots, whose file system matters: overlayfs does not stack on itself."""
     status = Path("/proc/self/status").read_text()
     capabilities = int(status.split("CapEff:")[1].split()[0], 16)
-    known = Path("/proc/filesystems").read_text().split()
-    usable = "overlay" in known and filesystem_of(root, MOUNTINFO.read_bytes()) not in OVERLAY_ON_ITSELF
     return HostTraits(
         bool(capabilities >> CAP_SYS_RESOURCE & 1),
-        "overlayfs" if usable else "native",
+        "native" if why_no_overlayfs(root) else "overlayfs",
         selinux=Path("/sys/fs/selinux/enforce").exists(),
     )
+
+
+def why_no_overlayfs(root: Path) -> str:
+    """Why snapshots below `root` cannot use overlayfs; "" if they can. Loads the kernel module if necessary."""
+    if (kind := filesystem_of(root, MOUNTINFO.read_bytes())) in OVERLAY_ON_ITSELF:
+        return f"{root} is on a file system of type {kind}"
+    if "overlay" not in Path("/proc/filesystems").read_text().split() and not load_module("overlay"):
+        return "the kernel module overlay cannot be loaded"
+    return ""
 
 
 def filesystem_of(path: Path, mountinfo: bytes) -> str:
@@ -99,6 +112,14 @@ def config_toml(config: ContainerdConfig, traits: HostTraits) -> str:
     tables[f"{CRI}.registry"] = host.registry
     added = "\n".join(line for place, table in tables.items() for line in toml_tables(place, table))
 
+    if traits.snapshotter != "overlayfs":
+        # From 2.1 on, the transfer service pulls images, and by default it unpacks them for overlayfs only.
+        added += f"""
+[[plugins."io.containerd.transfer.v1.local".unpack_config]]
+  platform = "linux/{host_architecture()}"
+  snapshotter = "{traits.snapshotter}"
+"""
+
     def quoted(value: object) -> str:
         return json.dumps(str(value))
 
@@ -115,6 +136,10 @@ disabled_plugins = [
 
 [plugins."io.containerd.internal.v1.opt"]
   path = {quoted(config.root / "opt")}
+
+# NRI has one socket per machine, which belongs to the host's containerd.
+[plugins."io.containerd.nri.v1.nri"]
+  disable = true
 
 [plugins."io.containerd.grpc.v1.cri"]
   sandbox_image = {quoted(PAUSE_IMAGE)}

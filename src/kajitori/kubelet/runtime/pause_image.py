@@ -41,15 +41,19 @@ def _descriptor(media_type: str, content: bytes) -> dict[str, object]:
 
 
 def pause_archive(architecture: str) -> bytes:
+    return one_file_archive(PAUSE_IMAGE, "pause", pause_program(architecture), architecture, user="65535:65535")
+
+
+def one_file_archive(image: str, name: str, program: bytes, architecture: str, *, user: str) -> bytes:
     """An OCI image layout in a tar archive. It has the same bytes every time, and a name that containerd's import
     keeps."""
-    layer = _tar({"pause": pause_program(architecture)}, mode=0o755)
+    layer = _tar({name: program}, mode=0o755)
     packed = gzip.compress(layer, mtime=0)
     config = _json(
         {
             "architecture": architecture,
             "os": "linux",
-            "config": {"Entrypoint": ["/pause"], "User": "65535:65535"},
+            "config": {"Entrypoint": [f"/{name}"], "User": user},
             "rootfs": {"type": "layers", "diff_ids": [_digest(layer)]},
         }
     )
@@ -62,7 +66,7 @@ def pause_archive(architecture: str) -> bytes:
         }
     )
     named = _descriptor("manifest.v1+json", manifest) | {
-        "annotations": {"io.containerd.image.name": PAUSE_IMAGE, "org.opencontainers.image.ref.name": PAUSE_IMAGE},
+        "annotations": {"io.containerd.image.name": image, "org.opencontainers.image.ref.name": image},
         "platform": {"architecture": architecture, "os": "linux"},
     }
     blobs = {f"blobs/sha256/{_digest(b).removeprefix('sha256:')}": b for b in (packed, config, manifest)}

@@ -1,0 +1,26 @@
+"""The command that installs a package on this Linux distribution."""
+
+import platform
+
+_FEDORA_NAMES = {
+    "iproute2": "iproute",
+    "iptables": "iptables-nft",
+    "etcd-server": "etcd",
+    "debian-archive-keyring": "debian-keyring",
+    "apparmor": "apparmor-parser",
+}
+
+
+def install_command(package: str, *, again: bool = False) -> str:
+    """`package` is Debian's name, which Ubuntu shares. With `again`, the command reinstalls it."""
+    try:
+        release = platform.freedesktop_os_release()
+    except OSError:
+        release = {}
+    family = {release.get("ID", "debian"), *release.get("ID_LIKE", "").split()}
+    if family & {"debian", "ubuntu"}:
+        return f"apt-get install {'--reinstall ' if again else ''}{package}"
+    verb = "reinstall" if again else "install"
+    if family & {"fedora", "rhel"}:
+        return f"dnf {verb} {_FEDORA_NAMES.get(package, package)}"
+    return f"{verb} your distribution's package for {package}"

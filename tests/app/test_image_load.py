@@ -1,0 +1,85 @@
+"""`image load` with a fake `ctr`: pipes, containerd 2, and archives that lack platforms."""
+
+import io
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from kajitori.app.image import load
+from kajitori.app.layout import Layout, NodeLayout
+from kajitori.app.record import ClusterRecord, write_record
+from kajitori.cli.interface import CommandError
+from kajitori.kubelet.runtime.ctr import ctr_command, major_version
+
+CTR = """#!/bin/sh
+case "$*" in
+--version) echo "ctr github.com/containerd/containerd/v2 $CTR_VERSION" ;;
+*--all-platforms*) [ -z "$ONE_PLATFORM" ] || { echo 'ctr: content digest sha256:1: not found' >&2; exit 1; } ;;
+esac
+case "$*" in *"import --local"*) echo "unpacking $(cat) (sha256:2)...done" ;; esac
+"""
+
+
+@pytest.fixture(autouse=True)
+def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Two nodes with containerd 2. An archive's content is the name of its image."""
+    (tmp_path / "ctr").write_text(CTR)
+    (tmp_path / "ctr").chmod(0o755)
+    (tmp_path / "containerd.sock").touch()
+    write_record(Layout(tmp_path), ClusterRecord(nodes=2))
+    monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
+    monkeypatch.setenv("CTR_VERSION", "v2.1.9")
+    monkeypatch.setattr(load, "is_running", lambda layout: True)
+    monkeypatch.setattr(Layout, "node", lambda self, name: NodeLayout(tmp_path, tmp_path))
+    major_version.cache_clear()
+    yield
+    major_version.cache_clear()
+
+
+def pipe(content: bytes) -> io.TextIOWrapper:
+    reader, writer = os.pipe()
+    os.write(writer, content)
+    os.close(writer)
+    return os.fdopen(reader)
+
+
+@pytest.mark.parametrize("name", ["-", "/dev/fd/{}"])
+def test_a_pipe_reaches_every_node(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], name: str
+) -> None:
+    with pipe(b"web:1") as source:
+        monkeypatch.setattr("sys.stdin", source)
+        load.load_images(tmp_path, [Path(name.format(source.fileno()))])
+    assert capsys.readouterr().err == "node-1: loaded web:1\nnode-2: loaded web:1\n"
+
+
+def test_an_empty_pipe_is_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with pipe(b"") as source:
+        monkeypatch.setattr("sys.stdin", source)
+        with pytest.raises(CommandError, match="standard input is empty"):
+            load.load_images(tmp_path, [Path("-")])
+
+
+def test_an_index_may_list_platforms_that_the_archive_lacks(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("ONE_PLATFORM", "1")
+    (tmp_path / "web.tar").write_text("web:1")
+    load.load_images(tmp_path, [tmp_path / "web.tar"])
+    assert "node-2: loaded web:1" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("version", "options"), [("1.6.20~ds1", []), ("v2.1.9", ["--local"])])
+def test_exports_of_containerd_2_avoid_the_transfer_service(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, version: str, options: list[str]
+) -> None:
+    monkeypatch.setenv("CTR_VERSION", version)
+    command = ctr_command(tmp_path / "containerd.sock", ("images", "export", "-", "web:1"))
+    assert command[5:] == ["images", "export", *options, "-", "web:1"]
+
+
+def test_imports_unpack_for_the_snapshotter_of_the_node(tmp_path: Path) -> None:
+    (tmp_path / "snapshotter").write_text("native")
+    assert ctr_command(tmp_path / "containerd.sock", ("images", "import", "-"))[-3:] == ["--snapshotter", "native", "-"]
