@@ -15,6 +15,7 @@ from kajitori.network.command import nft, run
 from kajitori.network.dropping_chains import HOOKS, DroppingChain, dropping_chains, legacy_families
 from kajitori.network.errors import CommandFailed, CommandMissing
 from kajitori.network.family import IPV4, IPFamily, family_of
+from kajitori.network.firewalld import close_firewalld, is_firewalld, open_firewalld
 from kajitori.network.layout import (
     POD_BRIDGE,
     VXLAN_DEVICE,
@@ -85,7 +86,15 @@ async def open_firewall(network: ClusterNetwork, machines: Collection[str] | Non
     Without `machines`, because they are not known yet, present rules stay. A firewall that cannot be changed is
     reported, not fatal: other rules may let us pass.
     """
-    for hook, chain in await dropping_chains():
+    dropping = await dropping_chains()
+    if any(is_firewalld(chain) for _, chain in dropping):
+        try:
+            if await open_firewalld(network, machines):
+                logger.info("added the cluster's networks to firewalld's zone trusted")
+            dropping = [(hook, chain) for hook, chain in dropping if not is_firewalld(chain)]
+        except CommandFailed as error:
+            logger.warning("firewalld did not trust the cluster's networks: %s", error)
+    for hook, chain in dropping:
         if not (families := chain.families(network)):
             continue
         where = f"{chain.family} {chain.table} {chain.name}"
@@ -154,6 +163,7 @@ def find_openings(listing: Iterable[Mapping[str, Any]]) -> list[tuple[str, str, 
 
 async def close_firewall() -> None:
     """Remove the rules that `open_firewall` inserted, even where the chain's policy has been changed since."""
+    await close_firewalld()
     listing = json.loads(await run("nft", "-json", "-a", "list", "ruleset"))["nftables"]
     openings = find_openings(listing)
     await nft(

@@ -1,0 +1,38 @@
+"""The cluster's entries in firewalld's zone `trusted`."""
+
+import asyncio
+from pathlib import Path
+
+import pytest
+
+from kajitori.network import firewalld
+from kajitori.network.layout import POD_BRIDGE, ClusterNetwork
+
+NETWORK = ClusterNetwork()
+
+
+def test_entries_follow_the_machines_and_those_of_the_administrator_stay(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    zone, record = {"interface": set[str](), "source": {"192.0.2.1"}}, tmp_path / "record"
+
+    async def firewall_cmd(_program: str, _zone: str, *options: str) -> str:
+        for option in set(options) - {"--list-all"}:
+            verb, kind, value = option.removeprefix("--").replace("-", "=", 1).split("=")
+            (zone[kind].add if verb == "add" else zone[kind].remove)(value)
+        return "".join(f"  {kind}s: {' '.join(values)}\n" for kind, values in zone.items())
+
+    def keep(*machines: str) -> bool:
+        return asyncio.run(firewalld.open_firewalld(NETWORK, machines, record))
+
+    monkeypatch.setattr(firewalld, "run", firewall_cmd)
+    assert keep()
+    assert not keep()
+    assert zone == {"interface": {POD_BRIDGE, NETWORK.bridge}, "source": {"192.0.2.1"}}
+    assert keep("192.0.2.1", "192.0.2.2")
+    assert {"192.0.2.2", *NETWORK.pod_cidrs} <= zone["source"]
+    assert keep("192.0.2.1")
+    assert "192.0.2.2" not in zone["source"]
+    asyncio.run(firewalld.close_firewalld(record))
+    assert zone == {"interface": set(), "source": {"192.0.2.1"}}
+    assert not record.exists()
