@@ -8,7 +8,7 @@ import pytest
 
 from kajitori.app import service_unit
 from kajitori.app.layout import Layout
-from kajitori.app.service_unit import Service, unit_text
+from kajitori.app.service_unit import Service, environment_text, unit_text
 from kajitori.app.supervisor.progress import Event, ServiceReporter
 from kajitori.cli.interface import CommandError
 
@@ -53,6 +53,23 @@ def test_a_service_that_does_not_start_is_told_with_its_last_words(tmp_path: Pat
     log.write_text("E supervisor: apiserver did not become ready\n")
     with pytest.raises(CommandError, match=r"apiserver did not become ready.*journalctl -u kajitori-"):
         service.start()
+
+
+def test_the_service_gets_the_proxy_of_the_shell_from_a_private_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("https_proxy", "http://user:secret@proxy.example")
+    service, _ = _service(tmp_path)
+    service.remember_environment()
+    layout = Layout(tmp_path / "data")
+    assert 'https_proxy="http://user:secret@proxy.example"\n' in layout.service_environment.read_text()
+    assert not layout.service_environment.stat().st_mode & 0o077
+    assert f"EnvironmentFile=-{layout.service_environment}\n" in unit_text(layout)
+    assert layout.owns(layout.service_environment.name)
+
+
+def test_only_known_variables_are_passed_on_and_they_stay_text() -> None:
+    assert environment_text({"PATH": '/a"$b', "TOKEN": "secret"}) == 'PATH="/a\\"\\$b"\n'
 
 
 def test_only_the_usual_data_directory_has_the_plain_name(tmp_path: Path) -> None:

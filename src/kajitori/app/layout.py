@@ -79,6 +79,11 @@ class Layout:
         return self.root / "supervisor.pid"
 
     @property
+    def service_environment(self) -> Path:
+        """Environment variables for the systemd service."""
+        return self.root / "supervisor.env"
+
+    @property
     def kubeconfig(self) -> Path:
         return self.root / "kubeconfig"
 

@@ -6,9 +6,10 @@ The service runs `kajitori up`, whose supervisor then reports to systemd. Contai
 
 import hashlib
 import os
+import re
 import subprocess
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 from kajitori.app.failure import about_file, last_words
@@ -22,6 +23,9 @@ BOOTED = Path("/run/systemd/system")
 WITHIN_SERVICE = "KAJITORI_SERVICE"
 """The unit sets this variable for its own command, which therefore starts the cluster itself."""
 USUAL = Path("/var/lib/kajitori")
+_PROXIES = ("http_proxy", "https_proxy", "no_proxy")
+_INHERITED = ("PATH", "SSL_CERT_FILE", "SSL_CERT_DIR", *_PROXIES, *map(str.upper, _PROXIES))
+"""The variables of `up --service` that the service gets: systemd passes on none by itself."""
 
 _TEXT = """\
 [Unit]
@@ -33,6 +37,7 @@ RequiresMountsFor={mount}
 [Service]
 Type=notify
 Environment={variable}=1
+EnvironmentFile=-{environment}
 ExecStart={command}
 # Containers go on while the cluster's own processes start again; `kajitori down` ends them too.
 KillMode=process
@@ -84,6 +89,14 @@ class Service:
         if os.geteuid() != 0:
             raise CommandError("--service: only root may install a service: run `sudo kajitori up --service`")
 
+    def remember_environment(self) -> None:
+        """Save this process's `_INHERITED` variables for the service. Proxy URLs may hold passwords, so they are not in
+        the unit, which all users can read. Raises CommandError."""
+        try:
+            replace_file(self._layout.service_environment, environment_text(os.environ).encode())
+        except OSError as error:
+            raise CommandError(about_file(error, self._layout.service_environment)) from error
+
     def start(self) -> None:
         """Install the service, let systemd start it now and with the machine, and wait until the cluster answers.
         Raises CommandError."""
@@ -115,7 +128,20 @@ class Service:
 def unit_text(layout: Layout) -> str:
     command = (sys.executable, "-m", "kajitori", "up", "--data-dir", str(layout.root))
     where = _escaped(str(layout.root))
-    return _TEXT.format(where=where, mount=_quoted(str(layout.root)), variable=WITHIN_SERVICE, command=_line(command))
+    environment = re.sub(r"[][*?\\]", r"\\\g<0>", str(layout.service_environment)).replace("%", "%%")  # it is a glob
+    return _TEXT.format(
+        where=where,
+        environment=environment,
+        mount=_quoted(str(layout.root)),
+        variable=WITHIN_SERVICE,
+        command=_line(command),
+    )
+
+
+def environment_text(variables: Mapping[str, str]) -> str:
+    """The content of an `EnvironmentFile` (systemd.exec(5))."""
+    values = {name: re.sub(r'["\\`$]', r"\\\g<0>", variables[name]) for name in _INHERITED if name in variables}
+    return "".join(f'{name}="{value}"\n' for name, value in values.items())
 
 
 def _line(command: Sequence[str]) -> str:

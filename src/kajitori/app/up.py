@@ -120,6 +120,8 @@ def start(layout: Layout, record: ClusterRecord, *, detach: bool, wait: bool, se
     starts it. Raises CommandError."""
     unit, within_service = Service(layout), os.environ.pop(WITHIN_SERVICE, "")
     if not within_service and (service or unit.installed):
+        if service:
+            unit.remember_environment()
         unit.start()
         click.echo(f"{unit.name} runs the cluster; kubeconfig: {layout.kubeconfig}", err=True)
         return

@@ -64,23 +64,20 @@ def test_it_reports_when_all_parts_are_ready_and_ends_with_them(tmp_path: Path) 
     assert not layout.supervisor_pid.exists()
 
 
-def test_only_the_first_start_of_a_cluster_is_given_up_for_its_slowness(tmp_path: Path) -> None:
-    """Later, a server may wait for its disk or for other servers."""
+def test_a_slow_first_start_is_reported_and_continues(tmp_path: Path) -> None:
     layout = Layout(tmp_path)
     layout.logs.mkdir()
     write_record(layout, ClusterRecord(nodes=0))
-    for is_first in (True, False):
-        reader, writer = os.pipe()
-        command = [sys.executable, "-c", WITH_SLOW_PARTS, str(tmp_path)]
-        with subprocess.Popen(command, pass_fds=(writer,), env=os.environ | {NOTIFY: str(writer)}) as program:
-            os.close(writer)
-            with os.fdopen(reader) as reports:
-                told = reports.readline()
-                assert told.startswith("failed apiserver did not become ready within 0 s")
-                assert ("go on starting in the background" in told) != is_first
-                if not is_first:
-                    program.terminate()
-        assert program.returncode == is_first
+    reader, writer = os.pipe()
+    command = [sys.executable, "-c", WITH_SLOW_PARTS, str(tmp_path)]
+    with subprocess.Popen(command, pass_fds=(writer,), env=os.environ | {NOTIFY: str(writer)}) as program:
+        os.close(writer)
+        with os.fdopen(reader) as reports:
+            told = reports.readline()
+            program.terminate()
+    assert told.startswith("failed apiserver did not become ready within 0 s")
+    assert "in the background" in told
+    assert program.returncode == 0
 
 
 def test_a_server_whose_etcd_cannot_start_says_so_at_once(tmp_path: Path) -> None:

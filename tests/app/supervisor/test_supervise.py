@@ -41,8 +41,6 @@ class _Harness:
         monkeypatch: pytest.MonkeyPatch,
         programs: dict[str, str],
         ready_within_s: float = 60.0,
-        *,
-        ends_slow: bool = True,
     ) -> None:
         self.layout = Layout(root)
         self.reader, writer = os.pipe()
@@ -53,7 +51,7 @@ class _Harness:
         )
         monkeypatch.setattr(supervise, "command_of", lambda part, layout: [sys.executable, "-c", part.arguments[0]])
         monkeypatch.setattr(supervise, "Backoff", lambda **_: Backoff(initial_s=0.01, max_s=0.01))
-        patience = Patience(frozenset(programs), ready_within_s, ends_slow=ends_slow)
+        patience = Patience(frozenset(programs), ready_within_s)
         self.supervisor = Supervisor(self.layout, ClusterRecord(), PipeReporter(writer), patience)
 
     async def reports(self, wanted: str) -> None:
@@ -182,15 +180,6 @@ def test_it_gives_up_on_a_part_that_keeps_dying_and_says_why(tmp_path: Path, mon
         os.kill(int(harness.state("a")["pid"]), 0)
 
 
-def test_it_gives_up_when_the_time_is_over(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    harness = _Harness(tmp_path, monkeypatch, {"b": "import signal; signal.pause()"}, ready_within_s=0.3)
-    harness.layout.log("b").parent.mkdir()
-    harness.layout.log("b").write_text("W kubelet: image pause:1 is missing\n")
-    _run(harness)
-    assert "b did not become ready within 0 s" in harness.supervisor.failure
-    assert "image pause:1 is missing" in harness.supervisor.failure
-
-
 def test_a_killed_part_that_said_nothing_is_described_by_its_signal(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -231,11 +220,13 @@ def test_a_cluster_that_ran_before_goes_on_starting_when_the_time_is_over(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     programs = {"b": "import signal; signal.pause()"}
-    harness = _Harness(tmp_path, monkeypatch, programs, ready_within_s=0.1, ends_slow=False)
+    harness = _Harness(tmp_path, monkeypatch, programs, ready_within_s=0.1)
+    harness.layout.log("b").parent.mkdir()
+    harness.layout.log("b").write_text("W kubelet: image pause:1 is missing\n")
 
     async def scenario() -> None:
         running = asyncio.ensure_future(harness.supervisor.run())
-        await harness.reports("b did not become ready within 0 s; all parts go on starting in the background")
+        await harness.reports("image pause:1 is missing; all parts go on starting in the background")
         os.kill(int(harness.state("b")["pid"]), 0)
         harness.supervisor.stop()
         await running

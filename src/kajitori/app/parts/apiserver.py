@@ -20,7 +20,6 @@ from kajitori.app.components import component_checks
 from kajitori.app.etcd.member import store_url
 from kajitori.app.flags import Flags
 from kajitori.app.layout import Layout
-from kajitori.app.open_files import open_as_many_files_as_allowed
 from kajitori.app.parts.encrypted_store import encrypted_storage
 from kajitori.app.parts.reloads import Reloads
 from kajitori.app.parts.server_place import place_of
@@ -49,7 +48,6 @@ LEASES_S = 3.0
 
 async def run_apiserver(options: PartOptions, stopping: asyncio.Event) -> None:
     """Serve until `stopping` is set, then finish the requests that are under way."""
-    open_as_many_files_as_allowed()
     layout = Layout(options.data_dir)
     record = require_record(layout)
     arguments = options_of(layout, record.apiserver, options.apiserver)

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 
 from kajitori.app.failure import about_file, one_line
 from kajitori.app.layout import Layout
+from kajitori.app.open_files import open_as_many_files_as_allowed
 from kajitori.app.readiness import die_with_parent
 from kajitori.app.record import require_record
 from kajitori.cli.interface import CommandError, PartOptions
@@ -31,6 +32,7 @@ def run_part(part: str, options: PartOptions) -> None:
         if write_configuration(options):
             return
     die_with_parent()
+    open_as_many_files_as_allowed()
     layout = Layout(options.data_dir)
     if not options.elsewhere:
         require_record(layout)

@@ -18,10 +18,12 @@ from pathlib import Path
 from kajitori.app.failure import one_line
 from kajitori.app.layout import Layout
 from kajitori.app.locks import lock_data_dir, lock_host
-from kajitori.app.processes import NOTIFY, READ_AGAIN, RENEW_NOW, noted_parts, parts_of
+from kajitori.app.open_files import open_as_many_files_as_allowed
+from kajitori.app.processes import NOTIFY, READ_AGAIN, RENEW_NOW, parts_of
 from kajitori.app.record import require_record
 from kajitori.app.supervisor.progress import Event, PipeReporter, Reporter, ServiceReporter, Silent, TerminalReporter
 from kajitori.app.supervisor.supervise import Patience, Supervisor
+from kajitori.app.supervisor.systemd import enter_own_scope, machine_is_stopping
 from kajitori.cli.interface import CommandError
 from kajitori.kit import log
 from kajitori.kit.files import replace_file
@@ -67,15 +69,15 @@ def _run(layout: Layout, report: Reporter, options: argparse.Namespace) -> str:
         lock_host(layout)
     replace_file(layout.supervisor_pid, str(os.getpid()).encode())
     awaited = {part.name for part in parts_of(record)} if options.wait else {"apiserver", "etcd"}
-    # Later starts wait for a slow disk, or for a majority of the other servers, as long as that takes.
-    is_first = not options.adopting and not noted_parts(layout)
-    supervisor = Supervisor(layout, record, report, Patience(frozenset(awaited), ends_slow=is_first))
+    supervisor = Supervisor(layout, record, report, Patience(frozenset(awaited)))
     try:
         asyncio.run(_supervise(supervisor, layout))
     finally:
         layout.supervisor_pid.unlink(missing_ok=True)
         os.close(held)
-    if options.foreground or (supervisor.failure and not (options.adopting or options.service)):
+    if record.nodes and machine_is_stopping():
+        subprocess.run([sys.executable, "-m", "kajitori.app.nodes.power_off", str(layout.root)], check=False)
+    elif options.foreground or (supervisor.failure and not (options.adopting or options.service)):
         # Stop what would otherwise keep running without a supervisor: containers, their containerd, Envoy.
         subprocess.run([sys.executable, "-m", "kajitori", "down", "--data-dir", str(layout.root)], check=False)
     return supervisor.failure
@@ -97,9 +99,12 @@ def main() -> None:
     options = parser.parse_args()
     layout = Layout(options.data_dir)
     _outlive_pods()
+    open_as_many_files_as_allowed()
     report = _reporter(layout, foreground=options.foreground, service=options.service)
     try:
         log.configure(file=layout.log("supervisor"))
+        if not (options.foreground or options.service):
+            enter_own_scope(layout.root)
         failure = _run(layout, report, options)
     except (CommandError, OSError) as error:
         failure = str(error) if isinstance(error, CommandError) else one_line(error)

@@ -46,11 +46,9 @@ class Patience:
     parts: frozenset[str]
     """The parts that must become ready."""
     ready_within_s: float = 240.0
-    """kubeadm waits as long. A start with a tenth of a core takes more than two minutes."""
+    """After this time `up` reports a failure, but the parts continue to start: the machine may just be slow."""
     deaths_max: int = 5
     """The number of times that a part may end without ever having been ready."""
-    ends_slow: bool = True
-    """Whether a cluster that takes longer is stopped. One that ran before is needed, however slow the machine is."""
 
 
 class Supervisor:
@@ -155,11 +153,8 @@ class Supervisor:
             last = last_words(self._layout.log(waiting[0]))
             why = f"{', '.join(waiting)} did not become ready within {self._patience.ready_within_s:.0f} s"
             why += f"; the last line of {self._layout.log(waiting[0])}: {last}" if last else ""
-            if self._patience.ends_slow:
-                self._give_up(why)
-            else:
-                logger.warning("%s; waiting on", why)
-                self._report(Event.FAILED, f"{why}; all parts go on starting in the background: see `kajitori status`")
+            logger.warning("%s; waiting on", why)
+            self._report(Event.FAILED, f"{why}; all parts go on starting in the background: see `kajitori status`")
 
     def _give_up(self, why: str) -> None:
         self.failure = self.failure or why

@@ -23,7 +23,6 @@ from kajitori.app.access import access_of
 from kajitori.app.failure import one_line
 from kajitori.app.known_servers import KnownServers, read_servers, write_servers
 from kajitori.app.layout import Layout
-from kajitori.app.open_files import open_as_many_files_as_allowed
 from kajitori.app.readiness import notify_ready
 from kajitori.app.record import SWITCH_PORT, require_record
 from kajitori.app.services import run_until
@@ -237,7 +236,6 @@ class ServerSwitch:
 
 async def run_switch(options: PartOptions, stopping: asyncio.Event) -> None:
     """Serve until `stopping` is set. Raises CommandError."""
-    open_as_many_files_as_allowed()
     layout = Layout(options.data_dir)
     record = require_record(layout)
     clock = SystemClock()
