@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app import doctor
+from kajitori.app import doctor, kernel_checks
 from kajitori.app.layout import Layout
 from kajitori.app.record import ClusterRecord, write_record
 from kajitori.network.dropping_chains import DroppingChain
@@ -80,7 +80,7 @@ def test_the_diagnosis_is_a_line_and_a_remedy_for_each(
 
 
 def test_an_old_kernel_is_told_and_keeps_nothing_from_running() -> None:
-    old, new = doctor._kernel("5.10.0-33-amd64"), doctor._kernel("6.1.0-41-amd64")
+    old, new = kernel_checks.version("5.10.0-33-amd64"), kernel_checks.version("6.1.0-41-amd64")
     assert (old.found, bool(old.remedy), old.fatal) == ("5.10.0-33-amd64 is older than 5.13", True, False)
     assert not new.remedy
 

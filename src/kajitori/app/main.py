@@ -1,11 +1,11 @@
 """The console script: connects the commands with their implementations, each of which imports only what it needs."""
 
 import gc
+import os
 import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from kajitori.cli import main as cli
 from kajitori.cli.interface import JoinOptions, PartOptions, UpOptions
 
 
@@ -141,5 +141,23 @@ class Kajitori:
         load_images(data_dir, archives)
 
 
+_OTHER_SYSTEMS = {
+    "darwin": "on macOS, run it in a Linux virtual machine (Lima, Multipass) or in a Linux container",
+    "win32": "on Windows, run it in WSL 2 (`wsl --install`) or in a Linux container",
+}
+
+
+def _find_system_programs() -> None:
+    """`su` and cron give root a PATH without the directories of nft, iptables and runc."""
+    present = os.environ.get("PATH", os.defpath).split(os.pathsep)
+    os.environ["PATH"] = os.pathsep.join([*present, *(each for each in ("/usr/sbin", "/sbin") if each not in present)])
+
+
 def main() -> None:
+    if (system := sys.platform) != "linux":
+        sys.exit(f"kajitori: Linux is required; {_OTHER_SYSTEMS.get(system, 'run it in a Linux virtual machine')}")
+    if os.geteuid() == 0:
+        _find_system_programs()
+    from kajitori.cli import main as cli  # only now: it imports modules that exist on Linux only
+
     sys.exit(cli.run(Kajitori()))
