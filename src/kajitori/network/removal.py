@@ -189,3 +189,8 @@ def _remove_cni_results() -> None:
     for directory in RESULTS:
         for path in directory.glob(f"{CNI_NETWORK}-*"):
             path.unlink(missing_ok=True)
+        # All runtimes use this name for a pod's loopback. Ours have the node agent's annotations.
+        for path in directory.glob("cni-loopback-*"):
+            with contextlib.suppress(FileNotFoundError):
+                if b'"io.kajitori.' in path.read_bytes():
+                    path.unlink()

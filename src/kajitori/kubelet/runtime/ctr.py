@@ -22,7 +22,7 @@ def major_version(program: str) -> int:
 
 def ctr_command(socket: Path, arguments: Sequence[str]) -> list[str]:
     verb, options = tuple(arguments[:2]), []
-    # By default, ctr 2 uses the transfer service. Its export may exit with 0 before the archive is complete.
+    # ctr 2 defaults to the transfer service, whose export may exit with 0 before the archive is complete.
     if verb in (("images", "import"), ("images", "export")) and major_version("ctr") >= 2:
         options.append("--local")
     # ctr unpacks for overlayfs unless it is told otherwise.
