@@ -12,11 +12,12 @@ import tomllib
 from collections.abc import Callable
 from pathlib import Path
 
+from kajitori.app.image.mirrors import KEYRING, host_sources
+
 REPOSITORY = Path(__file__).resolve().parents[2]
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "kajitori" / "vm"
 _RECIPE = Path(__file__).with_name("base.sh")
 _PACKAGES = REPOSITORY / "requirements" / "debian.sh"
-_KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 _WHEEL_PLATFORMS = ("manylinux2014_x86_64", *(f"manylinux_2_{minor}_x86_64" for minor in range(17, 42)))
 
 
@@ -28,10 +29,9 @@ def debian_mirror() -> str:
     """The Debian mirror of the host's apt configuration, unless KAJITORI_VM_MIRROR names one."""
     if chosen := os.environ.get("KAJITORI_VM_MIRROR"):
         return chosen
-    command = ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian", "Label: Debian"]
-    if shutil.which("apt-get") and (found := subprocess.run(command, capture_output=True, text=True).stdout.split()):
-        return found[0]
-    raise VmError("apt knows no Debian mirror: run `apt-get update`, or set KAJITORI_VM_MIRROR to a mirror's URL")
+    if sources := host_sources("testing"):
+        return sources[0].split()[1]
+    raise VmError("the apt configuration has no Debian mirror: set KAJITORI_VM_MIRROR to a mirror's URL")
 
 
 def _apt_options(directory: Path) -> Path:
@@ -71,7 +71,7 @@ def containerd_2() -> Path:
             "mmdebstrap",
             "--variant=extract",
             f"--aptopt={_apt_options(directory)}",
-            f"--keyring={_KEYRING}",
+            f"--keyring={KEYRING}",
             "--include=containerd,runc",
             "testing",
             tree,

@@ -13,13 +13,13 @@ import click
 
 from kajitori.app import kernel_checks
 from kajitori.app.finding import Finding
+from kajitori.app.image.mirrors import KEYRING
 from kajitori.app.layout import Layout
 from kajitori.app.record import ETCD, read_record
 from kajitori.cli.interface import CommandError
 from kajitori.kit.distribution import install_command
 
 CNI_FOLDERS = (Path("/usr/lib/cni"), Path("/opt/cni/bin"), Path("/usr/libexec/cni"))
-DEBIAN_KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
 CNI_PLUGINS = ("bridge", "host-local", "loopback", "portmap")
 DISK_FREE_MIN = 2 << 30
 # The oldest versions with the interfaces in use: CRI v1, and `nft` that reads only the requested tables.
@@ -95,7 +95,7 @@ def _which(program: str) -> str | None:
 
 
 def _image_builder() -> Finding:
-    needs = {"mmdebstrap": bool(_which("mmdebstrap")), "debian-archive-keyring": DEBIAN_KEYRING.exists()}
+    needs = {"mmdebstrap": bool(_which("mmdebstrap")), "debian-archive-keyring": KEYRING.exists()}
     if missing := [package for package, is_there in needs.items() if not is_there]:
         commands = "; ".join(map(install_command, missing))
         return Finding(
