@@ -13,11 +13,13 @@ from cryptography import x509
 from kajitori.apiserver.authn.rotation import STORE_AUTHORITY, Rotation
 from kajitori.apiserver.bootstrap.presence import lease_name
 from kajitori.app.etcd import membership, trust
+from kajitori.app.etcd.cluster import refuse_superseded
 from kajitori.app.etcd.member import known_members, permit_birth, remember_members, store_url
 from kajitori.app.etcd.move import forget_servers
 from kajitori.app.etcd.process import command, read_record
 from kajitori.app.etcd.upkeep import UNBORN_MAX_S, Upkeep
 from kajitori.app.etcd.versions import refuse_incompatible
+from kajitori.app.known_servers import write_servers
 from kajitori.app.layout import Layout
 from kajitori.app.prepare import prepare
 from kajitori.app.record import ClusterRecord, require_record
@@ -274,3 +276,30 @@ def test_an_etcd_joins_only_a_cluster_of_its_version_or_the_one_before(
 ) -> None:
     with nullcontext() if joins else pytest.raises(CommandError, match="install their version"):
         refuse_incompatible(own, others)
+
+
+@pytest.mark.parametrize("is_restored", [False, True])
+def test_a_member_that_the_cluster_no_longer_has_does_not_start(
+    layout: Layout, monkeypatch: pytest.MonkeyPatch, is_restored: bool
+) -> None:
+    names = ["second", "node-1"]
+
+    class Cluster:
+        async def status(self, _: Member) -> MemberStatus:
+            return MemberStatus("")
+
+        async def members(self) -> list[Member]:
+            return [Member(1, name, (), ()) for name in names]
+
+    @asynccontextmanager
+    async def at(*_: object) -> AsyncIterator[Cluster]:
+        yield Cluster()
+
+    monkeypatch.setattr("kajitori.app.etcd.cluster.cluster_at", at)
+    (layout.etcd.data / "member").mkdir(parents=True)
+    write_servers(layout.servers, ["192.0.2.7:6443"])
+    remember_members(layout, [] if is_restored else ["192.0.2.7:2379"])
+    asyncio.run(refuse_superseded(layout, ALONE, SystemClock()))
+    names.remove("node-1")
+    with pytest.raises(CommandError, match=r"store rejoin 192\.0\.2\.7`"):
+        asyncio.run(refuse_superseded(layout, ALONE, SystemClock()))
