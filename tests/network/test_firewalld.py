@@ -16,7 +16,14 @@ def test_entries_follow_the_machines_and_those_of_the_administrator_stay(
 ) -> None:
     zone, record = {"interface": set[str](), "source": {"192.0.2.1"}}, tmp_path / "record"
 
-    async def firewall_cmd(_program: str, _zone: str, *options: str) -> str:
+    programs = []
+
+    async def firewall_cmd(program: str, _zone: str, *options: str) -> str:
+        programs.append(program)
+        if program == "nft":
+            return "".join(
+                f'iifname "{value}" jump filter_IN_trusted\n' for values in zone.values() for value in values
+            )
         for option in set(options) - {"--list-all"}:
             verb, kind, value = option.removeprefix("--").replace("-", "=", 1).split("=")
             (zone[kind].add if verb == "add" else zone[kind].remove)(value)
@@ -27,7 +34,9 @@ def test_entries_follow_the_machines_and_those_of_the_administrator_stay(
 
     monkeypatch.setattr(firewalld, "run", firewall_cmd)
     assert keep()
+    programs.clear()
     assert not keep()
+    assert programs == ["nft"], "firewall-cmd is too slow to run after every change"
     assert zone == {"interface": {POD_BRIDGE, NETWORK.bridge}, "source": {"192.0.2.1"}}
     assert keep("192.0.2.1", "192.0.2.2")
     assert {"192.0.2.2", *NETWORK.pod_cidrs} <= zone["source"]

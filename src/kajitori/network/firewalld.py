@@ -45,8 +45,12 @@ def parse_zone(listing: str) -> set[str]:
 
 async def open_firewalld(network: ClusterNetwork, machines: Collection[str] | None, record: Path = RECORD) -> bool:
     """Returns whether anything changed. Without `machines`, nothing is removed. Raises CommandFailed."""
-    wanted, present, own = wanted_entries(network, machines or ()), await _present(), _recorded(record)
-    missing, stale = wanted - present, set() if machines is None else own - wanted
+    wanted, own = wanted_entries(network, machines or ()), _recorded(record)
+    stale = set() if machines is None else own - wanted
+    if not stale and await _are_in_rules(wanted):
+        return False
+    present = await _present()
+    missing = wanted - present
     if missing:
         replace_file(record, json.dumps(sorted(own | missing)).encode())
         await _change("add", missing)
@@ -64,6 +68,13 @@ async def close_firewalld(record: Path = RECORD) -> None:
             present = set()
         await _change("remove", own & present)
     await asyncio.to_thread(record.unlink, missing_ok=True)
+
+
+async def _are_in_rules(entries: Collection[str]) -> bool:
+    """A cheap check: this runs after every change of the host's network, and firewall-cmd is slow."""
+    rules = await run("nft", "list", "table", "inet", "firewalld")
+    words = {word.strip('",') for line in rules.splitlines() if "trusted" in line for word in line.split()}
+    return all(entry.partition("=")[2] in words for entry in entries)
 
 
 async def _present() -> set[str]:
