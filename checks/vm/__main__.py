@@ -30,6 +30,7 @@ def _options() -> argparse.Namespace:
     parser.add_argument(
         "--cgroup-driver", choices=("cgroupfs", "systemd"), default="", help="the kubelet's cgroupDriver"
     )
+    parser.add_argument("--no-service", action="store_true", help="power off a detached cluster, not a service")
     parser.add_argument("--keep", action="store_true", help="keep the guest running after a failure, until Ctrl-C")
     return parser.parse_args()
 
@@ -63,7 +64,12 @@ def _round(options: argparse.Namespace) -> bool:
     units = [f"{name}.service" for name in ("docker", "firewalld") if getattr(options, name)]
     guest = Guest(base, directory, source, units)
     try:
-        checks = Suite(guest, containerd_2=options.containerd_2, cgroup_driver=options.cgroup_driver).checks()
+        checks = Suite(
+            guest,
+            containerd_2=options.containerd_2,
+            cgroup_driver=options.cgroup_driver,
+            service=not options.no_service,
+        ).checks()
         passed = _run_checks(checks)
         if not passed:
             with contextlib.suppress(VmError):

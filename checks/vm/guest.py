@@ -70,7 +70,8 @@ class Guest:
         ]
         self._qemu = subprocess.Popen(command, stdin=subprocess.DEVNULL)
         self.until(
-            "systemctl is-system-running --wait | grep -E 'running|degraded' || systemctl is-active multi-user.target"
+            "systemctl is-system-running --wait | grep -E 'running|degraded' || systemctl is-active multi-user.target",
+            LIMIT_S,
         )
         # Longer time slices mean fewer of the context switches that are expensive to emulate.
         self.run("echo 30000000 > /sys/kernel/debug/sched/base_slice_ns || true")

@@ -41,12 +41,14 @@ def _apply(kind: str, name: str, spec: dict[str, object], version: str = "v1") -
 
 
 class Suite:
-    def __init__(self, guest: Guest, *, containerd_2: bool, cgroup_driver: str) -> None:
+    def __init__(self, guest: Guest, *, containerd_2: bool, cgroup_driver: str, service: bool) -> None:
         self._guest, self._run, self._until = guest, guest.run, guest.until
         self._containerd_2, self._cgroup_driver = containerd_2, cgroup_driver
+        self._service_takes_over = service
         self._before = ""
 
     def checks(self) -> dict[str, Callable[[], None]]:
+        handover = {"up --service takes over the running containers": self._handover}
         return {
             "Debian 13 boots with systemd, cgroup v2 and AppArmor": self._boot,
             "./run left no Debian service enabled": self._no_services,
@@ -60,7 +62,7 @@ class Suite:
             "CPU and memory limits, AppArmor": self._limits,
             "open-file limits": self._open_files,
             "the cluster outlives the login scope": self._end_of_login,
-            "up --service takes over the running containers": self._handover,
+            **(handover if self._service_takes_over else {}),
             "power-off stops containers without the 90 s wait": self._power_off,
             "pods return after a reboot, on containerd 2": self._reboot,
             "image load from a pipe, on containerd 2": lambda: self._load(f"<(cat {_ARCHIVE})"),
@@ -162,6 +164,8 @@ class Suite:
     def _reboot(self) -> None:
         self._guest.boot()
         _expect(self._run("cat /root/saved"), "saved")
+        if not self._service_takes_over:
+            self._start("kajitori")
         self._ingress()
         self._until("kubectl get nodes -o wide | grep -E 'containerd://v?2'")
 

@@ -12,6 +12,7 @@ logger = logging.getLogger("kajitori.supervisor")
 
 _MANAGER = ("org.freedesktop.systemd1", "/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager")
 _LIMIT_S = 30.0
+_STOP_LIMIT_S = 300
 _POLL_S = 0.01
 
 
@@ -29,7 +30,9 @@ def enter_own_scope(data_dir: Path) -> None:
         ("Description", "s", f"Kajitori, the Kubernetes cluster in {data_dir}"),
         ("Delegate", "b", "true"),
         ("TasksMax", "t", str(2**64 - 1)),
-        ("After", "as", "1", "network.target"),
+        # A shutdown stops units in reverse order, so containers are stopped while disks and the network still work.
+        ("After", "as", "3", "basic.target", "remote-fs.target", "network.target"),
+        ("TimeoutStopUSec", "t", str(_STOP_LIMIT_S * 1_000_000)),
         ("CollectMode", "s", "inactive-or-failed"),
     )
     words = (str(len(properties)), *(word for each in properties for word in each), "0")
