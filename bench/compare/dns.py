@@ -3,7 +3,8 @@
     ./run compare dns [--seed N] [--cases N] [--coredns PROGRAM]
 
 Both servers listen on loopback, watch the same API server, and forward only to mock resolvers. Two responses agree if
-they have the same response code, the same answer records, and the same lowest TTL apart from time spent in a cache.
+they have the same response code, the same answer records and, on success, the same lowest TTL apart from time spent in
+a cache. Queries to which CoreDNS responds with another question, as it can after `rewrite continue`, are counted apart.
 """
 
 import argparse
@@ -15,6 +16,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+from collections import Counter
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -24,6 +26,7 @@ import dns.asyncquery
 import dns.exception
 import dns.flags
 import dns.message
+import dns.query
 import dns.rcode
 from bench.compare.dns_cases import SERVICES, Case, Query, generate
 from bench.compare.dns_resolvers import ADDRESS, resolver
@@ -82,7 +85,7 @@ async def ask(query: Query, port: int) -> Response:
     except (OSError, EOFError, dns.exception.DNSException) as error:
         return Response(type(error).__name__)
     records = {f"{each.name} {each.rdtype.name} {data}".lower() for each in response.answer for data in each}
-    ttl_s = min((each.ttl for each in response.answer), default=0)
+    ttl_s = min((each.ttl for each in response.answer), default=0) if not response.rcode() else 0
     return Response(dns.rcode.to_text(response.rcode()), tuple(sorted(records)), ttl_s)
 
 
@@ -129,20 +132,23 @@ async def ours(client: Client, case: Case) -> AsyncIterator[int]:
         await client.delete(CONFIG_MAP, COREDNS, NAMESPACE)
 
 
-async def differences(program: str, client: Client, case: Case) -> list[str]:
+async def differences(program: str, client: Client, case: Case, counts: Counter[str]) -> list[str]:
     found = []
     async with coredns(program, case) as their_port, ours(client, case) as our_port:
         for query in case.queries:
             theirs, own = await ask(query, their_port), await ask(query, our_port)
-            if not own.agrees(theirs):
+            is_invalid = theirs.rcode == dns.query.BadResponse.__name__ != own.rcode
+            outcome = "agree" if own.agrees(theirs) else "invalid" if is_invalid else "differ"
+            counts[outcome] += 1
+            if outcome == "differ":
                 found.append(f"{query}\n  CoreDNS:  {theirs}\n  Kajitori: {own}")
     return found
 
 
-async def compare(program: str, kubeconfig: Path, seed: int, cases: int) -> tuple[int, int]:
-    """The numbers of queries and of differences."""
+async def compare(program: str, kubeconfig: Path, seed: int, cases: int) -> Counter[str]:
+    """The numbers of responses that agree, that differ, and that are invalid from CoreDNS."""
     client = HttpClient(read_kubeconfig(kubeconfig), SystemClock())
-    asked = different = 0
+    counts: Counter[str] = Counter()
     async with contextlib.AsyncExitStack() as stack:
         stack.push_async_callback(client.close)
         resolvers = [await stack.enter_async_context(resolver(number)) for number in (1, 2, 3)]
@@ -150,13 +156,12 @@ async def compare(program: str, kubeconfig: Path, seed: int, cases: int) -> tupl
             await client.create(SERVICE, {"metadata": {"name": name, "namespace": "default"}, "spec": spec})
         for number in range(1, cases + 1):
             case = generate(Random(f"{seed}/{number}"), resolvers, str(kubeconfig))
-            found = await differences(program, client, case)
-            asked, different = asked + len(case.queries), different + len(found)
+            found = await differences(program, client, case, counts)
             if found:
                 print(f"case {number}:", case.files["Corefile"], *found[:_SHOWN_MAX], sep="\n", flush=True)
             if number % 20 == 0:
                 print(f"{number} of {cases} Corefiles", file=sys.stderr)
-    return asked, different
+    return counts
 
 
 def main(argv: list[str]) -> int:
@@ -175,7 +180,8 @@ def main(argv: list[str]) -> int:
     version = subprocess.run((program, "-version"), capture_output=True, text=True, check=True).stdout.split()[0]
     logging.getLogger("kajitori").setLevel(logging.ERROR)
     with Nursery() as nursery, nursery.cluster(nodes=0) as cluster:
-        asked, different = asyncio.run(compare(program, cluster.kubeconfig, arguments.seed, arguments.cases))
+        counts = asyncio.run(compare(program, cluster.kubeconfig, arguments.seed, arguments.cases))
     run = f"{arguments.cases} Corefiles, seed {arguments.seed}"
-    print(f"{asked - different:,} of {asked:,} responses agree with {version} ({run})")
-    return 1 if different else 0
+    print(f"{counts['agree']:,} of {counts['agree'] + counts['differ']:,} responses agree with {version} ({run})")
+    print(f"not compared: {counts['invalid']:,} responses in which CoreDNS changed the question")
+    return 1 if counts["differ"] else 0

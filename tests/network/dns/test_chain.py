@@ -100,6 +100,8 @@ def template(record: str, *options: str) -> str:
         ("hosts { 192.0.2.1 nas.test }", WEB, WEB_IP),
         ("hosts none home.test { 192.0.2.1 nas.home.test }", "x.test", HOST_IP),
         ("forward . /etc/resolv.conf { next NXDOMAIN }\nforward . OTHER", "gone.test", "203.0.113.2"),
+        ("forward test /etc/resolv.conf { next NXDOMAIN }\nforward org OTHER", "gone.test", "SERVFAIL"),
+        ("rewrite continue type AAAA A", "x.test AAAA", HOST_IP),
         ("forward . OTHER { force_tcp }", "x.test TXT", '"2-tcp"'),
         ("forward 192.0.2.0/23 OTHER", "1.3.0.192.in-addr.arpa TXT", '"2-udp"'),
         ("kubernetes cluster.local { fallthrough }", "x.shop.svc.cluster.local", HOST_IP),

@@ -171,6 +171,9 @@ class Chain:
             response = await self._ask(forward, lookup)
             if response[3] & 0xF not in forward.next_rcodes:
                 break
+        else:
+            if forward is not rules.forwards[-1]:  # `next` led to a rule that does not cover the name
+                return _failure("forward")
         limit_s = rules.caching.limit_s(lookup.name, is_success=has_answers(response))
         try:
             keep_s = min(lifetime_s(response), limit_s or 0)
