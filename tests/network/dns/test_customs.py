@@ -36,7 +36,7 @@ def test_a_corefile_has_blocks_words_and_comments() -> None:
 
 @pytest.mark.parametrize(
     "text",
-    ["\ufeffa, b {\r\n c d\r\n}\r\n", "a, b\n{\n c d\n}", "a,\nb { c d }", 'a, b {\n c "d" }', "a, b {\n c d#e\n}"],
+    ["\ufeffa, b {\r\n c d\r\n}\r\n", "a, b\r{\r c d\r}", "a,\nb { c d }", 'a, b {\n c "d" }', "a, b {\n c d#e\n}"],
 )
 def test_a_block_may_be_laid_out_in_many_ways(text: str) -> None:
     (block,) = parse(text)

@@ -32,7 +32,7 @@ class _Token(NamedTuple):
 
 def parse(text: str) -> tuple[Directive, ...]:
     """Raises SyntaxMistake."""
-    tokens = _tokens(text.removeprefix("\ufeff"))
+    tokens = _tokens(re.sub(r"\r\n?", "\n", text.removeprefix("\ufeff")))
     found = _block(tokens, 0)
     if tokens:
         raise SyntaxMistake(f"line {tokens[0].line}: this }} closes nothing")

@@ -40,7 +40,7 @@ def read_hosts(line: Line) -> Hosts:
     if line.words and ("/" in line.words[0] or line.has_file(line.words[0]) or not entries):
         try:
             entries[:0] = filter(
-                None, (text.partition("#")[0].split() for text in line.file(line.words[0]).split("\n"))
+                None, (text.partition("#")[0].split() for text in line.file(line.words[0]).splitlines())
             )
         except ValueError as missing:
             line.warn(str(missing))
