@@ -11,6 +11,7 @@ import argparse
 import asyncio
 import contextlib
 import logging
+import secrets
 import shutil
 import socket
 import subprocess
@@ -62,14 +63,14 @@ class Response:
 
 
 def free_port() -> int:
-    """A port that is free for both UDP and TCP."""
+    """A port that is free for both UDP and TCP, below the range from which the kernel gives ports to clients."""
     while True:
         with (
             socket.socket() as stream,
             socket.socket(type=socket.SOCK_DGRAM) as datagrams,
             contextlib.suppress(OSError),
         ):
-            stream.bind(("", 0))
+            stream.bind((ADDRESS, 20000 + secrets.randbelow(10000)))
             datagrams.bind(stream.getsockname())
             return int(stream.getsockname()[1])
 
