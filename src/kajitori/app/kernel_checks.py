@@ -68,7 +68,7 @@ def nftables() -> Finding:
         done = subprocess.run(
             ["nft", "--check", "-f", "-"], input=_RULES.format(family=family), capture_output=True, text=True
         )
-        if done.returncode:
+        if done.returncode and "Error: " in done.stderr:  # otherwise nft itself is broken, which another check reports
             why = done.stderr.partition("Error: ")[2].partition("\n")[0]
             if family == "ip6":
                 return Finding("nftables", f"IPv4 only ({why})", f"for IPv6 and dual-stack clusters, {remedy}")
