@@ -248,9 +248,15 @@ def test_the_ingress_reads_certificates_and_what_ingresses_name() -> None:
     assert may(verb="watch", selector="type=kubernetes.io/tls")
     assert not may(verb="list")
     assert not may("site")
-    annotations = {"nginx.ingress.kubernetes.io/auth-secret": "a/passwords"}
+    annotations = {
+        "kubernetes.io/ingress.class": "web",
+        "nginx.ingress.kubernetes.io/auth-secret": "a/passwords",
+        "example.com/not-a-secret": "other",
+    }
     metadata = {"name": "i", "namespace": "a", "annotations": annotations}
     ingress = objects.put(networking.INGRESS, {"metadata": metadata, "spec": {"tls": [{"secretName": "site"}]}})
+    assert not may("site") and not may("passwords"), "nobody serves the class"
+    objects.put(networking.INGRESS_CLASS, {"metadata": {"name": "web"}, "spec": {"controller": "kajitori.io/ingress"}})
     assert may("site") and may("passwords", "watch")
     assert not may("site", "delete") and not may("site", user="jane") and not may("other")
     objects.put(networking.INGRESS, {**ingress, "spec": {}})

@@ -1,18 +1,18 @@
 """Allows the Ingress server to read certificates and the Secrets that Ingresses name. RBAC cannot express this.
 
-Joined nodes serve Ingresses and Gateways with their own identity. They may read only Secrets that an Ingress or a
-Gateway names, and ConfigMaps with the authorities that a Gateway or a BackendTLSPolicy trusts. A Gateway of another
+Joined nodes serve Ingresses and Gateways with their own identity. They may read only the Secrets and ConfigMaps that
+a served Ingress, a Gateway or a BackendTLSPolicy names. A Gateway of another
 namespace counts only while a ReferenceGrant lets it refer to the object.
 """
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 
-from kajitori.api import networking
+from kajitori.api import ingresses, networking
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.grants import ReferenceGrants
 from kajitori.api.gateway.named import named_by
-from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of
+from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
 from kajitori.apiserver.authz.node import node_of
@@ -33,8 +33,10 @@ class IngressAuthorizer:
     def __init__(self, objects: Objects, registry: Registry) -> None:
         self._objects = objects
         self._registry = registry
-        self._named: dict[ObjectKey, frozenset[ObjectKey]] = {}
-        self._secrets: Counter[ObjectKey] = Counter()
+        self._named: dict[ObjectKey, tuple[str, frozenset[tuple[str, ObjectKey]]]] = {}
+        """The class of each Ingress, and the objects that it names."""
+        self._classes: dict[tuple[str, ObjectKey], Counter[str]] = {}
+        """The classes of the Ingresses that name an object."""
         self.stop = objects.subscribe(networking.INGRESS, self._changed)
 
     def authorize(self, asked: Attributes) -> tuple[Verdict, str]:
@@ -44,17 +46,23 @@ class IngressAuthorizer:
         if asked.verb not in _READS or asked.subresource:
             return Verdict.NO_OPINION, ""
         key, kind = ObjectKey(asked.namespace, asked.name), _KINDS[asked.resource]
-        if asked.name and asked.namespace and self._is_named_by_gateways(kind, key):
+        if (
+            asked.name
+            and asked.namespace
+            and (self._is_named_by_ingresses(kind, key) or self._is_named_by_gateways(kind, key))
+        ):
             return Verdict.ALLOW, ""
         if asked.resource != "secrets":
             return Verdict.NO_OPINION, ""
-        if (
-            (is_server and asked.field_selector == _CERTIFICATES)
-            or key in self._secrets
-            or key == networking.DEFAULT_CERTIFICATE
-        ):
+        if (is_server and asked.field_selector == _CERTIFICATES) or key == networking.DEFAULT_CERTIFICATE:
             return Verdict.ALLOW, ""
-        return Verdict.NO_OPINION, "no Ingress names this Secret"
+        return Verdict.NO_OPINION, "no Ingress that this cluster serves names this Secret"
+
+    def _is_named_by_ingresses(self, kind: str, key: ObjectKey) -> bool:
+        classes = self._classes.get((kind, key))
+        if not classes:
+            return False
+        return not ingresses.class_names(self._objects.cached_list(networking.INGRESS_CLASS)).isdisjoint(classes)
 
     def _is_named_by_gateways(self, kind: str, key: ObjectKey) -> bool:
         """This is looked up each time, because the Gateway API's kinds come and go; a node asks once for each object
@@ -75,19 +83,12 @@ class IngressAuthorizer:
 
     def _changed(self, event: str, ingress: Object) -> None:
         key = key_of(ingress)
-        self._secrets -= Counter(self._named.pop(key, ()))
-        if event != "DELETED" and (named := frozenset(secrets_of(ingress))):
-            self._named[key] = named
-            self._secrets += Counter(named)
-
-
-def secrets_of(ingress: Object) -> Iterator[ObjectKey]:
-    """The Secrets of an Ingress's certificates and of annotations such as `auth-secret`, whose value is a name with or
-    without the namespace."""
-    namespace = ingress["metadata"]["namespace"]
-    for entry in (ingress.get("spec") or {}).get("tls") or ():
-        if entry.get("secretName"):
-            yield ObjectKey(namespace, entry["secretName"])
-    for annotation, value in annotations_of(ingress).items():
-        if annotation.endswith("secret"):
-            yield ObjectKey(namespace, value.removeprefix(f"{namespace}/"))
+        class_name, named = self._named.pop(key, ("", frozenset()))
+        for one in named:
+            self._classes[one] -= Counter([class_name])
+            if not self._classes[one]:
+                del self._classes[one]
+        if event != "DELETED" and (named := frozenset(ingresses.named_by(ingress))):
+            self._named[key] = (class_name := ingresses.class_of(ingress)), named
+            for one in named:
+                self._classes.setdefault(one, Counter())[class_name] += 1
