@@ -379,7 +379,7 @@ def ask_each_host() -> None:
     seen = fetch("http://shop.test/headers", "-H", "X-Forwarded-For: 6.6.6.6", "-H", "X_Forwarded_For: 6.6.6.6")
     assert "6.6.6.6" not in seen
     assert "x-forwarded-for: 127.0.0.1" in seen.lower()
-    assert fetch("http://shop.test//headers").startswith("GET /headers "), "slashes are merged"
+    assert fetch("http://shop.test//headers").startswith("GET //headers "), "the path is passed on as it came"
 
 
 async def check_passthrough(backends: Backends) -> None:

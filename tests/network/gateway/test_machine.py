@@ -4,7 +4,7 @@ from typing import Any
 
 from tests.network.gateway.worlds import compiled, gateway, listener, route, world
 from tests.network.ingress.worlds import compiled as ingresses
-from tests.network.ingress.worlds import ingress
+from tests.network.ingress.worlds import ingress, of_rules
 
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.network.gateway.machine import Shared, share_ports
@@ -19,7 +19,7 @@ def shared(*gateways: Object, others: Any = (), **routes: Any) -> Shared:
 
 def sources(found: Shared) -> dict[str, int]:
     """The number of Envoy routes by host."""
-    return {host["name"]: len(host["routes"]) for host in found.resources.routes["virtual_hosts"]}
+    return {host["name"]: len(of_rules(host["routes"])) for host in found.resources.routes["virtual_hosts"]}
 
 
 def test_a_gateway_alone_is_served_there_whole() -> None:

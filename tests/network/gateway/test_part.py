@@ -13,10 +13,11 @@ from tests.network.gateway.worlds import POOL, conditions, gateway, grant, liste
 from tests.network.ingress.still_envoy import StillEnvoy, held, hosts, put_in_place
 from tests.network.ingress.worlds import compiled, key_pair, tls_secret
 
-from kajitori.api.core import NAMESPACE, SECRET
+from kajitori.api.core import EVENT, NAMESPACE, SECRET
 from kajitori.api.errors import Invalid, StatusError
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.definitions import GATEWAY_CLASS
+from kajitori.api.ingresses import CONTROLLER
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.api.networking import INGRESS, INGRESS_CLASS
 from kajitori.api.resource import Resource
@@ -28,7 +29,6 @@ from kajitori.network.gateway.envoy_listeners import LISTENER_PREFIX
 from kajitori.network.gateway.part import GatewayConfig, Gateways
 from kajitori.network.gateway.statuses import Wanted
 from kajitori.network.ingress.controller import IngressConfig, IngressController
-from kajitori.network.ingress.ingress_rules import CONTROLLER
 from kajitori.network.ingress.xds.conversation import CERTIFICATES, LISTENERS
 from kajitori.network.single_objects import SingleObjects
 from kajitori.testing.cluster import ControlPlane
@@ -251,3 +251,13 @@ def test_a_state_that_the_api_refuses_is_not_tried_again() -> None:
 
     assert asyncio.run(settled(Invalid("too many addresses")))
     assert not asyncio.run(settled(StatusError("the store does not answer")))
+
+
+def test_a_field_without_effect_gets_an_event(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def scenario(plane: ControlPlane, _: Link) -> None:
+        await make(plane, kinds.GATEWAY, gateway(HTTP, infrastructure={"labels": {"a": "b"}}))
+        (event,) = (await plane.client.list(EVENT, "default")).items
+        assert (event["involvedObject"]["kind"], event["reason"]) == ("Gateway", "FieldIgnored")
+        assert event["message"] == "spec.infrastructure.labels is ignored: no objects are created for a Gateway"
+
+    during(tmp_path, monkeypatch, scenario)

@@ -14,6 +14,7 @@ from tests.network.gateway.worlds import (
     told,
     world,
 )
+from tests.network.ingress.worlds import of_rules
 
 from kajitori.api.meta import Object
 from kajitori.network.gateway.model import World
@@ -24,7 +25,7 @@ HTTP = listener("http", "HTTP", 80)
 def hosts(seen: World) -> dict[str, list[Object]]:
     """The Envoy routes of the only route configuration, by host."""
     (found,) = compiled(seen).route_configurations.values()
-    return {host["name"]: host["routes"] for host in found["virtual_hosts"]}
+    return {host["name"]: of_rules(host["routes"]) for host in found["virtual_hosts"]}
 
 
 def only(rule: Object, **more: Any) -> Object:

@@ -35,9 +35,9 @@ def test_a_change_of_one_ingress_costs_no_work_on_others(monkeypatch: pytest.Mon
     read: list[str] = []
     read_ingress = compiler.read_ingress
 
-    def counted(found: Object) -> Any:
+    def counted(found: Object, *more: Any) -> Any:
         read.append(found["metadata"]["name"])
-        return read_ingress(found)
+        return read_ingress(found, *more)
 
     monkeypatch.setattr(compiler, "read_ingress", counted)
     good = [ingress(f"i{number}", "/", host=f"{number}.test") for number in range(50)]

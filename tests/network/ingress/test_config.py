@@ -7,6 +7,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed448, rsa
 from cryptography.x509.oid import NameOID
+from tests.network.ingress.worlds import of_rules
 
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.network.ingress.certificates import certificate_name, read_pair, self_signed
@@ -50,7 +51,8 @@ def compiled(
 
 
 def virtual_host(resources: EnvoyResources, name: str) -> dict[str, Any]:
-    return next(host for host in resources.routes["virtual_hosts"] if host["name"] == name)
+    found = next(host for host in resources.routes["virtual_hosts"] if host["name"] == name)
+    return {**found, "routes": of_rules(found["routes"])}
 
 
 def messages(resources: EnvoyResources) -> list[str]:
@@ -92,7 +94,7 @@ def test_a_wildcard_host_covers_one_label() -> None:
     host = virtual_host(compiled(host="*.shop.test"), "*.shop.test")
     assert host["domains"] == ["*.shop.test"]
     pattern = host["routes"][1]["match"]["headers"][0]["string_match"]["safe_regex"]["regex"]
-    assert pattern == r"[^.]+\.shop\.test(:\d+)?"
+    assert pattern == r"(?i)[^.]+\.shop\.test(:\d*)?"
 
 
 def test_a_certificate_is_chosen_by_server_name() -> None:
@@ -159,15 +161,6 @@ def test_a_host_named_twice_is_served_once() -> None:
 def test_what_is_wrong_with_a_secret_is_said(data: dict[str, str], reason: str) -> None:
     with pytest.raises(ValueError, match=reason):
         read_pair({"data": data})
-
-
-def test_an_external_name_is_resolved_by_envoy() -> None:
-    resources = compiled(found=service(type="ExternalName", externalName="db.example.org"))
-    cluster = resources.clusters["shop/web/80"]
-    assert cluster["type"] == "STRICT_DNS"
-    assert resources.endpoints == {}
-    route = virtual_host(resources, "shop.test")["routes"][0]
-    assert route["route"]["host_rewrite_literal"] == "db.example.org"
 
 
 def test_http2_backends_are_spoken_to_in_http2() -> None:

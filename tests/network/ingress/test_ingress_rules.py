@@ -2,10 +2,12 @@ from typing import Any
 
 import pytest
 
+from kajitori.api.ingresses import class_names
 from kajitori.api.meta import ObjectKey
 from kajitori.network.ingress.clusters import Backend
-from kajitori.network.ingress.ingress_rules import Routing, Rule, by_age, class_names, is_ours, read_ingress
+from kajitori.network.ingress.ingress_rules import by_age, is_ours, read_ingress
 from kajitori.network.ingress.ingress_rules import route as put_together
+from kajitori.network.ingress.rules import Routing, Rule
 
 WEB, API = Backend("shop", "web", "80"), Backend("shop", "api", "http")
 
@@ -42,10 +44,10 @@ def test_longer_paths_come_first_and_exact_before_prefix() -> None:
     ).rules
     owner = ObjectKey("shop", "a")
     assert rules == (
-        Rule("shop.test", "/api/v1", False, API, owner, within=True),
-        Rule("shop.test", "/api", True, WEB, owner),
-        Rule("shop.test", "/api", False, API, owner),
-        Rule("shop.test", "/", False, WEB, owner),
+        Rule("shop.test", "/api/v1", False, API, owner, within=True, written="/api/v1"),
+        Rule("shop.test", "/api", True, WEB, owner, written="/api"),
+        Rule("shop.test", "/api", False, API, owner, written="/api/"),
+        Rule("shop.test", "/", False, WEB, owner, written="/"),
     )
 
 

@@ -81,7 +81,12 @@ def compiled(*ingresses: Object, services: tuple[Object, ...] = (), secrets: tup
 
 def routes_of(resources: EnvoyResources, host: str = "shop.test") -> list[dict[str, Any]]:
     (found,) = (entry for entry in resources.routes["virtual_hosts"] if entry["name"] == host)
-    return found["routes"]  # type: ignore[no-any-return]
+    return of_rules(found["routes"])
+
+
+def of_rules(routes: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """The routes without those that only have Envoy choose again by the canonical path."""
+    return [route for route in routes if "dynamic_metadata" not in route["match"]]
 
 
 class RandomWorld:
@@ -102,7 +107,7 @@ class RandomWorld:
             spec["defaultBackend"] = self._backend()
         if rng.random() < 0.5:
             spec["tls"] = [self._tls() for _ in range(rng.randint(1, 3))]
-        names = rng.sample(sorted(_ANNOTATIONS), rng.choice([0, 0, 1, 2, 6]))
+        names = rng.sample(sorted(_ANNOTATIONS), rng.choice([0, 0, 1, 2, 6, 10]))
         annotations = {PREFIX + name: rng.choice(_ANNOTATIONS[name]) for name in names}
         namespace = rng.choice(["a", "b"])
         meta = {"namespace": namespace, "name": f"i{number}", "annotations": annotations}
@@ -158,7 +163,10 @@ class RandomWorld:
 
     def secret(self, key: ObjectKey) -> Object | None:
         pairs, number = _pairs(), int(key.name[1:]) if key.name[1:].isdecimal() else 0
-        return tls_secret(key.name, *pairs[number], namespace=key.namespace) if number < len(pairs) else None
+        if number >= len(pairs):
+            return None
+        found = tls_secret(key.name, *pairs[number], namespace=key.namespace)
+        return {**found, "data": {**found["data"], "ca.crt": found["data"]["tls.crt"]}}
 
 
 _HOSTS = [
@@ -201,7 +209,7 @@ _ANNOTATIONS = {
     "temporal-redirect": ["https://[::1]:80/x?y#z"],
     "permanent-redirect-code": ["308", "999"],
     "app-root": ["/home", "x", "/a?b=c"],
-    "rewrite-target": ["/", "/$1", "/$2", "/$9", "/\\1", "a b"],
+    "rewrite-target": ["/", "/$1", "/$2", "/$9", "/\\1", "a b", "/?a=$1", "https://x/$2", "$1"],
     "use-regex": ["true"],
     "proxy-body-size": ["8m", "0", "1x", "999999999999g"],
     "proxy-connect-timeout": ["5", "0", "999999999"],
@@ -222,7 +230,22 @@ _ANNOTATIONS = {
     "auth-type": ["basic", "digest"],
     "auth-secret": ["users", "b/users"],
     "auth-realm": ['say "hello"', "x\ny"],
-    "auth-url": ["http://x"],
+    "auth-url": ["http://x", "https://$host/a?b=$1", "http://s1.a.svc/", "http://[::1]", "http://x:y", "$scheme://x"],
+    "auth-signin": ["/in", "https://x/?rd=$uri"],
+    "auth-response-headers": ["a, b", ":path"],
+    "auth-tls-secret": ["t0", "b/t1", "t99"],
+    "auth-tls-match-cn": ["CN=a", "(", "x" * 3000],
+    "proxy-ssl-secret": ["t0", "t1", "t4"],
+    "satisfy": ["any"],
+    "limit-rps": ["1", "999999999"],
+    "limit-rpm": ["7"],
+    "limit-burst-multiplier": ["999999999"],
+    "limit-allowlist": ["::/0"],
+    "upstream-hash-by": ["$request_uri", "%"],
+    "from-to-www-redirect": ["true"],
+    "server-alias": ["a.test, *.b.test"],
+    "configuration-snippet": ["proxy_set_header A %$1; add_header B '';", "proxy_set_header Host '';", "deny all;"],
+    "proxy-cookie-path": ["/ /$1"],
     "ssl-passthrough": ["true"],
     "canary": ["true", "false"],
     "canary-weight": ["20", "1000", "x"],

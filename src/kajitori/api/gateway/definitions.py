@@ -14,7 +14,7 @@ RELEASE = "v1.6.1"
 VERSION_ANNOTATION = "gateway.networking.k8s.io/bundle-version"
 _CHANNEL_ANNOTATION = "gateway.networking.k8s.io/channel"
 _APPROVAL = {"api-approved.kubernetes.io": "https://github.com/kubernetes-sigs/gateway-api"}
-_SHAPES = {
+SHAPES = {
     kinds.GATEWAY_CLASS: gateways.GATEWAY_CLASS,
     kinds.GATEWAY: gateways.GATEWAY,
     kinds.LISTENER_SET: gateways.LISTENER_SET,
@@ -66,7 +66,7 @@ GATEWAY_CLASS: Object = {
 
 
 def definitions() -> Iterator[Object]:
-    for resource in _SHAPES:
+    for resource in SHAPES:
         yield _definition(resource)
 
 
@@ -102,7 +102,7 @@ def _definition(resource: Resource) -> Object:
 
 
 def _version(resource: Resource, version: str) -> Object:
-    shape = _SHAPES[resource]
+    shape = SHAPES[resource]
     every = {"apiVersion": text(), "kind": text(), "metadata": {"type": "object"}}
     columns = [{"name": name, "type": "string", "jsonPath": path} for name, path in _COLUMNS.get(resource, {}).items()]
     columns.append({"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"})

@@ -12,9 +12,9 @@ from kajitori.api.go_durations import duration_ns
 from kajitori.api.meta import Object
 from kajitori.network.gateway.model import Condition
 from kajitori.network.ingress.clusters import SAFE_RETRIES, Upstream
-from kajitori.network.ingress.envoy_routes import REDIRECT_CODES
-from kajitori.network.ingress.filters import CORS, cors_policy
-from kajitori.network.ingress.settings import Cors
+from kajitori.network.ingress.filters import CORS, CORS_POLICY_TYPE
+from kajitori.network.ingress.paths import REWRITES
+from kajitori.network.ingress.scripts import ENABLED, LOCATION, PATHS
 
 Resource = dict[str, Any]
 Find = Callable[[Object], Upstream | Condition]
@@ -25,6 +25,15 @@ NOWHERE = "nowhere"
 _WELL_KNOWN = {"http": 80, "https": 443}
 _MILLION = 1_000_000
 _CHANGES = ("RequestHeaderModifier", "ResponseHeaderModifier")
+_FILTERS = (*_CHANGES, "CORS", "RequestRedirect", "URLRewrite", "RequestMirror")
+"""Any other filter may restrict access, so the requests that it would process get 500."""
+_REDIRECT_CODES = {
+    301: "MOVED_PERMANENTLY",
+    302: "FOUND",
+    303: "SEE_OTHER",
+    307: "TEMPORARY_REDIRECT",
+    308: "PERMANENT_REDIRECT",
+}
 
 
 @dataclass(slots=True)
@@ -50,15 +59,15 @@ def action_of(rule: Object, find: Find, place: Place, prefix: str) -> Action:
     found = Action({})
     filters = rule.get("filters") or ()
     kinds = {each["type"]: each for each in filters}
-    if "ExtensionRef" in kinds:
-        reference = kinds["ExtensionRef"]["extensionRef"]
-        said = f"there is no filter of kind {reference['kind']}"
-        return Action(answer(500, said), ("False", "InvalidKind", said), [f"filter {reference['kind']}"])
+    if unknown := _unknown_filter(filters):
+        said = f"there is no filter of kind {unknown}"
+        return Action(answer(500, said), ("False", "InvalidKind", said), [f"filter {unknown}"])
     _change_headers(found.resource, filters)
     if "CORS" in kinds:
         found.resource["typed_per_filter_config"] = {CORS: _cors(kinds["CORS"]["cors"])}
     if "RequestRedirect" in kinds:
         found.resource["redirect"] = _redirect(kinds["RequestRedirect"]["requestRedirect"], place, prefix)
+        _add_scripts(found.resource, place)
         return found
     _forward(found, rule, find)
     if (route := found.resource.get("route")) is None:
@@ -72,7 +81,29 @@ def action_of(rule: Object, find: Find, place: Place, prefix: str) -> Action:
     if mirrors := [mirror for mirror in mirrors if mirror]:
         route["request_mirror_policies"] = mirrors
     route |= _timeouts(rule.get("timeouts") or {})
+    _add_scripts(found.resource, place)
     return found
+
+
+def _unknown_filter(filters: Iterable[Object]) -> str:
+    unknown = (each for each in filters if each["type"] not in _FILTERS)
+    return next(((each.get("extensionRef") or {}).get("kind") or each["type"] for each in unknown), "")
+
+
+def _add_scripts(resource: Resource, place: Place) -> None:
+    redirect, metadata = resource.get("redirect"), dict[str, Resource]()
+    if {"prefix_rewrite", "regex_rewrite"} & (redirect or resource["route"]).keys():
+        metadata[PATHS] = REWRITES
+    # Unless a redirect names a host or port, Envoy keeps the port of the request.
+    if (
+        redirect
+        and not {"host_redirect", "port_redirect"} & redirect.keys()
+        and place.port != _WELL_KNOWN[place.scheme]
+    ):
+        metadata[LOCATION] = {"request": {"drops_port": True}}
+        resource.setdefault("typed_per_filter_config", {})[LOCATION] = ENABLED
+    if metadata:
+        resource["metadata"] = {"filter_metadata": metadata}
 
 
 def answer(status: int, said: str) -> Resource:
@@ -82,16 +113,17 @@ def answer(status: int, said: str) -> Resource:
 def _forward(found: Action, rule: Object, find: Find) -> None:
     """Share the requests among the backends; the share of one that cannot be used is answered with 500."""
     shares = []
-    host = ""
     for reference in rule.get("backendRefs") or ():
         target = find(reference)
         filters = reference.get("filters") or ()
         found.unsupported += [f"{f['type']} for one backend" for f in filters if f["type"] not in _CHANGES]
         name = NOWHERE
-        if isinstance(target, Upstream):
-            name, host = target.name, target.external or host
-        else:
+        if not isinstance(target, Upstream):
             found.problem = found.problem or target
+        elif unknown := _unknown_filter(filters):
+            found.problem = found.problem or ("False", "InvalidKind", f"there is no filter of kind {unknown}")
+        else:
+            name = target.name
         share: Resource = {"name": name, "weight": reference.get("weight", 1)}
         _change_headers(share, filters)
         shares.append(share)
@@ -102,9 +134,8 @@ def _forward(found: Action, rule: Object, find: Find) -> None:
     elif len(shares) == 1 and len(shares[0]) == 2:
         found.resource["route"] = {"cluster": shares[0]["name"]}
     else:
-        found.resource["route"] = {"weighted_clusters": {"clusters": shares}}
-    if host and "route" in found.resource:
-        found.resource["route"]["host_rewrite_literal"] = host
+        not_found = {"cluster_not_found_response_code": "INTERNAL_SERVER_ERROR"}
+        found.resource["route"] = {"weighted_clusters": {"clusters": shares}, **not_found}
 
 
 def _change_headers(resource: Resource, filters: Iterable[Object]) -> None:
@@ -128,7 +159,7 @@ def _redirect(wanted: Object, place: Place, prefix: str) -> Resource:
     """The port of the new address is the given one, else that of a given scheme, else the listener's."""
     scheme = wanted.get("scheme") or ""
     port = wanted.get("port") or (_WELL_KNOWN[scheme] if scheme else place.port)
-    found: Resource = {"response_code": REDIRECT_CODES[wanted.get("statusCode") or 302]}
+    found: Resource = {"response_code": _REDIRECT_CODES[wanted.get("statusCode") or 302]}
     if scheme:
         found["scheme_redirect"] = scheme
     if host := wanted.get("hostname"):
@@ -189,13 +220,21 @@ def _seconds(text: str | None) -> str:
 
 
 def _cors(wanted: Object) -> Resource:
-    return cors_policy(
-        Cors(
-            origins=tuple(wanted.get("allowOrigins") or ()),
-            methods=", ".join(wanted.get("allowMethods") or ()),
-            headers=", ".join(wanted.get("allowHeaders") or ()),
-            exposed=", ".join(wanted.get("exposeHeaders") or ()),
-            max_age_s=wanted.get("maxAge") or 5,
-            credentials=bool(wanted.get("allowCredentials")),
-        )
-    )
+    """Unlike an Ingress, a route echoes the origin for `*` too, as the Gateway API requires."""
+    return {
+        "@type": CORS_POLICY_TYPE,
+        "allow_origin_string_match": [_origin(origin) for origin in wanted.get("allowOrigins") or ()],
+        "allow_methods": ", ".join(wanted.get("allowMethods") or ()),
+        "allow_headers": ", ".join(wanted.get("allowHeaders") or ()),
+        "expose_headers": ", ".join(wanted.get("exposeHeaders") or ()),
+        "max_age": str(wanted.get("maxAge") or 5),
+        "allow_credentials": bool(wanted.get("allowCredentials")),
+        # A preflight from another origin gets a response without the headers, which means no.
+        "forward_not_matching_preflights": False,
+    }
+
+
+def _origin(origin: str) -> Resource:
+    if "*" not in origin:
+        return {"exact": origin}
+    return {"safe_regex": {"regex": ".*" if origin == "*" else re.escape(origin).replace(r"\*", "[A-Za-z0-9.-]+")}}

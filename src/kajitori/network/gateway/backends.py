@@ -76,9 +76,7 @@ class Backends:
         if upstream.name not in self.clusters:
             resource = cluster(upstream)
             if policy is not None:
-                context = policy.context()
-                if upstream.protocol.startswith("GRPC"):
-                    context["common_tls_context"]["alpn_protocols"] = ["h2"]
+                context = policy.context(http2=upstream.protocol.startswith("GRPC"))
                 if shown is not None:
                     context["common_tls_context"]["tls_certificates"] = [shown.resource["tls_certificate"]]
                 resource["transport_socket"] = {"name": "tls", "typed_config": context}

@@ -71,11 +71,7 @@ class Compiler:
         used = set[str]().union(*(outcome.clusters for outcome in routes.values()))
         found.clusters = {name: backends.clusters[name] for name in sorted(used)}
         found.upstreams = {name: backends.upstreams[name] for name in sorted(used)}
-        found.endpoints = {
-            name: endpoints_of(upstream, world.slices)
-            for name, upstream in found.upstreams.items()
-            if not upstream.external
-        }
+        found.endpoints = {name: endpoints_of(upstream, world.slices) for name, upstream in found.upstreams.items()}
         found.services = frozenset(backends.services)
         found.secrets, found.config_maps = frozenset(self._secrets.keys), frozenset(self._config_maps.keys)
         return found

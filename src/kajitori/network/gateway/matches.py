@@ -29,7 +29,7 @@ def http_match(match: Object) -> tuple[Rank, Resource]:
     else:
         value = value.rstrip("/")
         rank, found = _PREFIX, {"path_separated_prefix": value} if value else {"prefix": "/"}
-    headers = list(_conditions(match.get("headers") or ()))
+    headers = list(_conditions(_distinct(match.get("headers") or ())))
     method = match.get("method")
     if method:
         headers.append({"name": ":method", "string_match": {"exact": method}})
@@ -56,10 +56,18 @@ def grpc_match(match: Object) -> tuple[Rank, Resource]:
         found = {"safe_regex": {"regex": f"/[^/]+/{re.escape(method)}"}}
     else:
         found = {"prefix": "/"}
-    headers = list(_conditions(match.get("headers") or ()))
+    headers = list(_conditions(_distinct(match.get("headers") or ())))
     if headers:
         found["headers"] = headers
     return (len(service), len(method), len(headers)), found
+
+
+def _distinct(headers: Iterable[Object]) -> Iterable[Object]:
+    """Only the first of several entries counts whose names differ in case alone."""
+    found: dict[str, Object] = {}
+    for header in headers:
+        found.setdefault(header["name"].lower(), header)
+    return found.values()
 
 
 def _conditions(wanted: Iterable[Object]) -> Iterator[Resource]:

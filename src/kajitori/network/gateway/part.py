@@ -14,6 +14,7 @@ from kajitori.api.gateway.definitions import GATEWAY_CLASS
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.times import timestamp
 from kajitori.client.cache import Cache
+from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
@@ -21,6 +22,7 @@ from kajitori.network.changes import Changes
 from kajitori.network.gateway.addresses import Given, Pool, give, given_elsewhere
 from kajitori.network.gateway.compiler import Compiled, Compiler, compile_gateways
 from kajitori.network.gateway.envoy_listeners import LISTENER_PREFIX
+from kajitori.network.gateway.ignored_fields import IgnoredFields
 from kajitori.network.gateway.link import Link
 from kajitori.network.gateway.listeners import our_gateways
 from kajitori.network.gateway.machine import share_ports
@@ -32,6 +34,7 @@ from kajitori.network.ingress.judge import Judge
 from kajitori.network.ingress.listeners import ListenConfig
 from kajitori.network.ingress.places import OtherPlaces
 from kajitori.network.ingress.secrets import Secrets
+from kajitori.network.ingress.teller import Teller
 from kajitori.network.kernel_changes import KernelChanges
 from kajitori.network.service_slices import ServiceSlices
 from kajitori.network.single_objects import SingleObjects
@@ -80,6 +83,9 @@ class Gateways:
         """Those with authorities."""
         self._tellings = Changes(clock, config.interval_s)
         self._writes = Writes[Named](clock, self._tellings)
+        owners = {resource.kind: (resource, informer.get) for resource, informer in self._informers.items()}
+        self._teller = Teller(owners, EventRecorder(client, clock, "kajitori-gateway", config.node_name), clock)
+        self._ignored = IgnoredFields()
         self._compiler = Compiler()
         self._compiled: Compiled | None = None
         """None while something may have changed."""
@@ -255,6 +261,8 @@ class Gateways:
         for link in self._links:
             await link.keep(wanted)
         machines = (*(link.machine for link in self._links if link.machine), *await self._others.find())
+        if (again_s := self._teller.tell(self._ignored.notices(world, compiled))) is not None:
+            self._tellings.mark_in(again_s)
         now = timestamp(self._clock.now())
         changed = statuses(world, compiled, Places(given, machines, whole), now)
         await self._writes.make(

@@ -8,11 +8,12 @@ from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.network.gateway.model import RESOLVED, Condition, Conditions, World, age
+from kajitori.network.ingress.certificates import read_ca_bundle
+from kajitori.network.ingress.clusters import tls_context
 
 Resource = dict[str, Any]
 
 _SYSTEM_AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt"
-_TLS = "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3"
 _GOOD: Condition = ("True", "Accepted", "connections to the Service use it")
 
 
@@ -52,17 +53,13 @@ class Policy:
             accepted = "False", "NoValidCACertificate", "no authority is left whom Envoy could trust"
         return {"Accepted": accepted, "ResolvedRefs": self.authorities[1]}
 
-    def context(self) -> Resource:
+    def context(self, *, http2: bool) -> Resource:
         """An UpstreamTlsContext."""
         host = self._validation["hostname"]
         names = self._validation.get("subjectAltNames") or [{"type": "Hostname", "hostname": host}]
         source = {"inline_string": self.authorities[0]} if self.authorities[0] else {"filename": _SYSTEM_AUTHORITIES}
         validation = {"trusted_ca": source, "match_typed_subject_alt_names": [_matcher(name) for name in names]}
-        return {
-            "@type": f"{_TLS}.UpstreamTlsContext",
-            "sni": host,
-            "common_tls_context": {"validation_context": validation},
-        }
+        return tls_context(host, http2=http2, validation_context=validation)
 
 
 def _matcher(name: Object) -> Resource:
@@ -73,18 +70,12 @@ def _matcher(name: Object) -> Resource:
 
 def read_authorities(config_map: Object | None) -> str | ValueError:
     """The certificates under `ca.crt`, or what is wrong."""
-    from cryptography import x509
-
     if config_map is None:
         return ValueError("it does not exist")
-    text = (config_map.get("data") or {}).get("ca.crt")
-    if not text:
-        return ValueError("it has no ca.crt")
     try:
-        x509.load_pem_x509_certificates(text.encode())
-    except ValueError as error:
-        return ValueError(f"ca.crt cannot be read: {error}")
-    return str(text)
+        return read_ca_bundle(((config_map.get("data") or {}).get("ca.crt") or "").encode())
+    except ValueError as wrong:
+        return wrong
 
 
 class Policies:

@@ -7,12 +7,16 @@ to the routes that name it most closely.
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import product
 from typing import Any
 
 from kajitori.network.gateway.hosts import covers, specificity
 from kajitori.network.gateway.matches import Rank
 from kajitori.network.gateway.model import Listener
-from kajitori.network.ingress.envoy_routes import FORWARDED
+from kajitori.network.ingress import envoy_routes
+from kajitori.network.ingress.filters import UNDERSCORES
+from kajitori.network.ingress.paths import normalizing_routes
+from kajitori.network.ingress.scripts import DISABLED, SCRIPTS, sources
 
 Resource = dict[str, Any]
 Order = tuple[Rank, tuple[str, str, str], int, int]
@@ -21,6 +25,14 @@ Order = tuple[Rank, tuple[str, str, str], int, int]
 _NOT_FOUND = {"status": 404, "body": {"inline_string": "404: no route of this Gateway has a rule for this request\n"}}
 MISDIRECTED = {"status": 421, "body": {"inline_string": "421: another listener serves this host\n"}}
 _EVERYTHING = {"prefix": "/"}
+_FILTERS = envoy_routes.OFF_FOR_HOSTS | {UNDERSCORES: DISABLED}
+_LOOKALIKES = [
+    "".join(map(str.__add__, name.split("-"), (*marks, "")))
+    for name in (*envoy_routes.FORWARDED, "x-forwarded-proto")
+    for marks in product("-_", repeat=name.count("-"))
+    if "_" in marks
+]
+"""Names with underscores are valid in a Gateway, but an application may take these for the headers that it trusts."""
 
 
 @dataclass(slots=True)
@@ -41,22 +53,20 @@ def route_configuration(name: str, sites: Sequence[Site], others: Iterable[Liste
     listeners = [site.listener for site in sites]
     hosts: dict[str, Resource] = {}
     for site in sites:
-        found: Mapping[str, list[tuple[Order, Resource]]] = {site.listener.host: [], **site.routes}
-        for host, routes in found.items():
+        by_host: Mapping[str, list[tuple[Order, Resource]]] = {site.listener.host: [], **site.routes}
+        for host, routes in by_host.items():
             if owner_of(host, listeners) is site.listener:
                 hosts[host] = _virtual_host(host, [route for _, route in sorted(routes, key=_first_to_last)])
     for other in others:
         if other.host not in hosts:
             answer = {"match": _EVERYTHING, "direct_response": MISDIRECTED}
             hosts[other.host] = {"name": other.host or "*", "domains": [other.host or "*"], "routes": [answer]}
-    return {
-        "@type": "type.googleapis.com/envoy.config.route.v3.RouteConfiguration",
-        "name": name,
-        "ignore_port_in_host_matching": True,
-        "validate_clusters": False,
-        "virtual_hosts": [hosts[host] for host in sorted(hosts)],
-        "request_headers_to_add": FORWARDED,
+    used = {
+        name for host in hosts.values() for one in host["routes"] for name in one.get("typed_per_filter_config", ())
     }
+    scripts = sources(script for script in SCRIPTS if script in used)
+    found = envoy_routes.route_configuration(name, [hosts[host] for host in sorted(hosts)], scripts)
+    return found | {"validate_clusters": False}
 
 
 def _first_to_last(entry: tuple[Order, Resource]) -> Order:
@@ -66,4 +76,10 @@ def _first_to_last(entry: tuple[Order, Resource]) -> Order:
 
 def _virtual_host(host: str, routes: list[Resource]) -> Resource:
     last = {"match": _EVERYTHING, "direct_response": _NOT_FOUND}
-    return {"name": host or "*", "domains": [host or "*"], "routes": [*routes, last]}
+    return {
+        "name": host or "*",
+        "domains": [host or "*"],
+        "routes": [*normalizing_routes(routes, decodes=False), *routes, last],
+        "request_headers_to_remove": _LOOKALIKES,
+        "typed_per_filter_config": _FILTERS,
+    }

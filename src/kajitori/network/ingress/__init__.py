@@ -1,2 +1,1 @@
-"""Ingress: rules compiled into Envoy's own resources, handed over as files, served by an Envoy that outlives the
-agent."""
+"""Ingress: rules compiled into Envoy's resources, sent over xDS, and served by an Envoy that outlives the agent."""

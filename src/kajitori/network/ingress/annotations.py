@@ -1,194 +1,158 @@
-"""Reads the settings of an Ingress from its annotations: the `nginx.ingress.kubernetes.io/` names that most manifests
-use.
+"""Reads the settings of an Ingress from the annotations of ingress-nginx.
 
-Values are read as ingress-nginx reads them (its page "Annotations"). An annotation without a meaning here is reported
-to the owner. If one restricts access and cannot be honoured, the Ingress is closed instead of being open to everyone.
+`annotation_table.py` says how each one is treated. An annotation without effect is reported to the owner. If one may
+restrict access and cannot be enforced, the Ingress is closed instead of being open to everyone.
 """
 
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
-from functools import partial
-from typing import TypeVar
+from collections.abc import Mapping
+from dataclasses import replace
+from difflib import get_close_matches
 
+from kajitori.api.ingresses import NGINX_PREFIX
 from kajitori.network.ingress import annotation_values as values
-from kajitori.network.ingress.settings import BasicAuth, Canary, Cors, Settings, Stickiness, cookie_attributes
+from kajitori.network.ingress.access_annotations import with_access
+from kajitori.network.ingress.annotation_reader import Reader
+from kajitori.network.ingress.annotation_table import BY_NAME, Treatment
+from kajitori.network.ingress.foreign import PREFIXES, may_restrict_access, sort_foreign
+from kajitori.network.ingress.settings import Canary, Cors, Settings, Stickiness, cookie_attributes
+from kajitori.network.ingress.snippets import Snippet, snippet
+from kajitori.network.ingress.traefik import OF_INGRESS, with_router
 
-PREFIX = "nginx.ingress.kubernetes.io/"
-TRAEFIK = "traefik.ingress.kubernetes.io/"
-_FOREIGN = (TRAEFIK, "nginx.org/", "haproxy.org/", "haproxy-ingress.github.io/")
-_OF_TRAEFIK = (f"{TRAEFIK}router.entrypoints", f"{TRAEFIK}router.tls")
-"""Annotations that `traefik.py` reads."""
+PREFIX = NGINX_PREFIX
+_ALLOW_HTTP = "kubernetes.io/ingress.allow-http"
 _DEFAULTS = Settings()
-_GUARDS = frozenset(
-    {"whitelist-source-range", "allowlist-source-range", "denylist-source-range", "auth-type", "auth-secret"}
-)
-"""Annotations that restrict access. Ignoring one for a wrong value would let in the people it is to keep out."""
-
-_WITHOUT_EFFECT: frozenset[str] = frozenset(
-    {
-        *("proxy-buffering", "proxy-buffer-size", "proxy-buffers-number", "proxy-request-buffering"),
-        *("client-body-buffer-size", "proxy-max-temp-file-size", "proxy-busy-buffers-size", "proxy-http-version"),
-        *("affinity-mode", "affinity-canary-behavior", "session-cookie-conditional-samesite-none"),
-        *(
-            "session-cookie-change-on-failure",
-            "connection-proxy-header",
-            "enable-access-log",
-            "preserve-trailing-slash",
-        ),
-        *("proxy-next-upstream", "proxy-next-upstream-tries", "proxy-next-upstream-timeout", "http2-push-preload"),
-        *("enable-opentelemetry", "enable-opentracing", "enable-rewrite-log", "service-upstream", "load-balance"),
-        *(
-            "auth-tls-verify-client",
-            "auth-tls-verify-depth",
-            "auth-tls-error-page",
-            "auth-tls-pass-certificate-to-upstream",
-        ),
-        *("auth-method", "auth-signin", "auth-response-headers", "auth-snippet", "auth-cache-key"),
-    }
-)
-"""Annotations that only tune nginx itself, or belong to a restriction that is reported already."""
-
-_EVERYBODY = {"0.0.0.0/0", "::/0"}
-
-T = TypeVar("T")
-
-
-@dataclass(slots=True)
-class _Reader:
-    """Takes annotations one by one, and notes the problems with them."""
-
-    left: dict[str, str]
-    namespace: str
-    problems: list[str] = field(default_factory=list)
-    refused: set[str] = field(default_factory=set)
-
-    def take(self, name: str, parse: Callable[[str], T], default: T) -> T:
-        text = self.left.pop(name, "").strip()
-        if not text:
-            return default
-        try:
-            return parse(text)
-        except ValueError as wrong:
-            self.refused.add(name)
-            self.problems.append(f"annotation {PREFIX}{name} is ignored: {text!r} {wrong}")
-            return default
-
-    def flag(self, name: str, default: bool = False) -> bool:
-        return self.take(name, values.flag, default)
-
-    def ranges(self, name: str) -> tuple[str, ...]:
-        return self.take(name, values.ranges, ())
-
-    def text(self, name: str, default: str = "") -> str:
-        return self.take(name, str, default)
+_SUGGESTIONS_MAX = 20
 
 
 def read_settings(annotations: Mapping[str, str], namespace: str) -> tuple[Settings, list[str]]:
-    """The settings, and a sentence for each annotation that does not do what its author expects."""
-    if not any(name.startswith((PREFIX, *_FOREIGN)) for name in annotations):
+    """The settings, and a message for each annotation that is ignored."""
+    if not any(name.startswith((PREFIX, _ALLOW_HTTP, *PREFIXES)) for name in annotations):
         return _DEFAULTS, []
     ours = {name.removeprefix(PREFIX): text for name, text in annotations.items() if name.startswith(PREFIX)}
-    reader = _Reader(ours, namespace)
-    settings = _read(reader)
-    unknown = sorted(f"{PREFIX}{name}" for name in reader.left if name not in _WITHOUT_EFFECT)
-    unknown += sorted(name for name in annotations if name.startswith(_FOREIGN) and name not in _OF_TRAEFIK)
-    if unknown:
-        reader.problems.append(f"not supported here, and ignored: {', '.join(unknown)}")
-    return settings, reader.problems
+    reader = Reader(ours, namespace)
+    closes_host = reader.has("server-snippet")
+    settings = with_router(with_access(_read(reader), reader), annotations, reader)
+    if annotations.get(_ALLOW_HTTP, "").lower() == "false":
+        settings = replace(settings, scheme="https")
+    _sort_rest(reader)
+    closing, ignored = sort_foreign(annotations, OF_INGRESS)
+    reader.closing += [f"{name} may restrict access and is not supported" for name in closing]
+    if ignored:
+        reader.problems.append(f"annotations of other controllers are ignored: {', '.join(ignored)}")
+    return replace(settings, closed="; ".join(reader.closing), closes_host=closes_host), reader.problems
 
 
-def _read(reader: _Reader) -> Settings:
-    closing = [name for name in ("auth-url", "auth-tls-secret") if reader.text(name)]
-    permanent, temporal = (
-        reader.take("permanent-redirect", values.url, ""),
-        reader.take("temporal-redirect", values.url, ""),
-    )
+def _sort_rest(reader: Reader) -> None:
+    """Report the annotations that are not implemented."""
+    ignored: dict[str, list[str]] = {}
+    for count, (name, text) in enumerate(sorted(reader.left.items())):
+        entry = BY_NAME.get(name)
+        if entry is not None and entry.treatment is Treatment.IGNORED:
+            ignored.setdefault(entry.text, []).append(PREFIX + name)
+        elif entry is not None:
+            if reader.has(name):
+                reader.closing.append(f"{PREFIX}{name} is not supported: {entry.text}")
+        else:
+            meant = get_close_matches(name, BY_NAME, 1, 0.8) if count < _SUGGESTIONS_MAX else []
+            said = f"it is unknown{f' (did you mean {meant[0]}?)' if meant else ''}"
+            if any(may_restrict_access(one, text) for one in (name, *meant)):
+                reader.closing.append(f"{PREFIX}{name} may restrict access, but {said}")
+            else:
+                ignored.setdefault(said, []).append(PREFIX + name)
+    for reason, names in ignored.items():
+        subject = f"annotation {names[0]} is" if len(names) == 1 else f"annotations {', '.join(names)} are"
+        reader.problems.append(f"{subject} ignored: {reason}")
+
+
+def _read(reader: Reader) -> Settings:
+    permanent = reader.take("permanent-redirect", values.url, "")
+    temporal = reader.take("temporal-redirect", values.url, "")
     code = reader.take("permanent-redirect-code", values.redirect_code, 301)
     temporal_code = reader.take("temporal-redirect-code", values.redirect_code, 302)
     silences = [reader.take(f"proxy-{way}-timeout", values.seconds, 0) for way in ("read", "send")]
-    allowed = reader.ranges("whitelist-source-range") + reader.ranges("allowlist-source-range")
-    if set(allowed) >= _EVERYBODY:  # as cert-manager has it for the paths by which it proves who owns a host
-        allowed = ()
-    denied, auth = reader.ranges("denylist-source-range"), _auth(reader)
-    passthrough = reader.flag("ssl-passthrough")
-    if passthrough and auth:
-        closing.append("auth-type with ssl-passthrough")
-    closing += sorted(reader.refused & _GUARDS)
-    if auth and not auth.secret and not closing:
-        closing.append("auth-type without auth-secret")
+    directives = reader.take("configuration-snippet", snippet, Snippet())
+    headers = dict(directives.request)
+    if prefix := reader.take("x-forwarded-prefix", values.text, ""):
+        headers["x-forwarded-prefix"] = prefix
+    host = headers.pop("host", "")
     return Settings(
         https_redirect=reader.flag("ssl-redirect"),
         force_https_redirect=reader.flag("force-ssl-redirect"),
+        strips_trailing_slash=not reader.flag("preserve-trailing-slash", True),
         redirect_to=temporal or permanent,
         redirect_code=temporal_code if temporal else code,
-        app_root=reader.take("app-root", values.path, ""),
-        rewrite_target=reader.take("rewrite-target", values.header, ""),
+        redirects_are_relative=reader.flag("relative-redirects"),
+        www_redirect=reader.flag("from-to-www-redirect"),
+        app_root=reader.take("app-root", lambda text: values.word(values.path(text)), ""),
+        rewrite_target=reader.take("rewrite-target", values.rewrite_target, ""),
         use_regex=reader.flag("use-regex"),
         body_bytes_max=reader.take("proxy-body-size", values.size, 0),
         connect_timeout_s=reader.take("proxy-connect-timeout", values.seconds, 0),
         silence_s=max(silences),
         protocol=reader.take("backend-protocol", values.protocol, ""),
         aliases=reader.take("server-alias", values.hosts, ()),
-        upstream_host=reader.take("upstream-vhost", values.header, ""),
-        forwarded_prefix=reader.take("x-forwarded-prefix", values.header, ""),
-        allowed=allowed,
-        denied=denied,
+        upstream_host=reader.take("upstream-vhost", values.word, host),
+        request_headers=tuple(headers.items()),
+        response_headers=directives.response,
+        response_headers_from=reader.local_name("custom-headers"),
+        response_edits=_response_edits(reader),
+        hash_by=reader.take("upstream-hash-by", values.text, ""),
         cors=_cors(reader),
         stickiness=_stickiness(reader),
-        auth=auth,
         canary=_canary(reader),
-        passthrough=passthrough,
-        closed=f"{', '.join(PREFIX + name for name in closing)} cannot be honoured" if closing else "",
+        passthrough=reader.flag("ssl-passthrough"),
     )
 
 
-def _cors(reader: _Reader) -> Cors | None:
+def _response_edits(reader: Reader) -> tuple[tuple[str, str, str], ...]:
+    old, new = (
+        reader.take("proxy-redirect-from", values.prefix, ""),
+        reader.take("proxy-redirect-to", values.prefix, ""),
+    )
+    none: tuple[str, ...] = ()
+    edits = {part: reader.take(f"proxy-cookie-{part}", values.replacement, none) for part in ("domain", "path")}
+    if old and new:
+        edits["location"] = old, new
+    return tuple((part, pair[0], pair[1]) for part, pair in edits.items() if pair)
+
+
+def _cors(reader: Reader) -> Cors | None:
     usual = Cors()
+    named = [part.strip() for part in reader.take("cors-allow-origin", str, "*").split(",") if part.strip()]
+    for origin in named:
+        if not values.is_origin(origin):
+            reader.ignore("cors-allow-origin", origin, "is not an origin such as https://example.com")
     cors = Cors(
-        origins=reader.take("cors-allow-origin", values.origins, usual.origins),
+        origins=("*",) if "*" in named else tuple(filter(values.is_origin, named)),
         methods=reader.take("cors-allow-methods", values.header, usual.methods),
         headers=reader.take("cors-allow-headers", values.header, usual.headers),
         exposed=reader.take("cors-expose-headers", values.header, ""),
         credentials=reader.flag("cors-allow-credentials", True),
         max_age_s=reader.take("cors-max-age", values.seconds, usual.max_age_s),
     )
-    return cors if reader.flag("enable-cors") else None
+    return cors if reader.flag("enable-cors") and cors.origins else None
 
 
-def _stickiness(reader: _Reader) -> Stickiness | None:
-    lifetime_s = reader.take("session-cookie-max-age", values.seconds, 0)
-    lifetime_s = lifetime_s or reader.take("session-cookie-expires", values.seconds, 0)
-    same_site, domain = (
-        reader.take("session-cookie-samesite", values.same_site, ""),
-        reader.take("session-cookie-domain", values.token, ""),
-    )
-    named = cookie_attributes(same_site, domain, secure=reader.flag("session-cookie-secure"))
+def _stickiness(reader: Reader) -> Stickiness | None:
+    max_age_s, expires_s = (reader.take(f"session-cookie-{name}", values.seconds, 0) for name in ("max-age", "expires"))
+    same_site = reader.take("session-cookie-samesite", values.same_site, "")
+    domain = reader.take("session-cookie-domain", values.token, "")
     found = Stickiness(
         reader.take("session-cookie-name", values.token, "INGRESSCOOKIE"),
         reader.take("session-cookie-path", values.path, "/"),
-        lifetime_s,
-        named,
+        max_age_s or expires_s,
+        cookie_attributes(same_site, domain, secure=reader.flag("session-cookie-secure")),
     )
     return found if reader.take("affinity", values.affinity, "") else None
 
 
-def _canary(reader: _Reader) -> Canary | None:
+def _canary(reader: Reader) -> Canary | None:
     found = Canary(
-        reader.take("canary-weight", values.weight, 0),
-        reader.take("canary-weight-total", values.weight, 0) or 100,
+        reader.take("canary-weight", values.number, 0),
+        reader.take("canary-weight-total", values.number, 0) or 100,
         reader.take("canary-by-header", values.token, ""),
         reader.take("canary-by-header-value", values.header, ""),
         reader.take("canary-by-header-pattern", values.pattern, ""),
         reader.take("canary-by-cookie", values.token, ""),
     )
     return found if reader.flag("canary") else None
-
-
-def _auth(reader: _Reader) -> BasicAuth | None:
-    kind = reader.take("auth-type", values.auth_type, "")
-    by_user = reader.take("auth-secret-type", values.secret_type, "auth-file") == "auth-map"
-    secret, realm = (
-        reader.take("auth-secret", partial(values.secret, reader.namespace), ""),
-        reader.take("auth-realm", values.header, "Authentication Required"),
-    )
-    return BasicAuth(secret, realm.replace('"', "'"), by_user) if kind else None

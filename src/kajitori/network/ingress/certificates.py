@@ -93,6 +93,31 @@ def read_pair(secret: Object) -> tuple[bytes, bytes, frozenset[str]]:
     return chain, key, _names(certificates[0])
 
 
+def read_ca_bundle(pem: bytes) -> str:
+    """The certificates of a `ca.crt`, without any other text. Raises ValueError with the reason."""
+    from cryptography import x509
+    from cryptography.hazmat.primitives.serialization import Encoding
+
+    if not pem:
+        raise ValueError("it has no ca.crt")
+    try:
+        return "".join(one.public_bytes(Encoding.PEM).decode() for one in x509.load_pem_x509_certificates(pem))
+    except ValueError as error:
+        raise ValueError(f"ca.crt cannot be read: {error}") from None
+
+
+def read_crl(pem: bytes) -> str:
+    """The revocation lists of a `ca.crl`. Raises ValueError with the reason."""
+    from cryptography import x509
+    from cryptography.hazmat.primitives.serialization import Encoding
+
+    blocks = re.findall(rb"-----BEGIN X509 CRL-----[^-]*-----END X509 CRL-----", pem) or [pem]
+    try:
+        return "".join(x509.load_pem_x509_crl(block).public_bytes(Encoding.PEM).decode() for block in blocks)
+    except ValueError as error:
+        raise ValueError(f"ca.crl cannot be read: {error}") from None
+
+
 def _names(certificate: "X509Certificate") -> frozenset[str]:
     """Subject alternative names, or the common name when there are none. Names that no host can have are left out."""
     from cryptography import x509

@@ -1,14 +1,15 @@
 """Service ports as Envoy clusters, with their ready endpoints."""
 
+import hashlib
 from collections import defaultdict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from ipaddress import ip_address
+from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.network.addresses import is_port
-from kajitori.network.ingress.settings import Settings
+from kajitori.network.ingress.settings import BackendTls, Settings
 
 Resource = dict[str, Any]
 ServiceAt = Callable[[ObjectKey], Object | None]
@@ -18,6 +19,8 @@ FROM_AGENT: Resource = {"ads": {}, "resource_api_version": "V3"}
 BUFFER_BYTES = 1 << 15
 """The value from Envoy's guide "Configuring Envoy as an edge proxy", so that many slow clients do not fill the
 memory."""
+HEADERS_MAX = 1000
+"""Headers of a request or response; their size is limited too, to 60 KiB."""
 _CONNECT_TIMEOUT_S = 2
 # Less than the keep-alive of common servers (Node.js: 5 s), so that Envoy is the one to close an idle connection.
 _IDLE_TIMEOUT = "4s"
@@ -63,8 +66,8 @@ class Backend:
 class Upstream:
     """A Service port that exists, and the protocol that it speaks.
 
-    `external` is the name outside the cluster that an ExternalName Service points to. `fixed_port` is set for a
-    headless Service behind such a name: its pods are called at exactly that port.
+    `external` is the name outside the cluster that an ExternalName Service points to; `key` is then `outside(name)`.
+    `fixed_port` is set for such a name, and for a headless Service behind one: they are called at exactly that port.
     """
 
     name: str
@@ -79,6 +82,13 @@ class Upstream:
     """Whether each connection begins with a header of the PROXY protocol."""
     shares: tuple[tuple["Upstream", int], ...] = ()
     """Service ports that share the datagrams, each with its weight. Envoy can weigh clusters for connections only."""
+    hashes: bool = False
+    """Whether the route's hash key chooses the pod."""
+    tls: BackendTls | None = None
+    names_host: bool = False
+    """Whether the request's host is the TLS server name."""
+    may_be_local: bool = False
+    """Whether addresses of the node itself are allowed, because the port is the Ingress's own."""
 
     @property
     def keys(self) -> frozenset[ObjectKey]:
@@ -100,23 +110,34 @@ def find_upstream(
     port = _port_of(spec, backend.port, transport)
     if port is None:
         return f"Service {key} has no {transport} port {backend.port}"
-    number, external, fixed_port = port["port"], "", 0
+    name, external, fixed_port = f"{key}/{port['port']}", "", 0
     if spec.get("type") == "ExternalName":
+        number = port["targetPort"] if is_port(port.get("targetPort")) else port["port"]
         target = _follow(key, spec, number, service_at, domain, transport)
         if isinstance(target, str):
             return target
-        external, found, port, fixed_port = target
-        name_key, key = key, found or key
-    else:
-        name_key = key
+        external, key, behind, fixed_port = target
+        port = {"appProtocol": port.get("appProtocol"), **behind}
     protocol = settings.protocol or _PROTOCOLS.get((port.get("appProtocol") or "").lower(), "")
-    name = f"{name_key}/{number}"
+    tls = settings.backend_tls if protocol in ("HTTPS", "GRPCS") else None
     if settings.protocol:
         name += f"/{settings.protocol}"
     if settings.connect_timeout_s:
         name += f"/{settings.connect_timeout_s}s"
+    if settings.hash_by:
+        name += "/hashed"
+    if tls:
+        name += f"/{hashlib.sha256(repr(tls).encode()).hexdigest()[:16]}"
     timeout_s = settings.connect_timeout_s or _CONNECT_TIMEOUT_S
-    return Upstream(name, port.get("name") or "", port["port"], protocol, external, key, timeout_s, fixed_port)
+    port_name, hashes = port.get("name") or "", bool(settings.hash_by)
+    return Upstream(
+        name, port_name, port["port"], protocol, external, key, timeout_s, fixed_port, hashes=hashes, tls=tls
+    )
+
+
+def outside(name: str) -> ObjectKey:
+    """The key under which the addresses of a name outside the cluster are found, as those of a Service are."""
+    return ObjectKey("", name)
 
 
 def _port_of(spec: Object, wanted: str, transport: str) -> Object | None:
@@ -131,15 +152,16 @@ def _port_of(spec: Object, wanted: str, transport: str) -> Object | None:
 
 def _follow(
     key: ObjectKey, spec: Object, number: int, service_at: ServiceAt, domain: str, transport: str
-) -> tuple[str, ObjectKey | None, Object, int] | str:
+) -> tuple[str, ObjectKey, Object, int] | str:
     """The target of an ExternalName: a name outside, or a Service of this cluster with its port; or why there is
     none."""
     for _ in range(_ALIASES_MAX):
         name = (spec.get("externalName") or "").rstrip(".").lower()
-        inside = _service_named(name, domain)
+        inside = service_named(name, domain)
         if inside is None:
-            refusal = _own_machine(name)
-            return f"Service {key} points to {name}, {refusal}" if refusal else (name, None, {"port": number}, 0)
+            if is_own_machine(name):
+                return f"Service {key} points to {name}, the node itself"
+            return name, outside(name), {"port": number}, number
         service = service_at(inside)
         if service is None:
             return f"Service {key} points to Service {inside}, which does not exist"
@@ -154,29 +176,63 @@ def _follow(
     return f"Service {key} points to names that lead in a circle"
 
 
-def _service_named(name: str, domain: str) -> ObjectKey | None:
+def service_named(name: str, domain: str = "cluster.local") -> ObjectKey | None:
     service, dot, rest = name.partition(".")
     namespace, _, suffix = rest.partition(".")
-    return ObjectKey(namespace, service) if dot and suffix == f"svc.{domain}" else None
+    return ObjectKey(namespace, service) if dot and suffix in ("svc", f"svc.{domain}") else None
 
 
-def _own_machine(name: str) -> str:
-    """Why an ExternalName is refused that leads to the node itself; "" for others. Envoy shares the node's network, and
-    users who may write a Service must not reach the services on its loopback."""
+def is_own_machine(name: str) -> bool:
+    """Whether a name or address leads to the node itself. Envoy shares the node's network, and users who may write a
+    Service must not reach what listens on its loopback or on link-local addresses."""
     if name == "localhost" or name.endswith(".localhost"):
-        return "the node itself"
+        return True
+    address = address_in(name)
+    return address is not None and (address.is_loopback or address.is_link_local or address.is_unspecified)
+
+
+def address_in(name: str) -> IPv4Address | IPv6Address | None:
     try:
         address = ip_address(name)
     except ValueError:
+        return None
+    return (address.ipv4_mapped or address) if isinstance(address, IPv6Address) else address
+
+
+def why_unreachable(upstream: Upstream, slices: Iterable[Object]) -> str:
+    """The reason why a name outside the cluster has no address; "" when it has one or is still being resolved."""
+    resolved = list(slices) if upstream.external else []
+    if not resolved or any(_ready_addresses(upstream, resolved)):
         return ""
-    return "the node itself" if address.is_loopback or address.is_link_local or address.is_unspecified else ""
+    return f"{upstream.external} {resolved[0].get('error') or 'resolves only to addresses of the node itself'}"
 
 
 def cluster(upstream: Upstream) -> Resource:
     """An Envoy cluster (envoy.config.cluster.v3.Cluster)."""
-    if upstream.external:
-        return _common(upstream) | {"type": "STRICT_DNS", "load_assignment": _external_assignment(upstream)}
     return _common(upstream) | {"type": "EDS", "eds_cluster_config": {"eds_config": FROM_AGENT}}
+
+
+def tls_context(server_name: str, *, http2: bool, **common: Any) -> Resource:
+    """An UpstreamTlsContext. As a client, Envoy stops at TLS 1.2 by default."""
+    common["tls_params"] = {"tls_maximum_protocol_version": "TLSv1_3"}
+    if http2:
+        common["alpn_protocols"] = ["h2"]
+    kind = f"{_TYPE}extensions.transport_sockets.tls.v3.UpstreamTlsContext"
+    return {"@type": kind, "common_tls_context": common} | ({"sni": server_name} if server_name else {})
+
+
+def _tls(upstream: Upstream, *, http2: bool) -> Resource:
+    tls, common = upstream.tls or BackendTls(), dict[str, Any]()
+    if tls.certificate:
+        pair = {"certificate_chain": {"inline_string": tls.certificate}, "private_key": {"inline_string": tls.key}}
+        common["tls_certificates"] = [pair]
+    if tls.verifies:
+        common["validation_context"] = {
+            "trusted_ca": {"inline_string": tls.ca},
+            "max_verify_depth": tls.depth + 1,
+            "match_typed_subject_alt_names": [{"san_type": "DNS", "matcher": {"exact": tls.name}}],
+        }
+    return tls_context(tls.name if tls.sends_name else upstream.external, http2=http2, **common)
 
 
 def with_endpoints(resource: Resource, endpoints: Resource) -> Resource:
@@ -191,16 +247,18 @@ def _common(upstream: Upstream) -> Resource:
     protocol: Resource = {"http2_protocol_options": {}} if http2 else {"http_protocol_options": {}}
     options = {
         "@type": f"{_TYPE}extensions.upstreams.http.v3.HttpProtocolOptions",
-        "common_http_protocol_options": {"idle_timeout": _IDLE_TIMEOUT},
+        "common_http_protocol_options": {"idle_timeout": _IDLE_TIMEOUT, "max_headers_count": HEADERS_MAX},
         "explicit_http_config": protocol,
         "retry_policy": RETRIES,
     }
+    if upstream.names_host:
+        options["upstream_http_protocol_options"] = {"auto_sni": True}
     resource: Resource = {
         "@type": f"{_TYPE}config.cluster.v3.Cluster",
         "name": upstream.name,
         "connect_timeout": f"{upstream.connect_timeout_s}s",
         "per_connection_buffer_limit_bytes": BUFFER_BYTES,
-        "lb_policy": "ROUND_ROBIN",
+        "lb_policy": "RING_HASH" if upstream.hashes else "ROUND_ROBIN",
         "common_lb_config": {"healthy_panic_threshold": {"value": 0}},
         "circuit_breakers": {"thresholds": [_LIMITS]},
         "typed_extension_protocol_options": {
@@ -208,12 +266,7 @@ def _common(upstream: Upstream) -> Resource:
         },
     }
     if upstream.protocol in ("HTTPS", "GRPCS"):
-        tls: Resource = {"@type": f"{_TYPE}extensions.transport_sockets.tls.v3.UpstreamTlsContext"}
-        if http2:
-            tls["common_tls_context"] = {"alpn_protocols": ["h2"]}
-        if upstream.external:
-            tls["sni"] = upstream.external
-        resource["transport_socket"] = {"name": "tls", "typed_config": tls}
+        resource["transport_socket"] = {"name": "tls", "typed_config": _tls(upstream, http2=http2)}
     if upstream.sends_proxy:
         resource["transport_socket"] = _proxy_socket()
     return resource
@@ -252,6 +305,12 @@ def endpoints_of(upstream: Upstream, slices_of: Callable[[ObjectKey], Iterable[O
 
 
 def _ready_addresses(upstream: Upstream, slices: Iterable[Object]) -> Iterable[tuple[str, int]]:
+    if upstream.external:
+        found = [ip for piece in slices for entry in piece["endpoints"] for ip in entry["addresses"]]
+        if literal := address_in(upstream.external):
+            found = [str(literal)]
+        yield from ((ip, upstream.fixed_port) for ip in found if upstream.may_be_local or not is_own_machine(ip))
+        return
     for piece in slices:
         if piece.get("addressType", "IPv4") == "FQDN":
             continue
@@ -264,11 +323,6 @@ def _ready_addresses(upstream: Upstream, slices: Iterable[Object]) -> Iterable[t
 def _ports(piece: Object, name: str) -> list[int]:
     found = (port.get("port") for port in piece.get("ports") or () if (port.get("name") or "") == name)
     return [number for number in found if is_port(number)]
-
-
-def _external_assignment(upstream: Upstream) -> Resource:
-    endpoint = _endpoint(upstream.external, upstream.number)
-    return {"cluster_name": upstream.name, "endpoints": [{"lb_endpoints": [endpoint]}]}
 
 
 def _endpoint(address: str, port: int) -> Resource:

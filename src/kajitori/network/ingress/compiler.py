@@ -10,21 +10,32 @@ from dataclasses import dataclass, replace
 from typing import Any, TypeVar
 
 from kajitori.api.core import SECRET
+from kajitori.api.ingresses import class_of
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.networking import DEFAULT_CERTIFICATE
+from kajitori.network.ingress import traefik
 from kajitori.network.ingress.certificates import Certificate, read_certificate
-from kajitori.network.ingress.clusters import ServiceAt, Upstream, assignment, cluster, find_upstream
+from kajitori.network.ingress.clusters import ServiceAt, Upstream, assignment, cluster, find_upstream, why_unreachable
 from kajitori.network.ingress.config import EnvoyResources, Lookup
 from kajitori.network.ingress.envoy_routes import Routes
 from kajitori.network.ingress.filters import AUTH_CLUSTER, auth_cluster
-from kajitori.network.ingress.ingress_rules import Reading, Routing, Rule, by_age, read_ingress, route
-from kajitori.network.ingress.listeners import ListenConfig, listeners
-from kajitori.network.ingress.notices import BAD_CERTIFICATE, CLOSED, NO_BACKEND, REFUSED, Notice
+from kajitori.network.ingress.ingress_rules import by_age, read_ingress, read_unserved, route
+from kajitori.network.ingress.listeners import FALLBACK_CERTIFICATE, ListenConfig, listeners
+from kajitori.network.ingress.notices import (
+    ANNOTATION,
+    BAD_CERTIFICATE,
+    CLOSED,
+    NO_BACKEND,
+    REFUSED,
+    Notice,
+    closed_notice,
+)
 from kajitori.network.ingress.passing import passed_hosts
 from kajitori.network.ingress.passwords import read_users
+from kajitori.network.ingress.references import References
+from kajitori.network.ingress.rules import Reading, Routing, Rule
 from kajitori.network.ingress.settings import BasicAuth
-from kajitori.network.ingress.tls import choose_certificates
-from kajitori.network.ingress.traefik import with_service
+from kajitori.network.ingress.tls import choose_certificates, with_client_auth
 
 logger = logging.getLogger(__name__)
 
@@ -36,15 +47,11 @@ _FAULT = "it meets a fault of Kajitori's; the node agent's log has more"
 
 @dataclass(frozen=True, slots=True)
 class _Known:
-    """The reading of an Ingress, and the Services that were looked up for it."""
+    """The reading of an Ingress, and the objects that were looked up for it."""
 
     ingress: Object
-    services: dict[ObjectKey, Object | None]
+    references: References
     reading: Reading
-
-    def holds(self, ingress: Object, service_at: ServiceAt) -> bool:
-        """Objects of the cache are replaced when they change, never altered."""
-        return self.ingress is ingress and all(service_at(key) is found for key, found in self.services.items())
 
 
 class Compiler:
@@ -54,21 +61,31 @@ class Compiler:
         self._endpoints: dict[str, tuple[Upstream, list[Object], Resource]] = {}
         self._routes = Routes()
 
-    def compile(self, ingresses: Iterable[Object], lookup: Lookup, config: ListenConfig) -> EnvoyResources:
-        every = [self._read(ingress, lookup) for ingress in by_age(ingresses)]
+    def compile(
+        self, ingresses: Iterable[Object], lookup: Lookup, config: ListenConfig, rejected: Iterable[Object] = ()
+    ) -> EnvoyResources:
+        """`rejected` are the Ingresses that Envoy does not accept."""
+        every = [self._read(ingress, lookup, config) for ingress in by_age(ingresses)]
         self._ingresses = {key_of(known.ingress): known for known in every}
         readings = [known.reading for known in every]
-        routing = route(readings)
+        routing = route([*readings, *(read_unserved(ingress, "Envoy rejects it") for ingress in rejected)])
         served = [*routing.rules, routing.default] if routing.default else list(routing.rules)
         served += [rule.canary for rule in routing.rules if rule.canary]
         notices = [notice for reading in readings for notice in reading.notices]
-        notices += _missing(served)
+        notices += [*routing.notices, *_missing(served, lookup)]
         notices += [Notice(rule.owner, NO_BACKEND, f"{rule.host}{rule.path} {_LONELY}") for rule in routing.lonely]
         passwords = {rule.owner: auth for rule in served if (auth := rule.settings.auth) and not rule.settings.canary}
         notices += [
             Notice(owner, CLOSED, why) for owner, auth in passwords.items() if (why := _locked(owner, auth, lookup))
         ]
         found = {rule.target.name: rule.target for rule in served if isinstance(rule.target, Upstream)}
+        for known in every:
+            if asked := known.references.auth_service:
+                found[asked.name] = asked
+                if why := why_unreachable(asked, lookup.slices(asked.key)):
+                    notices.append(
+                        Notice(key_of(known.ingress), CLOSED, f"requests get 500: the auth-url's host {why}")
+                    )
         passed, complaints = passed_hosts(readings, lambda rule: _target(rule, lookup.service))
         notices += complaints
         found |= {host.upstream.name: host.upstream for host in passed}
@@ -80,23 +97,34 @@ class Compiler:
             notices.append(Notice(DEFAULT_CERTIFICATE, BAD_CERTIFICATE, said, SECRET.kind))
         chosen_default = [default.resource] if isinstance(default, Certificate) else []
         secure_hosts = others.union(*(certificate.hosts for certificate in chosen.served))
+        default_name = default.resource["name"] if isinstance(default, Certificate) else FALLBACK_CERTIFICATE
+        clients = {rule.host: one for rule in routing.rules if (one := rule.settings.client_auth) and one.ca}
+        chains = with_client_auth(
+            chosen.served, {host: clients[host] for host in clients.keys() - others}, default_name
+        )
         upstreams = dict(sorted(found.items()))
         return EnvoyResources(
-            listeners=listeners(config, chosen.served, passed, *(resource["name"] for resource in chosen_default)),
+            listeners=listeners(config, chains, passed, default_name),
             routes=self._routes.configuration(routing, secure_hosts=secure_hosts, https_port=config.https_port),
             clusters=self._clusters_of(upstreams) | ({AUTH_CLUSTER: auth_cluster()} if passwords else {}),
             endpoints=self._endpoints_of(upstreams, lookup),
             certificates={**chosen.resources, **{resource["name"]: resource for resource in chosen_default}},
             notices=sorted({*notices, *chosen.notices}),
-            secrets=frozenset(_secrets(routing, passwords)),
-            services=frozenset(key for known in every for key in known.services),
+            secrets=frozenset(_secrets(routing, passwords)).union(*(known.references.secrets for known in every)),
+            config_maps=frozenset(key for known in every for key in known.references.config_maps),
+            services=frozenset(key for known in every for key in known.references.services),
             passwords=passwords,
             upstreams=upstreams,
         )
 
-    def _read(self, ingress: Object, lookup: Lookup) -> _Known:
+    def _read(self, ingress: Object, lookup: Lookup, config: ListenConfig) -> _Known:
+        """Objects of the cache are replaced when they change, never altered."""
         known = self._ingresses.get(key_of(ingress))
-        return known if known and known.holds(ingress, lookup.service) else _read(ingress, lookup)
+        if known and known.ingress is ingress and known.references.are_current(lookup):
+            return known
+        references = References(key_of(ingress).namespace, lookup, config)
+        reading = _alone(lambda found: _with_targets(found, references), ingress, _unreadable)
+        return _Known(ingress, references, reading)
 
     def _clusters_of(self, upstreams: dict[str, Upstream]) -> dict[str, Resource]:
         before, self._clusters = self._clusters, {}
@@ -108,11 +136,10 @@ class Compiler:
     def _endpoints_of(self, upstreams: dict[str, Upstream], lookup: Lookup) -> dict[str, Resource]:
         before, self._endpoints = self._endpoints, {}
         for name, upstream in upstreams.items():
-            if not upstream.external:
-                known, slices = before.get(name), list(lookup.slices(upstream.key))
-                if known is None or known[0] != upstream or known[1] != slices:
-                    known = upstream, slices, assignment(upstream, slices)
-                self._endpoints[name] = known
+            known, slices = before.get(name), list(lookup.slices(upstream.key))
+            if known is None or known[0] != upstream or known[1] != slices:
+                known = upstream, slices, assignment(upstream, slices)
+            self._endpoints[name] = known
         return {name: resource for name, (_, _, resource) in self._endpoints.items()}
 
 
@@ -121,37 +148,34 @@ def compile_ingress(ingresses: Iterable[Object], lookup: Lookup, config: ListenC
     return Compiler().compile(ingresses, lookup, config)
 
 
-def _read(ingress: Object, lookup: Lookup) -> _Known:
-    services: dict[ObjectKey, Object | None] = {}
-
-    def service_at(key: ObjectKey) -> Object | None:
-        services[key] = lookup.service(key)
-        return services[key]
-
-    reading = _alone(read_ingress, ingress, lambda i: _unreadable(key_of(i)))
-    return _Known(ingress, services, _with_targets(reading, service_at))
+def _unreadable(ingress: Object) -> Reading:
+    notice = Notice(key_of(ingress), REFUSED, f"it is not served: {_FAULT}")
+    closed = _alone(lambda found: read_unserved(found, _FAULT), ingress, lambda _: Reading())
+    return replace(closed, notices=(notice,))
 
 
-def _unreadable(owner: ObjectKey) -> Reading:
-    return Reading(notices=(Notice(owner, REFUSED, f"it is not served: {_FAULT}"),))
-
-
-def _with_targets(reading: Reading, service_at: ServiceAt) -> Reading:
-    """Find the Service behind each rule, which may have settings of its own."""
+def _with_targets(ingress: Object, references: References) -> Reading:
+    """Read the Ingress and find the Service behind each rule, which may have settings of its own."""
+    reading, service_at = read_ingress(ingress, references.complete), references.service
+    notices = dict.fromkeys(reading.notices)
+    for_traefik = traefik.is_for_traefik(ingress, class_of(ingress))
 
     def settled(rule: Rule) -> Rule:
         if rule.backend is None:
             return rule
         service = service_at(ObjectKey(rule.backend.namespace, rule.backend.service))
-        rule = replace(rule, settings=with_service(rule.settings, service))
+        settings, problems = traefik.with_service(rule.settings, service)
+        notices.update(dict.fromkeys(Notice(rule.owner, ANNOTATION, problem) for problem in problems))
+        if settings.closed != rule.settings.closed:
+            notices[closed_notice(rule.owner, settings.closed)] = None
+        if for_traefik and not settings.protocol:
+            settings = replace(settings, protocol=traefik.implied_protocol(service, rule.backend.port))
+        rule = replace(rule, settings=settings)
         target = _alone(lambda found: _target(found, service_at), rule, lambda _: f"Service: {_FAULT}")
         return replace(rule, target=target)
 
-    return replace(
-        reading,
-        rules=tuple(settled(rule) for rule in reading.rules),
-        default=settled(reading.default) if reading.default else None,
-    )
+    rules, default = tuple(map(settled, reading.rules)), settled(reading.default) if reading.default else None
+    return replace(reading, rules=rules, default=default, notices=tuple(notices))
 
 
 def _alone(compute: Callable[[Any], T], subject: Any, instead: Callable[[Any], T]) -> T:
@@ -168,11 +192,14 @@ def _target(rule: Rule, service_at: ServiceAt) -> Upstream | str:
     return find_upstream(rule.backend, service_at, rule.settings)
 
 
-def _missing(served: Iterable[Rule]) -> Iterable[Notice]:
+def _missing(served: Iterable[Rule], lookup: Lookup) -> Iterable[Notice]:
     for rule in served:
-        if isinstance(rule.target, str) and not rule.settings.redirect_to:
+        why = rule.target
+        if isinstance(why, Upstream):
+            why = why.external and why_unreachable(why, lookup.slices(why.key))
+        if why and not rule.settings.redirects and not rule.settings.closed:
             outcome = "gets no requests as a canary" if rule.settings.canary else "is answered with 503"
-            yield Notice(rule.owner, NO_BACKEND, f"{rule.host}{rule.path} {outcome}: {rule.target}")
+            yield Notice(rule.owner, NO_BACKEND, f"{rule.host}{rule.path} {outcome}: {why}")
 
 
 def _locked(owner: ObjectKey, auth: BasicAuth, lookup: Lookup) -> str:

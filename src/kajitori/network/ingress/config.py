@@ -28,6 +28,7 @@ class EnvoyResources:
     notices: list[Notice] = field(default_factory=list)
     secrets: frozenset[ObjectKey] = frozenset()
     """Secrets that Ingresses name."""
+    config_maps: frozenset[ObjectKey] = frozenset()
     services: frozenset[ObjectKey] = frozenset()
     """Services that were looked up, whether found or not."""
     passwords: dict[ObjectKey, BasicAuth] = field(default_factory=dict)
@@ -49,3 +50,4 @@ class Lookup:
     """Tells why `secret` finds nothing."""
     certificates: dict[ObjectKey, tuple[str, Certificate | str]] = field(default_factory=dict)
     """Certificates read before, with the resource version of the Secret: reading one takes half a millisecond."""
+    config_map: Callable[[ObjectKey], Object | None] = lambda _: None

@@ -31,12 +31,13 @@ from kajitori.network.ingress.ingress_rules import our_ingresses
 from kajitori.network.ingress.judge import Judge, short
 from kajitori.network.ingress.listeners import ListenConfig
 from kajitori.network.ingress.notices import REFUSED, Notice
-from kajitori.network.ingress.password_server import Access, PasswordServer
-from kajitori.network.ingress.passwords import read_users
+from kajitori.network.ingress.password_server import Access, PasswordServer, access_in
+from kajitori.network.ingress.resolver import Resolver
 from kajitori.network.ingress.secrets import Secrets
 from kajitori.network.ingress.source import Source
 from kajitori.network.ingress.status_keeper import StatusKeeper
 from kajitori.network.ingress.stream_ports import LOOK_AGAIN_S, StreamPorts
+from kajitori.network.ingress.streams import Streams
 from kajitori.network.ingress.teller import Teller
 from kajitori.network.ingress.upkeep import keep_alive
 from kajitori.network.ingress.wishes import Wishes
@@ -46,6 +47,7 @@ from kajitori.network.ingress.xds.server import serving
 from kajitori.network.kernel_changes import KernelChanges
 from kajitori.network.refusals import Refusals
 from kajitori.network.service_slices import ServiceSlices, service_of
+from kajitori.network.single_objects import SingleObjects
 
 logger = logging.getLogger(__name__)
 
@@ -99,7 +101,9 @@ class IngressController:
         self._services = cache.informer(SERVICE)
         self._secrets = Secrets(cache, self._note, one_by_one=not config.reads_all_certificates)
         self._certificates: dict[ObjectKey, tuple[str, Certificate | str]] = {}
+        self._config_maps = SingleObjects(cache, CONFIG_MAP, self._note)
         self._slices = ServiceSlices(cache)
+        self._resolver = Resolver(clock, self._note, prefers_ipv6=":" in config.listen.addresses[0])
         self._streams = StreamPorts(cache, clock, config.listen, config.reserved)
         self._feed = Feed(clock)
         self._compiler = Compiler()
@@ -155,6 +159,7 @@ class IngressController:
                 group.create_task(self._checks.follow(self._check, _RETRY, _failed("Envoy's check of Ingresses")))
                 group.create_task(keep_alive(self.envoy, self._clock, self.ready, self._checks.mark))
                 group.create_task(self._passwords.run())
+                group.create_task(self._resolver.run())
                 group.create_task(keep_log_small(self._config.directory, self.envoy.admin, self._clock))
                 if self._status is not None:
                     group.create_task(self._status.run())
@@ -167,7 +172,7 @@ class IngressController:
         self._feed.always(fallback_certificate(self._config.directory, lambda: self_signed(self._clock.now())))
         if opened:
             self._streams.opened = opened
-            await self._know_secrets()
+            await self._know_references()
         self._write()
 
     async def _start(self) -> None:
@@ -176,14 +181,17 @@ class IngressController:
         listen = self._config.listen
         logger.info("Ingress answers on ports %d and %d", listen.http_port, listen.https_port)
 
-    async def _know_secrets(self) -> None:
-        """Wait for the Secrets that are watched one by one. Without them Envoy, which goes on serving, would lose
-        certificates for a moment, and with them connections."""
-        self._want_secrets(self._compile(self._ours(), self._compiler))
+    async def _know_references(self) -> None:
+        """Wait for the objects that are watched one by one, and for the addresses of external names. Without them,
+        Envoy, which goes on serving, would lose certificates and backends for a moment."""
+        self._want(self._compile_streams().added_to(self._compile(self._ours(), self._compiler)))
+        waits = (self._secrets.synced(), self._config_maps.synced(), self._resolver.resolve_new())
         with suppress(TimeoutError):
-            await within(self._clock, _SECRETS_S, self._secrets.synced())
+            await within(self._clock, _SECRETS_S, asyncio.gather(*waits))
 
-    def _want_secrets(self, resources: EnvoyResources) -> None:
+    def _want(self, resources: EnvoyResources) -> None:
+        self._config_maps.want(resources.config_maps)
+        self._resolver.want(resources.upstreams.values())
         all_watched = self._config.reads_all_certificates
         self._secrets.want(resources.secrets if all_watched else resources.secrets | {DEFAULT_CERTIFICATE})
 
@@ -232,7 +240,7 @@ class IngressController:
         for name in resources.endpoints:
             upstream = resources.upstreams[name]
             if not upstream.keys.isdisjoint(moved):
-                found[name] = endpoints_of(upstream, self._slices.of)
+                found[name] = endpoints_of(upstream, self._addresses_of)
         resources.endpoints.update(found)
         return found
 
@@ -242,11 +250,12 @@ class IngressController:
         ours = self._ours()
         left_out = self._refusals.left_out(Wishes(ours))
         kept = [ingress for ingress in ours if key_of(ingress) not in left_out]
-        streams = self._streams.compile(self._services.list(), self._services.get, self._slices.of)
+        rejected = [ingress for ingress in ours if key_of(ingress) in left_out]
+        streams = self._compile_streams()
         if self._streams.retries:
             self._look_again_in(LOOK_AGAIN_S)
-        resources = streams.added_to(self._compile(kept, self._compiler))
-        self._want_secrets(resources)
+        resources = streams.added_to(self._compile(kept, self._compiler, rejected))
+        self._want(resources)
         if self._gateways is not None:
             resources = self._gateways.added_to(resources)
         self._resources = resources
@@ -297,20 +306,23 @@ class IngressController:
         said = "it is not served: Envoy refuses it: "
         return [Notice(owner, REFUSED, f"{said}{reason}") for owner, reason in self._refusals.reasons()]
 
-    def _compile(self, ingresses: Iterable[Object], compiler: Compiler | None = None) -> EnvoyResources:
-        secrets = self._secrets
-        lookup = Lookup(self._services.get, self._slices.of, secrets.get, secrets.why_missing, self._certificates)
-        return (compiler or Compiler()).compile(ingresses, lookup, self._config.listen)
+    def _compile(
+        self, ingresses: Iterable[Object], compiler: Compiler | None = None, rejected: Iterable[Object] = ()
+    ) -> EnvoyResources:
+        secrets, config_map = self._secrets, self._config_maps.get
+        lookup = Lookup(
+            self._services.get, self._addresses_of, secrets.get, secrets.why_missing, self._certificates, config_map
+        )
+        return (compiler or Compiler()).compile(ingresses, lookup, self._config.listen, rejected)
+
+    def _compile_streams(self) -> Streams:
+        return self._streams.compile(self._services.list(), self._services.get, self._addresses_of)
+
+    def _addresses_of(self, key: ObjectKey) -> Iterable[Object]:
+        return self._slices.of(key) if key.namespace else self._resolver.addresses_of(key.name)
 
     def _access_of(self, owner: ObjectKey) -> Access | None:
-        auth = self._resources.passwords.get(owner) if self._resources else None
-        secret = self._secrets.get(ObjectKey(owner.namespace, auth.secret)) if auth else None
-        if auth is None or secret is None:
-            return None
-        try:
-            return Access(auth.realm, read_users(secret, auth))
-        except ValueError:
-            return None
+        return access_in(owner, self._resources.passwords.get(owner) if self._resources else None, self._secrets.get)
 
 
 def _failed(what: str) -> Callable[[Exception], None]:

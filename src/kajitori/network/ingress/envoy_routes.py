@@ -1,16 +1,20 @@
 """Routing as an Envoy route configuration (envoy.config.route.v3.RouteConfiguration)."""
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
-from kajitori.api.meta import ObjectKey
+from kajitori.network.ingress import cors
 from kajitori.network.ingress.canary import conditions, shares
+from kajitori.network.ingress.certificates import covers
 from kajitori.network.ingress.clusters import Upstream
-from kajitori.network.ingress.filters import route_filters
-from kajitori.network.ingress.ingress_rules import Routing, Rule
-from kajitori.network.ingress.patterns import path_pattern, rewrite
-from kajitori.network.ingress.settings import Settings
+from kajitori.network.ingress.filters import LIMITS
+from kajitori.network.ingress.location import Location, redirect_of, set_header
+from kajitori.network.ingress.paths import canonical, normalizing_routes
+from kajitori.network.ingress.patterns import path_pattern
+from kajitori.network.ingress.rate_limits import buckets
+from kajitori.network.ingress.rules import ACME, Routing, Rule
+from kajitori.network.ingress.scripts import DISABLED, SCRIPTS, sources
 
 Resource = dict[str, Any]
 
@@ -21,37 +25,41 @@ NOT_FOUND = "404: no Ingress has a rule for this host and path\n"
 _IDEMPOTENT = {"name": ":method", "string_match": {"safe_regex": {"regex": "GET|HEAD|OPTIONS|PUT|DELETE"}}}
 _EVERYTHING = {"prefix": "/"}
 _PLAIN_HTTP = {"name": "x-forwarded-proto", "string_match": {"exact": "http"}}
-REDIRECT_CODES = {
-    301: "MOVED_PERMANENTLY",
-    302: "FOUND",
-    303: "SEE_OTHER",
-    307: "TEMPORARY_REDIRECT",
-    308: "PERMANENT_REDIRECT",
-}
 _HIDDEN_SLASH = {"safe_regex": {"regex": ".*%2[fF].*"}}
 """An application may take /admin%2Fusers for a path below /admin, whose password Envoy would not ask for. If the same
 people may use all paths, it is passed on unchanged, for package registries and others that need it."""
 _INT64_MAX = (1 << 63) - 1
-
-
-def auth_path(owner: ObjectKey) -> str:
-    """The path by which Envoy asks the agent's own server about the users of an Ingress."""
-    return f"/{owner.namespace}/{owner.name}"
-
-
-def _header(name: str, value: str) -> Resource:
-    return {"header": {"key": name, "value": value}, "append_action": "OVERWRITE_IF_EXISTS_OR_ADD"}
-
-
-_REPEAT = _header("x-envoy-retry-on", "reset")
+_REPEAT = set_header("x-envoy-retry-on", "reset")
 """Adds to the retries of the cluster. Envoy does not pass it on."""
-FORWARDED = [
-    _header("x-forwarded-for", "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"),
-    _header("x-forwarded-host", "%REQ(:AUTHORITY)%"),
-    _header("x-forwarded-port", "%DOWNSTREAM_LOCAL_PORT%"),
-    _header("x-real-ip", "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"),
-]
-"""The client's own values of these headers are not passed on, because applications believe them."""
+UPGRADE = "x-kajitori-upgrade"
+"""The client's `Upgrade` header, while Envoy sees a protocol that it knows (see `listeners.py`)."""
+FORWARDED = {
+    "x-forwarded-for": "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%",
+    "x-forwarded-host": "%REQ(:AUTHORITY)%",
+    "x-forwarded-port": "%DOWNSTREAM_LOCAL_PORT%",
+    "x-forwarded-scheme": "%REQ(X-FORWARDED-PROTO)%",
+    "x-scheme": "%REQ(X-FORWARDED-PROTO)%",
+    "x-real-ip": "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%",
+}
+"""The client's own values of these headers are not passed on, because applications trust them."""
+OFF_FOR_HOSTS = dict.fromkeys((*SCRIPTS, LIMITS), DISABLED)
+"""The filters that the route configuration configures, and that only single routes enable."""
+
+
+def route_configuration(name: str, virtual_hosts: list[Resource], filters: Resource) -> Resource:
+    """A route's own changes of headers come after those for all routes."""
+    upgrade = set_header("upgrade", f"%REQ({UPGRADE})%")
+    return {
+        "@type": "type.googleapis.com/envoy.config.route.v3.RouteConfiguration",
+        "name": name,
+        "ignore_port_in_host_matching": True,
+        "most_specific_header_mutations_wins": True,
+        "virtual_hosts": virtual_hosts,
+        # CGI programs take the header Proxy for their HTTP proxy (httpoxy).
+        "request_headers_to_remove": ["proxy"],
+        "request_headers_to_add": [*(set_header(*header) for header in FORWARDED.items()), upgrade],
+        "typed_per_filter_config": filters,
+    }
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,20 +83,16 @@ class Routes:
         known, self._known = self._known, {}
         last = [routing.default] if routing.default else []
         for host, named in routing.by_host().items():
-            rules, has_certificate = [*named, *last], host in secure_hosts
+            rules, has_certificate = [*named, *last], covers(secure_hosts, host)
             found = known.get(host)
             # Lists compare their elements by identity first, so an equal host costs next to nothing.
             if found is None or found.has_certificate != has_certificate or found.rules != rules:
                 compiler = _HostCompiler(host, has_certificate=has_certificate, https_port=https_port)
                 found = _Known(rules, has_certificate, compiler.virtual_host(rules))
             self._known[host] = found
-        return {
-            "@type": "type.googleapis.com/envoy.config.route.v3.RouteConfiguration",
-            "name": ROUTES,
-            "ignore_port_in_host_matching": True,
-            "virtual_hosts": [found.resource for found in self._known.values()],
-            "request_headers_to_add": FORWARDED,
-        }
+        limits = {rule.owner: limit for rule in (*routing.rules, *last) if (limit := rule.settings.rate_limit)}
+        filters = sources() | ({LIMITS: buckets(limits)} if limits else {})
+        return route_configuration(ROUTES, [found.resource for found in self._known.values()], filters)
 
 
 class _HostCompiler:
@@ -98,94 +102,84 @@ class _HostCompiler:
         self._https_port = https_port
 
     def virtual_host(self, rules: list[Rule]) -> Resource:
-        routes = [route for rule in rules for route in self._routes(rule)]
-        if len({_guards(rule.settings) for rule in rules}) > 1:
-            routes.insert(0, _answer(_HIDDEN_SLASH, 400, "400: %2F is not taken for a slash here\n"))
+        routes = [*self._app_root(rules), *(route for rule in rules for route in self._routes(rule))]
         if not routes or routes[-1]["match"] != _EVERYTHING:
             routes.append({"match": _EVERYTHING, "direct_response": _direct(404, NOT_FOUND)})
+        routes[:0] = normalizing_routes(routes, decodes=True)
+        if len({rule.settings.guards for rule in rules}) > 1:
+            said = "400: %2F is not accepted in the paths of this host, because their access controls differ\n"
+            routes.insert(0, _answer(_HIDDEN_SLASH, 400, said))
         name = self._host or "*"
-        return {"name": name, "domains": [name], "routes": routes}
+        return {"name": name, "domains": [name], "routes": routes, "typed_per_filter_config": OFF_FOR_HOSTS}
+
+    def _app_root(self, rules: list[Rule]) -> list[Resource]:
+        """`/` is redirected whichever paths the Ingress has, as in ingress-nginx."""
+        for rule in rules:
+            if rule.settings.app_root and rule.host == self._host and not rule.settings.closed:
+                location, match = Location(rule), _match(replace(rule, path="/", exact=True, pattern=False))
+                return [{"match": match, **location.redirect(302, to=location.text(rule.settings.app_root))}]
+        return []
 
     def _routes(self, rule: Rule) -> list[Resource]:
         settings, match = rule.settings, _match(rule)
         if settings.closed:
-            return [_answer(match, 503, f"503: {settings.closed}\n")]
-        before = self._redirects(rule, match)
-        if settings.redirect_to:
-            return [*before, {"match": match, "redirect": _redirect_to(settings.redirect_to, settings.redirect_code)}]
+            return [_answer(match, 503, "503: this Ingress is closed; its events have the reason\n")]
+        found = [
+            {"match": _with(match, *headers), **Location(rule).respond({"status": 204})}
+            for headers in (cors.preflights(settings.cors) if settings.cors else ())
+        ]
+        if settings.redirects:
+            return [*found, {"match": match, **redirect_of(rule)}]
+        if self._needs_https(rule):
+            port = f":{self._https_port}" if self._https_port != 443 else ""
+            wanted = {"to": f"https://${{host}}{port}${{request_uri}}", "strips_slash": settings.strips_trailing_slash}
+            found.append({"match": _with(match, _PLAIN_HTTP), **Location(rule).redirect(308, **wanted)})
         target = rule.target
         if isinstance(target, str):
-            return [*before, _answer(match, 503, f"503: {target}\n")]
+            return [*found, _answer(match, 503, f"503: {target}\n")]
         if settings.body_bytes_max:
             too_long = {"start": settings.body_bytes_max + 1, "end": _INT64_MAX}
             condition = {"name": "content-length", "range_match": too_long}
-            before.append(_answer(_with(match, condition), 413, "413: the request's body is too long\n"))
-        extra: Resource = {}
-        if filters := route_filters(settings, auth_path(rule.owner) if settings.auth else ""):
-            extra["typed_per_filter_config"] = filters
-        if settings.forwarded_prefix:
-            extra["request_headers_to_add"] = [_header("x-forwarded-prefix", _literal(settings.forwarded_prefix))]
-        found = before
-        for condition, action in _actions(rule, target):
-            found += _with_retries({"match": _with(match, condition) if condition else match, "route": action, **extra})
+            response = Location(rule).respond(_direct(413, "413: the request body is too large\n"))
+            found.append({"match": _with(match, condition), **response})
+        fields = Location(rule).forward()
+        for headers, backends in _backends(rule, target):
+            found += _with_retries({**fields, "match": _with(match, *headers), "route": backends | fields["route"]})
         return found
 
-    def _redirects(self, rule: Rule, match: Resource) -> list[Resource]:
-        settings, found = rule.settings, []
-        if settings.force_https_redirect or (settings.https_redirect and self._has_certificate):
-            redirect: Resource = {"https_redirect": True, "response_code": REDIRECT_CODES[308]}
-            if self._https_port != 443:
-                redirect["port_redirect"] = self._https_port
-            found.append({"match": _with(match, _PLAIN_HTTP), "redirect": redirect})
-        if settings.app_root and rule.path == "/":
-            home = {key: value for key, value in match.items() if key == "headers"} | {"path": "/"}
-            found.append({"match": home, "redirect": _redirect_to(settings.app_root, 302)})
-        return found
-
-
-def _guards(settings: Settings) -> tuple[object, ...]:
-    """The settings that restrict who may use a path."""
-    return settings.auth, settings.allowed, settings.denied, settings.closed
+    def _needs_https(self, rule: Rule) -> bool:
+        settings = rule.settings
+        if settings.client_auth and settings.client_auth.mode == "on" and not rule.written.startswith(ACME):
+            return True
+        return settings.force_https_redirect or (settings.https_redirect and (self._has_certificate or rule.has_tls))
 
 
 def _answer(match: Resource, status: int, body: str) -> Resource:
     return {"match": match, "direct_response": _direct(status, body)}
 
 
-def _with(match: Resource, condition: Resource) -> Resource:
-    return {**match, "headers": [*match.get("headers", []), condition]}
-
-
-def _redirect_to(url: str, code: int) -> Resource:
-    """A redirect to a whole URL, or to a path, which replaces the requested one."""
-    scheme, mark, rest = url.partition("://")
-    if not mark:
-        return {"path_redirect": url, "response_code": REDIRECT_CODES[code]}
-    host, slash, path = rest.partition("/")
-    name, _, port = host.partition(":")
-    found: Resource = {"scheme_redirect": scheme, "host_redirect": name, "response_code": REDIRECT_CODES[code]}
-    if port.isdecimal():
-        found["port_redirect"] = int(port)
-    return found | {"path_redirect": slash + path or "/"}
+def _with(match: Resource, *headers: Resource) -> Resource:
+    return {**match, "headers": [*match.get("headers", ()), *headers]} if headers else match
 
 
 def _match(rule: Rule) -> Resource:
-    if rule.settings.paths_are_patterns and not rule.fallback:
-        match: Resource = {"safe_regex": {"regex": path_pattern(rule.path)}}
+    match: Resource
+    if rule.pattern:
+        match = {"safe_regex": {"regex": path_pattern(rule.path)}}
     elif rule.exact:
-        match = {"path": rule.path}
+        match = {"path": canonical(rule.path)}
     elif rule.path == "/" or rule.within:
-        match = {"prefix": rule.path}
+        match = {"prefix": canonical(rule.path)}
     else:
-        match = {"path_separated_prefix": rule.path}
+        match = {"path_separated_prefix": canonical(rule.path).rstrip("/")}
+    if rule.ignores_case:
+        match["case_sensitive"] = False
     if rule.settings.scheme:
-        scheme = {"exact": rule.settings.scheme}
-        match["headers"] = [{"name": "x-forwarded-proto", "string_match": scheme}]
+        match = _with(match, {"name": "x-forwarded-proto", "string_match": {"exact": rule.settings.scheme}})
     if rule.host.startswith("*."):
         # Envoy's wildcard covers any number of labels, an Ingress's exactly one.
-        pattern = rf"[^.]+{re.escape(rule.host[1:])}(:\d+)?"
-        named = {"name": ":authority", "string_match": {"safe_regex": {"regex": pattern}}}
-        match = _with(match, named)
+        pattern = rf"(?i)[^.]+{re.escape(rule.host[1:])}(:\d*)?"
+        match = _with(match, {"name": ":authority", "string_match": {"safe_regex": {"regex": pattern}}})
     return match
 
 
@@ -195,36 +189,16 @@ def _with_retries(route: Resource) -> list[Resource]:
     return [{**route, "match": _with(route["match"], _IDEMPOTENT), "request_headers_to_add": headers}, route]
 
 
-def _actions(rule: Rule, target: Upstream) -> list[tuple[Resource, Resource]]:
-    """Returns actions with their conditions; the last one has none."""
+def _backends(rule: Rule, target: Upstream) -> list[tuple[list[Resource], Resource]]:
+    """The clusters of an action, with the conditions for them; the last one has none."""
     other = rule.canary.target if rule.canary else None
-    main = _action(rule, target)
+    main: Resource = {"cluster": target.name}
     if rule.canary is None or rule.canary.settings.canary is None or not isinstance(other, Upstream):
-        return [({}, main)]
+        return [([], main)]
     canary = rule.canary.settings.canary
-    found = [(when, _action(rule, other) if wanted else main) for when, wanted in conditions(canary)]
-    if weighted := shares(canary, target, other):
-        main = {key: value for key, value in main.items() if key != "cluster"} | {"weighted_clusters": weighted}
-    return [*found, ({}, main)]
-
-
-def _action(rule: Rule, target: Upstream) -> Resource:
-    """The duration of a response is not limited, because streams and WebSockets may last; the listener limits
-    silence."""
-    settings = rule.settings
-    action: Resource = {"cluster": target.name, "timeout": "0s"}
-    if host := settings.upstream_host or target.external:
-        action["host_rewrite_literal"] = host
-    if settings.silence_s:
-        action["idle_timeout"] = f"{settings.silence_s}s"
-    if settings.rewrite_target and not rule.fallback:
-        action["regex_rewrite"] = rewrite(rule.path, settings.rewrite_target)
-    return action
-
-
-def _literal(text: str) -> str:
-    """Escapes a value, so that Envoy does not take it for a format with variables."""
-    return text.replace("%", "%%")
+    found = [([when], {"cluster": other.name} if wanted else main) for when, wanted in conditions(canary)]
+    weighted = shares(canary, target, other)
+    return [*found, ([], {"weighted_clusters": weighted} if weighted else main)]
 
 
 def _direct(status: int, body: str) -> Resource:

@@ -4,99 +4,21 @@ Each Ingress is read by itself (`read_ingress`), then all are put in order (`rou
 wildcard, a longer path over a shorter, Exact over Prefix; between equals, the older Ingress.
 """
 
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
+from kajitori.api.ingresses import class_names, class_of
 from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of
 from kajitori.network.ingress.annotations import read_settings
-from kajitori.network.ingress.clusters import Backend, Upstream
-from kajitori.network.ingress.notices import ANNOTATION, BAD_PATH, CLOSED, Notice
-from kajitori.network.ingress.patterns import reason_against
+from kajitori.network.ingress.certificates import covers
+from kajitori.network.ingress.clusters import Backend
+from kajitori.network.ingress.foreign import may_restrict_access
+from kajitori.network.ingress.host_settings import with_host_settings
+from kajitori.network.ingress.notices import ANNOTATION, BAD_PATH, Notice, closed_notice
+from kajitori.network.ingress.patterns import literal_start, reason_against
+from kajitori.network.ingress.rules import ACME, Reading, Routing, Rule, TlsEntry
 from kajitori.network.ingress.settings import Settings
-from kajitori.network.ingress.traefik import with_router
-
-CONTROLLER = "kajitori.io/ingress"
-LEGACY_CLASS = "kubernetes.io/ingress.class"
-_NOBODY = ObjectKey("", "")
-
-
-@dataclass(frozen=True, slots=True)
-class Rule:
-    """`host` is "" for any; `backend` is None when we cannot serve it (a resource instead of a Service).
-
-    `fallback` marks an Ingress's default backend for its own hosts, which is tried after every path.
-    """
-
-    host: str
-    path: str
-    exact: bool
-    backend: Backend | None
-    owner: ObjectKey = _NOBODY
-    settings: Settings = field(default_factory=Settings)
-    fallback: bool = False
-    for_alias: bool = False
-    """Whether the host is only an alias. It gives way to any Ingress that has rules for it."""
-    within: bool = False
-    """Whether the path may end within an element of a request's path: /api is for /apidocs, too."""
-    target: Upstream | str = "a backend must be a Service"
-    """The Service port behind it, or the reason why there is none."""
-    canary: "Rule | None" = None
-    """The rule of another Ingress that takes a part of the requests."""
-
-
-@dataclass(frozen=True, slots=True)
-class TlsEntry:
-    """A Secret with a certificate, the hosts that the entry names, and those that the Ingress has rules for.
-
-    `open` says that the Ingress also serves hosts which it does not name.
-    """
-
-    hosts: tuple[str, ...]
-    ruled: frozenset[str]
-    open: bool
-    secret: ObjectKey
-    owner: ObjectKey = _NOBODY
-
-
-@dataclass(frozen=True, slots=True)
-class Reading:
-    """The rules, certificates and notices of one Ingress."""
-
-    rules: tuple[Rule, ...] = ()
-    default: Rule | None = None
-    tls: tuple[TlsEntry, ...] = ()
-    notices: tuple[Notice, ...] = ()
-
-
-@dataclass(frozen=True, slots=True)
-class Routing:
-    """The rules of all Ingresses together, in the order in which they are to be tried."""
-
-    rules: tuple[Rule, ...]
-    default: Rule | None
-    tls: tuple[TlsEntry, ...]
-    lonely: tuple[Rule, ...] = ()
-    """Canaries without another Ingress whose requests they could take."""
-
-    def by_host(self) -> dict[str, list[Rule]]:
-        """The rules for each host: its own, then those for every host, which are also under ""."""
-        own: dict[str, list[Rule]] = {"": []}
-        for rule in self.rules:
-            own.setdefault(rule.host, []).append(rule)
-        return {host: [*rules, *(own[""] if host else ())] for host, rules in sorted(own.items())}
-
-
-def class_names(classes: Iterable[Object]) -> frozenset[str]:
-    """The names of the IngressClasses that belong to this controller."""
-    return frozenset(c["metadata"]["name"] for c in classes if (c.get("spec") or {}).get("controller") == CONTROLLER)
-
-
-def class_of(ingress: Object) -> str:
-    """The class of an Ingress. Admission has filled in the default one, so an Ingress without a class belongs to
-    nobody."""
-    named = (ingress.get("spec") or {}).get("ingressClassName") or annotations_of(ingress).get(LEGACY_CLASS)
-    return named or ""
 
 
 def is_ours(ingress: Object, classes: frozenset[str]) -> bool:
@@ -112,56 +34,104 @@ def by_age(ingresses: Iterable[Object]) -> list[Object]:
     return sorted(ingresses, key=lambda i: (i["metadata"].get("creationTimestamp") or "", key_of(i)))
 
 
-def read_ingress(ingress: Object) -> Reading:
+def read_ingress(ingress: Object, complete: Callable[[Settings], Settings] = lambda settings: settings) -> Reading:
+    """`complete` adds what the settings need from other objects."""
     owner, spec = key_of(ingress), ingress.get("spec") or {}
     settings, complaints = read_settings(annotations_of(ingress), owner.namespace)
-    settings = with_router(settings, annotations_of(ingress))
+    hosts = [_host_of(entry) for entry in spec.get("rules") or ()]
+    if settings.client_auth and ("" in hosts or not hosts):
+        settings = settings.close("client certificates need a host in every rule")
+    settings = complete(settings)
     notices = [Notice(owner, ANNOTATION, complaint) for complaint in complaints]
     if settings.closed:
-        notices.append(Notice(owner, CLOSED, f"requests are answered with 503, because {settings.closed}"))
+        notices.append(closed_notice(owner, settings.closed))
     rules: list[Rule] = []
-    for entry in spec.get("rules") or ():
-        for rule in _rules(entry, owner, settings):
-            if reason := reason_against(rule.path, pattern=settings.paths_are_patterns, target=settings.rewrite_target):
-                notices.append(Notice(owner, BAD_PATH, f"path {rule.path} is left out: {reason}"))
-            else:
-                rules.append(rule)
-    hosts = [_host_of(entry) for entry in spec.get("rules") or ()]
+    for rule in _path_rules(spec, owner, settings):
+        if not (reason := reason_against(rule.path, pattern=rule.pattern)):
+            rules.append(rule)
+        elif settings.guards and rule.pattern:
+            rules.append(_closed(rule, f"path {rule.path} is protected and cannot be matched"))
+            said = f"paths that begin with {rules[-1].path} get 503, because {rule.path} is protected and {reason}"
+            notices.append(Notice(owner, BAD_PATH, said))
+        else:
+            notices.append(Notice(owner, BAD_PATH, f"path {rule.path} is left out: {reason}"))
     default = None
     if spec.get("defaultBackend"):
-        default = Rule("", "/", False, backend_of(spec["defaultBackend"], owner.namespace), owner, settings, True)
-        rules += [_for_host(default, host) for host in dict.fromkeys(hosts)]
-    tls = tuple(_tls_entries(spec, owner, frozenset(hosts)))
+        backend = backend_of(spec["defaultBackend"], owner.namespace)
+        default = Rule("", "/", False, backend, owner, replace(settings, rewrite_target=""), True)
+        rules += [replace(default, host=host) for host in dict.fromkeys(hosts)]
+    if settings.www_redirect:
+        rules += [_www_redirect(host, owner) for host in dict.fromkeys(hosts) if host and "*" not in host]
+    if settings.https_redirect and (listed := _listed_for_tls(spec, hosts)):
+        rules = [replace(rule, has_tls=rule.for_alias or covers(listed, rule.host)) for rule in rules]
+    aliases = frozenset(rule.host for rule in rules if rule.for_alias)
+    tls = tuple(_tls_entries(spec, owner, frozenset(hosts), aliases))
     return Reading(tuple(rules), None if hosts else default, tls, tuple(notices))
 
 
-def _rules(entry: dict[str, Any], owner: ObjectKey, settings: Settings) -> Iterable[Rule]:
-    for path in (entry.get("http") or {}).get("paths") or ():
-        exact = path.get("pathType") == "Exact" and not settings.paths_are_patterns
-        text = path.get("path") or "/"
-        # ingress-nginx compares such paths letter by letter.
-        within = path.get("pathType") == "ImplementationSpecific" and not text.endswith("/")
-        if not exact and not settings.paths_are_patterns:
-            text = _without_slash(text)
-        backend, host = backend_of(path.get("backend"), owner.namespace), _host_of(entry)
-        for name in dict.fromkeys((host, *(settings.aliases if host else ()))):
-            yield Rule(name, text, exact, backend, owner, settings, for_alias=name != host, within=within)
+def read_unserved(ingress: Object, reason: str) -> Reading:
+    """The reading of an Ingress that cannot be served. If it may restrict access, its paths are closed: they must not
+    fall to a shorter path of another Ingress."""
+    if not any(may_restrict_access(name.rpartition("/")[2], text) for name, text in annotations_of(ingress).items()):
+        return Reading()
+    rules = _path_rules(ingress.get("spec") or {}, key_of(ingress), Settings())
+    return Reading(tuple(_closed(rule, reason) for rule in rules))
+
+
+def _closed(rule: Rule, reason: str) -> Rule:
+    """A rule that closes every path that this one may match."""
+    path, settings = literal_start(rule.path), Settings(closed=reason)
+    return replace(rule, path=path, exact=False, pattern=True, backend=None, settings=settings)
+
+
+def _path_rules(spec: dict[str, Any], owner: ObjectKey, every: Settings) -> Iterator[Rule]:
+    for entry in spec.get("rules") or ():
+        for path in (entry.get("http") or {}).get("paths") or ():
+            written, kind = path.get("path") or "/", path.get("pathType")
+            settings = _for_path(every, written)
+            pattern = settings.use_regex or bool(settings.rewrite_target)
+            exact = kind == "Exact" and not pattern
+            # ingress-nginx compares such paths letter by letter.
+            within = kind == "ImplementationSpecific" and not written.endswith("/")
+            text = written if exact or pattern else _without_slash(written)
+            backend, host = backend_of(path.get("backend"), owner.namespace), _host_of(entry)
+            for name in dict.fromkeys((host, *(settings.aliases if host else ()))):
+                yield Rule(
+                    name, text, exact, backend, owner, settings, False, name != host, within, pattern, written=written
+                )
+
+
+def _for_path(settings: Settings, path: str) -> Settings:
+    if settings.rewrite_target == path:
+        settings = replace(settings, rewrite_target="")
+    if path.startswith(ACME):
+        return replace(settings, https_redirect=False, force_https_redirect=False, auth=None, external_auth=None)
+    return settings
+
+
+def _www_redirect(host: str, owner: ObjectKey) -> Rule:
+    other = host.removeprefix("www.") if host.startswith("www.") else f"www.{host}"
+    settings = Settings(redirect_to=f"${{scheme}}://{host}${{host_port}}${{request_uri}}", redirect_code=308)
+    return Rule(other, "/", False, None, owner, settings, fallback=True, for_alias=True)
+
+
+def _listed_for_tls(spec: dict[str, Any], hosts: Sequence[str]) -> set[str]:
+    """An entry without hosts is for all of them."""
+    return {host.lower() for entry in spec.get("tls") or () for host in entry.get("hosts") or hosts}
 
 
 def _host_of(entry: dict[str, Any]) -> str:
     return (entry.get("host") or "").lower()
 
 
-def _for_host(rule: Rule, host: str) -> Rule:
-    return Rule(host, rule.path, rule.exact, rule.backend, rule.owner, rule.settings, rule.fallback)
-
-
-def _tls_entries(spec: dict[str, Any], owner: ObjectKey, ruled: frozenset[str]) -> Iterable[TlsEntry]:
+def _tls_entries(
+    spec: dict[str, Any], owner: ObjectKey, ruled: frozenset[str], aliases: frozenset[str]
+) -> Iterable[TlsEntry]:
     for entry in spec.get("tls") or ():
         if entry.get("secretName"):
             hosts = tuple(dict.fromkeys(host.lower() for host in entry.get("hosts") or () if host))
             secret = ObjectKey(owner.namespace, entry["secretName"])
-            yield TlsEntry(hosts, ruled - {""}, "" in ruled or not ruled, secret, owner)
+            yield TlsEntry(hosts, ruled - {""}, "" in ruled or not ruled, secret, owner, aliases)
 
 
 def _without_slash(path: str) -> str:
@@ -174,29 +144,58 @@ def route(readings: Sequence[Reading]) -> Routing:
     every = [rule for reading in readings for rule in reading.rules]
     named = {rule.host for rule in every if not rule.for_alias}
     rules = [rule for rule in every if not rule.for_alias or rule.host not in named]
+    notices: list[Notice] = []
     canaries = {_place(rule): rule for rule in reversed(rules) if rule.settings.canary}
-    rules = [replace(rule, canary=canaries.get(_place(rule))) for rule in rules if not rule.settings.canary]
-    alone = canaries.keys() - {_place(rule) for rule in rules}
+    rules = [rule for rule in rules if not rule.settings.canary]
+    alone = canaries.keys() - {_place(rule) for rule in rules} if canaries else ()
+    if canaries:
+        rules = [_with_canary(rule, canaries.get(_place(rule)), notices) for rule in rules]
+    ordered = _in_order(with_host_settings(rules, notices), notices)
     defaults = [found for reading in readings if (found := reading.default) and not found.settings.canary]
     tls = tuple(entry for reading in readings for entry in reading.tls)
     lonely = tuple(canary for place, canary in canaries.items() if place in alone)
-    return Routing(tuple(_in_order(rules)), defaults[0] if defaults else None, tls, lonely)
+    return Routing(tuple(ordered), defaults[0] if defaults else None, tls, lonely, tuple(notices))
 
 
 def _place(rule: Rule) -> tuple[object, ...]:
     """A canary takes requests of the rule in the same place. It has to be in the namespace of that rule, so that nobody
     gets requests for others."""
-    return rule.owner.namespace, rule.host, rule.path, rule.exact, rule.within, rule.fallback
+    return rule.owner.namespace, rule.host, _without_slash(rule.written), rule.exact, rule.within, rule.fallback
 
 
-def _in_order(rules: Sequence[Rule]) -> list[Rule]:
+def _with_canary(rule: Rule, canary: Rule | None, notices: list[Notice]) -> Rule:
+    """Requests to a canary pass the access controls of the main Ingress alone."""
+    if canary is None:
+        return rule
+    if canary.settings.guards in ((), rule.settings.guards):
+        return replace(rule, canary=canary)
+    said = f"{rule.host}{rule.written} gets no requests as a canary: its access controls differ from those of Ingress"
+    notices.append(Notice(canary.owner, ANNOTATION, f"{said} {rule.owner.name}"))
+    return rule
+
+
+def _in_order(rules: Sequence[Rule], notices: list[Notice]) -> list[Rule]:
     """Rules with longer paths come first; a rule that another one hides completely is left out. Sorting is stable, so
     age decides ties."""
     found: dict[tuple[object, ...], Rule] = {}
-    for rule in sorted(rules, key=lambda r: (r.fallback, -len(r.path), not r.exact, r.within)):
-        settings, kind = rule.settings, (rule.exact, rule.within)
-        found.setdefault((rule.host, rule.path, kind, settings.paths_are_patterns, settings.scheme), rule)
+    # ingress-nginx tries patterns of equal length in descending order.
+    descending = sorted(rules, key=lambda rule: (rule.path, rule.exact) if rule.pattern else ("", False), reverse=True)
+    for rule in sorted(descending, key=_precedence):
+        kind = None if rule.pattern else (rule.exact, rule.within)
+        first = found.setdefault((rule.host, rule.path, kind, rule.settings.scheme), rule)
+        if first.owner != rule.owner and first.written == rule.written and not rule.fallback:
+            whose = (
+                f"Ingress {first.owner.name}" if first.owner.namespace == rule.owner.namespace else "another Ingress"
+            )
+            said = f"{rule.host}{rule.written} is not served: {whose} has the same host and path, and takes precedence"
+            notices.append(Notice(rule.owner, BAD_PATH, said))
     return list(found.values())
+
+
+def _precedence(rule: Rule) -> tuple[bool, int, bool, bool]:
+    if rule.pattern:
+        return rule.fallback, -max(len(rule.path), len(rule.written)), True, False
+    return rule.fallback, -len(rule.path), not rule.exact, rule.within
 
 
 def backend_of(document: dict[str, Any] | None, namespace: str) -> Backend | None:

@@ -5,10 +5,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from kajitori.network.ingress.access_log import access_log
-from kajitori.network.ingress.clusters import BUFFER_BYTES, FROM_AGENT
-from kajitori.network.ingress.envoy_routes import ROUTES
+from kajitori.network.ingress.clusters import BUFFER_BYTES, FROM_AGENT, HEADERS_MAX
+from kajitori.network.ingress.envoy_routes import ROUTES, UPGRADE
 from kajitori.network.ingress.filters import connection_filters, filter_chain
+from kajitori.network.ingress.location import set_header
 from kajitori.network.ingress.passing import PassedHost
+from kajitori.network.ingress.settings import ClientAuth
 
 Resource = dict[str, Any]
 
@@ -28,6 +30,10 @@ _HTTP2_LIMITS = {
     "initial_stream_window_size": 1 << 16,
     "initial_connection_window_size": 1 << 20,
 }
+_TRUST = "x-kajitori-trust"
+"""Tells `lua/location.lua` against which CA the connection's client certificate was verified."""
+_OFFERS_OF_TLS = {"prefix": "TLS/", "ignore_case": True}
+"""Some clients offer this upgrade with ordinary requests (RFC 2817)."""
 _UNAVAILABLE = "503: no pod of the Service behind this path answers (%RESPONSE_CODE_DETAILS%)\n"
 
 
@@ -45,6 +51,7 @@ class ServerCertificate:
 
     name: str
     hosts: tuple[str, ...]
+    client: ClientAuth | None = None
 
 
 def listeners(
@@ -88,14 +95,32 @@ def listener(name: str, addresses: Iterable[str], port: int, rest: Resource, pro
 
 
 def _tls_chain(certificate: ServerCertificate) -> Resource:
+    client = certificate.client
+    socket = tls_socket([certificate.name], ["h2", "http/1.1"], **(_validation(client) if client else {}))
+    if client:
+        # Envoy does not verify the certificate of a resumed session again, and then reports it as not verified.
+        socket["typed_config"] |= {
+            "disable_stateless_session_resumption": True,
+            "disable_stateful_session_resumption": True,
+        }
     chain: Resource = {
-        "name": certificate.name,
-        "transport_socket": tls_socket([certificate.name], ["h2", "http/1.1"]),
-        "filters": [http_manager("ingress_https", ROUTES)],
+        "name": f"{certificate.name} {certificate.hosts[0]}" if client else certificate.name,
+        "transport_socket": socket,
+        "filters": [http_manager("ingress_https", ROUTES, client.fingerprint if client else "")],
     }
     if certificate.hosts:
         chain["filter_chain_match"] = {"server_names": list(certificate.hosts)}
     return chain
+
+
+def _validation(client: ClientAuth) -> Resource:
+    """The handshake succeeds with any certificate or none, so that a route can respond with the reason."""
+    context = {
+        "trusted_ca": {"inline_string": client.ca},
+        "trust_chain_verification": "ACCEPT_UNTRUSTED",
+        "max_verify_depth": client.depth + 1,
+    }
+    return {"validation_context": context | ({"crl": {"inline_string": client.crl}} if client.crl else {})}
 
 
 def tls_socket(certificates: Iterable[str], protocols: Sequence[str] = (), **more: Any) -> Resource:
@@ -121,7 +146,7 @@ def _passing_chain(passed: PassedHost) -> Resource:
     }
 
 
-def http_manager(stat_prefix: str, routes_name: str) -> Resource:
+def http_manager(stat_prefix: str, routes_name: str, trust: str = "") -> Resource:
     """The filter that speaks HTTP; its routes are a resource of their own."""
     return extension(
         "envoy.filters.network.http_connection_manager",
@@ -130,24 +155,36 @@ def http_manager(stat_prefix: str, routes_name: str) -> Resource:
         rds={"route_config_name": routes_name, "config_source": FROM_AGENT},
         use_remote_address=True,
         normalize_path=True,
-        merge_slashes=True,
         strip_trailing_host_dot=True,
-        # nginx drops such headers too: an application may take X_Forwarded_For for X-Forwarded-For.
-        common_http_protocol_options={
-            "idle_timeout": _CONNECTION_IDLE_TIMEOUT,
-            "headers_with_underscores_action": "DROP_HEADER",
-        },
+        common_http_protocol_options={"idle_timeout": _CONNECTION_IDLE_TIMEOUT, "max_headers_count": HEADERS_MAX},
         http2_protocol_options=_HTTP2_LIMITS,
         server_header_transformation="PASS_THROUGH",
         # Health checks and older tools still use HTTP/1.0.
-        http_protocol_options={"accept_http_10": True, "default_host_for_http_10": "localhost"},
-        upgrade_configs=[{"upgrade_type": kind} for kind in ("websocket", "SPDY/3.1", "tcp")],
+        http_protocol_options={
+            "accept_http_10": True,
+            "default_host_for_http_10": "localhost",
+            "ignore_http_11_upgrade": [_OFFERS_OF_TLS],
+        },
+        early_header_mutation_extensions=[_early_changes(trust)],
+        upgrade_configs=[{"upgrade_type": "any"}],
         stream_idle_timeout=_STREAM_IDLE_TIMEOUT,
         request_headers_timeout=_HEADERS_TIMEOUT,
         http_filters=filter_chain(),
         access_log=[access_log()],
         local_reply_config={"mappers": [_unavailable()]},
     )
+
+
+def _early_changes(trust: str) -> Resource:
+    """Envoy rejects an upgrade to a protocol that it has no name for. So every one is called `any` until the route
+    restores the header."""
+    changes: list[Resource] = [
+        {"remove": UPGRADE},
+        {"append": set_header(UPGRADE, "%REQ(UPGRADE)%")},
+        {"append": set_header("upgrade", "any") | {"append_action": "OVERWRITE_IF_EXISTS"}},
+        {"append": set_header(_TRUST, trust)} if trust else {"remove": _TRUST},
+    ]
+    return extension("early", "http.early_header_mutation.header_mutation.v3.HeaderMutation", mutations=changes)
 
 
 def _unavailable() -> Resource:

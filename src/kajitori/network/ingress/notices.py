@@ -30,6 +30,10 @@ class Notice:
     kind: str = "Ingress"
 
 
+def closed_notice(owner: ObjectKey, reason: str) -> Notice:
+    return Notice(owner, CLOSED, f"requests are rejected with 503, because {reason}")
+
+
 class Notices:
     """Decides when to send which notice. Bounded by the current problems: a notice that no longer holds is
     forgotten."""

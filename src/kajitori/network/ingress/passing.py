@@ -9,8 +9,8 @@ from dataclasses import dataclass, replace
 
 from kajitori.network.ingress.annotations import PREFIX
 from kajitori.network.ingress.clusters import Upstream
-from kajitori.network.ingress.ingress_rules import Reading, Rule
 from kajitori.network.ingress.notices import ANNOTATION, Notice
+from kajitori.network.ingress.rules import Reading, Rule
 from kajitori.network.ingress.settings import Settings
 
 
@@ -35,7 +35,7 @@ def passed_hosts(
                 said = f"annotation {PREFIX}ssl-passthrough is ignored for {host or 'rules without a host'}: {why}"
                 notices.append(Notice(rule.owner, ANNOTATION, said))
             elif rule.settings.passthrough and not rule.settings.closed and rule.backend:
-                upstream = target(replace(rule, settings=replace(rule.settings, protocol="TCP")))
+                upstream = target(replace(rule, settings=replace(rule.settings, protocol="TCP", hash_by="")))
                 if isinstance(upstream, Upstream):
                     found.append(PassedHost(host, upstream, rule.settings))
             taken.add(host)

@@ -1,6 +1,6 @@
-"""Answers Envoy's question whether a request may pass (ext_authz over HTTP), for Ingresses with `auth-type: basic`.
+"""Checks the password of a request for `lua/location.lua`, for Ingresses with `auth-type: basic`.
 
-While no agent runs, such Ingresses answer 403: they stay closed, never open.
+While no agent runs, such Ingresses respond with 503: they stay closed, never open.
 """
 
 import asyncio
@@ -15,9 +15,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.api.meta import ObjectKey
+from kajitori.api.meta import Object, ObjectKey
 from kajitori.network.ingress.filters import AUTH_SOCKET
-from kajitori.network.ingress.passwords import is_password
+from kajitori.network.ingress.passwords import is_password, read_users
+from kajitori.network.ingress.settings import BasicAuth
 
 logger = logging.getLogger(__name__)
 
@@ -35,6 +36,19 @@ class Access:
 
     realm: str
     users: Mapping[str, str]
+
+
+def access_in(
+    owner: ObjectKey, auth: BasicAuth | None, secret_at: Callable[[ObjectKey], Object | None]
+) -> Access | None:
+    """The users of an Ingress; None when its Secret cannot be used."""
+    secret = secret_at(ObjectKey(owner.namespace, auth.secret)) if auth else None
+    if auth is None or secret is None:
+        return None
+    try:
+        return Access(auth.realm, read_users(secret, auth))
+    except ValueError:
+        return None
 
 
 class PasswordServer:

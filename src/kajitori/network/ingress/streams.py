@@ -14,7 +14,15 @@ from kajitori.api.core import CONFIG_MAP
 from kajitori.api.machines import STREAM_PORTS
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.kit.numbers import unsigned
-from kajitori.network.ingress.clusters import Backend, ServiceAt, Upstream, assignment, cluster, find_upstream
+from kajitori.network.ingress.clusters import (
+    Backend,
+    ServiceAt,
+    Upstream,
+    assignment,
+    cluster,
+    find_upstream,
+    why_unreachable,
+)
 from kajitori.network.ingress.config import EnvoyResources
 from kajitori.network.ingress.listeners import extension, listener, tcp_proxy, udp_proxy
 from kajitori.network.ingress.notices import PORT, Notice
@@ -117,10 +125,11 @@ def compile_streams(
             if why or isinstance(upstream, str):
                 tell(f"port {port} is not open: {why}")
                 continue
+            if why := why_unreachable(upstream, slices(upstream.key)):
+                tell(f"port {port} leads nowhere: {why}")
             found.listeners[stream.name] = _listener(stream, upstream, addresses)
             found.upstreams[upstream.name] = upstream
-            if not upstream.external:
-                found.endpoints[upstream.name] = assignment(upstream, slices(upstream.key))
+            found.endpoints[upstream.name] = assignment(upstream, slices(upstream.key))
     return replace(found, services=frozenset(services))
 
 

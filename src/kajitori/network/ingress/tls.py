@@ -4,16 +4,17 @@ A host that an Ingress has rules for comes before one that it only lists, and be
 between equals the older Ingress wins. So nobody takes a host from its owner by writing a certificate for it.
 """
 
-from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
 from enum import IntEnum
 from typing import Any
 
 from kajitori.api.meta import ObjectKey
 from kajitori.network.ingress.certificates import Certificate, covers
-from kajitori.network.ingress.ingress_rules import TlsEntry
 from kajitori.network.ingress.listeners import ServerCertificate
 from kajitori.network.ingress.notices import BAD_CERTIFICATE, Notice
+from kajitori.network.ingress.rules import TlsEntry
+from kajitori.network.ingress.settings import ClientAuth
 
 Resource = dict[str, Any]
 
@@ -70,10 +71,27 @@ def choose_certificates(
     return ChosenCertificates(chosen, {name: resources[name] for name in by_name}, tuple(notices))
 
 
+def with_client_auth(
+    served: Sequence[ServerCertificate], clients: Mapping[str, ClientAuth], default: str
+) -> list[ServerCertificate]:
+    """Each host that asks for client certificates gets a filter chain of its own, with the certificate that it had."""
+    if not clients:
+        return list(served)
+    name_for = {host: certificate.name for certificate in served for host in certificate.hosts}
+    rest = [replace(one, hosts=tuple(host for host in one.hosts if host not in clients)) for one in served]
+    own = [
+        ServerCertificate(name_for.get(host) or name_for.get(f"*.{host.partition('.')[2]}", default), (host,), client)
+        for host, client in sorted(clients.items())
+    ]
+    return [*(one for one in rest if one.hosts), *own]
+
+
 def _hosts(entry: TlsEntry, certificate: Certificate) -> dict[str, _Claim]:
     """The hosts of a TLS entry. If it lists none, the names in the certificate decide, as with ingress-nginx and
     Traefik."""
+    found = {host: _Claim.IN_CERTIFICATE for host in entry.ruled | entry.aliases if covers(certificate.names, host)}
     if entry.hosts:
-        return {host: _Claim.HAS_RULES if host in entry.ruled else _Claim.LISTED for host in entry.hosts}
-    found = dict.fromkeys(certificate.names, _Claim.IN_CERTIFICATE) if entry.open else {}
+        return found | {host: _Claim.HAS_RULES if host in entry.ruled else _Claim.LISTED for host in entry.hosts}
+    if entry.open:
+        found |= dict.fromkeys(certificate.names, _Claim.IN_CERTIFICATE)
     return found | {host: _Claim.HAS_RULES for host in entry.ruled if covers(certificate.names, host)}

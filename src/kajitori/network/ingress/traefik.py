@@ -1,51 +1,82 @@
-"""Annotations of Traefik: those of an Ingress say by which port its requests come, those of a Service how its pods are
-asked.
+"""Traefik's annotations: those of an Ingress choose the port for its requests, those of a Service say how to reach its
+pods.
 
-Source: Traefik's page "Kubernetes Ressources: Ingress". Middlewares are kinds of its own, which do not exist here.
+Source: Traefik's page "Kubernetes Ressources: Ingress". Middlewares are custom resources, which do not exist here.
 """
 
 from collections.abc import Mapping
 from dataclasses import replace
 
-from kajitori.api.meta import Object, annotations_of
+from kajitori.api.meta import Object, annotations_of, key_of
+from kajitori.network.ingress.annotation_reader import Reader
 from kajitori.network.ingress.annotation_values import token
-from kajitori.network.ingress.annotations import TRAEFIK
+from kajitori.network.ingress.foreign import TRAEFIK, sort_foreign
 from kajitori.network.ingress.settings import Settings, Stickiness, cookie_attributes
 
-_SCHEMES = {"web": "http", "websecure": "https"}
+_ENTRY_POINTS, _TLS = OF_INGRESS = (f"{TRAEFIK}router.entrypoints", f"{TRAEFIK}router.tls")
+_SERVICE = f"{TRAEFIK}service."
+_OF_SERVICE = (
+    f"{_SERVICE}serversscheme",
+    *(f"{_SERVICE}sticky.cookie{part}" for part in ("", ".name", ".maxage", ".samesite", ".secure", ".httponly")),
+)
+_SCHEMES = {"web": "http", "http": "http", "websecure": "https", "https": "https"}
 _PROTOCOLS = {"http": "HTTP", "https": "HTTPS", "h2c": "GRPC"}
 _SAME_SITE = {"none": "None", "lax": "Lax", "strict": "Strict"}
 
 
-def with_router(settings: Settings, annotations: Mapping[str, str]) -> Settings:
-    """The settings of an Ingress. With an entry point, requests by the other port find nothing."""
-    entries = annotations.get(f"{TRAEFIK}router.entrypoints", "")
-    schemes = {scheme for name in entries.split(",") if (scheme := _SCHEMES.get(name.strip()))}
-    if annotations.get(f"{TRAEFIK}router.tls", "").lower() == "true":
+def with_router(settings: Settings, annotations: Mapping[str, str], reader: Reader) -> Settings:
+    """With an entry point, requests to the other port find nothing. An unknown one may be a private port."""
+    entries = [name for part in annotations.get(_ENTRY_POINTS, "").split(",") if (name := part.strip())]
+    schemes = {_SCHEMES[name] for name in entries if name in _SCHEMES}
+    if unknown := [name for name in entries if name not in _SCHEMES]:
+        said = f"{_ENTRY_POINTS} names {', '.join(unknown)}, but the only entry points are web and websecure"
+        (reader.problems if schemes else reader.closing).append(said)
+    if annotations.get(_TLS, "").lower() == "true":
         schemes = {"https"}
     return replace(settings, scheme=schemes.pop()) if len(schemes) == 1 else settings
 
 
-def with_service(settings: Settings, service: Object | None) -> Settings:
-    """The settings for requests to a Service. Those that the Ingress has itself count more."""
-    prefix = f"{TRAEFIK}service."
+def is_for_traefik(ingress: Object, class_name: str) -> bool:
+    return "traefik" in class_name or any(name.startswith(TRAEFIK) for name in annotations_of(ingress))
+
+
+def implied_protocol(service: Object | None, port: str) -> str:
+    """Traefik speaks HTTPS to a Service port with the number 443, or with a name that begins with https."""
+    for entry in ((service or {}).get("spec") or {}).get("ports") or ():
+        if port in (entry.get("name"), str(entry["port"])) and not entry.get("appProtocol"):
+            return "HTTPS" if entry["port"] == 443 or (entry.get("name") or "").startswith("https") else ""
+    return ""
+
+
+def with_service(settings: Settings, service: Object | None) -> tuple[Settings, list[str]]:
+    """The settings for requests to a Service, and messages about its ignored annotations. The Ingress's own settings
+    take precedence."""
     every = annotations_of(service) if service else {}
-    found = {name.removeprefix(prefix): text for name, text in every.items() if name.startswith(prefix)}
+    if not service or not every:
+        return settings, []
+    closing, ignored = sort_foreign(every, _OF_SERVICE)
+    for name in closing:
+        settings = settings.close(f"{name} of Service {key_of(service)} may restrict access and is not supported")
+    problems = [f"annotations of Service {key_of(service)} are ignored: {', '.join(ignored)}"] if ignored else []
+    found = {name.removeprefix(_SERVICE): every[name] for name in _OF_SERVICE if name in every}
     if not found:
-        return settings
+        return settings, problems
     protocol = settings.protocol or _PROTOCOLS.get(found.get("serversscheme", "").lower(), "")
-    stickiness = settings.stickiness
-    if stickiness is None and found.get("sticky.cookie", "").lower() == "true":
-        age = found.get("sticky.cookie.maxage", "0")
-        stickiness = Stickiness(
-            _cookie(found.get("sticky.cookie.name", "")),
-            lifetime_s=int(age) if age.isdecimal() and len(age) < 10 else 0,
-            attributes=cookie_attributes(
-                _SAME_SITE.get(found.get("sticky.cookie.samesite", "").lower(), ""),
-                secure=found.get("sticky.cookie.secure", "").lower() == "true",
-            ),
-        )
-    return replace(settings, protocol=protocol, stickiness=stickiness)
+    return replace(settings, protocol=protocol, stickiness=settings.stickiness or _stickiness(found)), problems
+
+
+def _stickiness(found: Mapping[str, str]) -> Stickiness | None:
+    if found.get("sticky.cookie", "").lower() != "true":
+        return None
+    age = found.get("sticky.cookie.maxage", "0")
+    return Stickiness(
+        _cookie(found.get("sticky.cookie.name", "")),
+        lifetime_s=int(age) if age.isdecimal() and len(age) < 10 else 0,
+        attributes=cookie_attributes(
+            _SAME_SITE.get(found.get("sticky.cookie.samesite", "").lower(), ""),
+            secure=found.get("sticky.cookie.secure", "").lower() == "true",
+        ),
+    )
 
 
 def _cookie(name: str) -> str:

@@ -36,6 +36,8 @@ def field(kind: str, name: str, body: bytes) -> bytes:
 
 def encode_any(document: Document) -> bytes:
     """A google.protobuf.Any. A type that the table lacks goes as a structure, which Envoy reads more slowly."""
+    if not document:
+        return b""
     url = document["@type"]
     kind = url.removeprefix(TYPE_PREFIX)
     if kind in _table():

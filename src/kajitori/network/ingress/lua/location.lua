@@ -1,0 +1,323 @@
+-- What an nginx location does and Envoy's own filters cannot: variables, redirects, authentication, edits of responses.
+-- The route's metadata says what to do (see location.py). Text from annotations is only ever data.
+-- If this script fails, a protected route rejects the request, because the mark "admitted" is missing.
+
+local STATE = "kajitori"
+local SUBREQUEST = "x-kajitori-subrequest"
+local SUCCESS = {}
+for code in ("200 201 204 206 301 302 303 304 307 308"):gmatch("%d+") do SUCCESS[code] = true end
+-- An authentication service trusts these headers, so a client must not set them.
+local NOT_FOR_AUTH = {}
+for name in ([[content-length transfer-encoding connection upgrade expect te x-kajitori-upgrade x-forwarded-proto
+  x-forwarded-host x-forwarded-port x-forwarded-uri x-forwarded-method x-forwarded-scheme x-original-uri x-scheme
+  forwarded]]):gmatch("%S+") do
+  NOT_FOR_AUTH[name] = true
+end
+
+local function escape(character)
+  return string.format("%%%02X", character:byte())
+end
+
+local function host_of(authority)
+  return (authority:lower():gsub(":%d*$", ""):gsub("%.$", ""))
+end
+
+local function certificate_of(request)
+  local tls = request.info:downstreamSslConnection()
+  return tls and tls:peerCertificatePresented() and tls or nil
+end
+
+-- Variables ----------------------------------------------------------------------------------------------------------
+
+local VARIABLES = {
+  dollar = function() return "$" end,
+  scheme = function(r) return r.headers:get("x-forwarded-proto") end,
+  host = function(r) return host_of(r.authority) end,
+  http_host = function(r) return r.authority end,
+  host_port = function(r) return r.authority:match(":%d+$") end,
+  server_port = function(r) return r.info:downstreamLocalAddress():match("%d+$") end,
+  request_method = function(r) return r.headers:get(":method") end,
+  request_uri = function(r) return r.target end,
+  escaped_request_uri = function(r) return (r.target:gsub("[^%w._~-]", escape)) end,
+  uri = function(r) return r.state.uri or r.target:match("^[^?]*") end,
+  args = function(r) return r.query end,
+  is_args = function(r) return r.query ~= "" and "?" or "" end,
+  remote_addr = function(r) return r.info:downstreamRemoteAddress():match("^%[?(.-)%]?:%d+$") end,
+  req_id = function(r) return r.headers:get("x-request-id") end,
+  ssl_client_s_dn = function(r) return certificate_of(r) and certificate_of(r):subjectPeerCertificate() end,
+  ssl_client_i_dn = function(r) return certificate_of(r) and certificate_of(r):issuerPeerCertificate() end,
+  ssl_client_escaped_cert = function(r)
+    return certificate_of(r) and certificate_of(r):urlEncodedPemEncodedPeerCertificate()
+  end,
+  ssl_client_verify = function(r)
+    local tls = certificate_of(r)
+    return not tls and "NONE" or tls:peerCertificateValidated() and "SUCCESS" or "FAILED:certificate is not trusted"
+  end,
+}
+
+local function find_pair(text, pattern, wanted)
+  for name, value in text:gmatch(pattern) do
+    if name:lower() == wanted then return value end
+  end
+end
+
+local function variable(request, name)
+  if VARIABLES[name] then return VARIABLES[name](request) end
+  if tonumber(name) then return request.groups[tonumber(name)] end
+  local family, rest = name:match("^(%l+)_(.*)$")
+  if family == "http" then return request.headers:get((rest:gsub("_", "-"))) end
+  if family == "arg" then return find_pair(request.query, "([^&=]+)=([^&]*)", rest) end
+  return find_pair(request.headers:get("cookie") or "", "([^; =]+) *= *([^;]*)", rest)
+end
+
+local function expand(request, template, convert_group)
+  return (template:gsub("%${([%w_]+)}", function(name)
+    local value = variable(request, name) or ""
+    return convert_group and tonumber(name) and convert_group(value) or value
+  end))
+end
+
+local function new_request(handle)
+  local headers, info = handle:headers(), handle:streamInfo()
+  local state = info:dynamicMetadata():get(STATE) or {}
+  local target = state.request_uri or headers:get(":path")
+  local groups = {}
+  for group in (state.groups or ""):gmatch(" (%S*)") do groups[#groups + 1] = group end
+  return {
+    handle = handle, headers = headers, info = info, state = state, groups = groups,
+    target = target, query = target:match("%?(.*)$") or "", authority = headers:get(":authority"),
+  }
+end
+
+local function remember(request, name, value)
+  request.info:dynamicMetadata():set(STATE, name, value)
+end
+
+local function remember_values(request, wanted)
+  for name, template in pairs(wanted.values or {}) do remember(request, name, expand(request, template)) end
+end
+
+local function respond(request, status, text, headers)
+  headers = headers or {}
+  headers[":status"] = status
+  headers["content-type"] = "text/plain"
+  request.handle:respond(headers, status .. ": " .. text .. "\n")
+end
+
+local function absolute(request, url)
+  return url:sub(1, 1) == "/" and expand(request, "${scheme}://${http_host}") .. url or url
+end
+
+-- Redirects and rewrites ---------------------------------------------------------------------------------------------
+
+local function as_argument(group)
+  return (group:gsub("[&+;]", escape))
+end
+
+local function rewritten(request, rewrite)
+  -- nginx escapes a group for the query only if the request's path has an escape or a plus sign.
+  local convert = request.target:match("^[^?]*"):find("[%%+]") and as_argument or nil
+  local query = expand(request, rewrite.query, convert)
+  if rewrite.keeps_query and request.query ~= "" then
+    query = query .. (rewrite.query ~= "" and "&" or "") .. request.query
+  end
+  return expand(request, rewrite.path) .. (query ~= "" and "?" or "") .. query
+end
+
+local function redirect(request, wanted)
+  local url = wanted.rewrite and rewritten(request, wanted.rewrite) or expand(request, wanted.to)
+  if wanted.strips_slash then url = url:gsub("/$", "") end
+  respond(request, wanted.code, "redirected", { location = wanted.is_relative and url or absolute(request, url) })
+end
+
+-- Authentication -----------------------------------------------------------------------------------------------------
+
+local function set_header(headers, name, value)
+  if value == nil or value == "" then headers:remove(name) else headers:replace(name, value) end
+end
+
+local function check_certificate(request, wanted)
+  local verdict = VARIABLES.ssl_client_verify(request)
+  -- A connection that was made for another host was verified against another CA, or against none.
+  local trust = request.headers:get("x-kajitori-trust")
+  request.headers:remove("x-kajitori-trust")
+  if request.info:downstreamSslConnection() and trust ~= wanted.trust then
+    respond(request, "421", "this host needs a TLS connection of its own")
+  end
+  local is_missing = verdict == "NONE" and wanted.mode == "on"
+  if is_missing or (verdict:sub(1, 6) == "FAILED" and wanted.mode ~= "optional_no_ca") then
+    if wanted.error_page then redirect(request, { code = "302", to = wanted.error_page }) end
+    respond(request, "400", is_missing and "no client certificate was sent" or "the client certificate is not trusted")
+  end
+  request.headers:replace("ssl-client-verify", verdict)
+  set_header(request.headers, "ssl-client-subject-dn", VARIABLES.ssl_client_s_dn(request))
+  set_header(request.headers, "ssl-client-issuer-dn", VARIABLES.ssl_client_i_dn(request))
+  set_header(request.headers, "ssl-client-cert", wanted.passes and VARIABLES.ssl_client_escaped_cert(request) or nil)
+end
+
+local function call(request, cluster, headers, timeout_ms)
+  local options = { timeout_ms = tonumber(timeout_ms), return_duplicate_headers = true, send_xff = false }
+  local response = request.handle:httpCall(cluster, headers, nil, options)
+  -- Envoy's objects do not outlive a call that waits.
+  request.headers, request.info = request.handle:headers(), request.handle:streamInfo()
+  return response
+end
+
+local function as_list(value)
+  return type(value) == "table" and value or { value }
+end
+
+local function ask_for_password(request, wanted)
+  local response = call(request, wanted.cluster, {
+    [":method"] = "GET", [":path"] = wanted.path, [":authority"] = "passwords",
+    authorization = request.headers:get("authorization"),
+  }, wanted.timeout_ms)
+  local status = response[":status"]
+  return (status == "200" or status == "401") and status or "503", response
+end
+
+local function ask_service(request, wanted)
+  -- An auth-url that leads back to a route with an auth-url would never end.
+  if request.headers:get(SUBREQUEST) then return "500", {} end
+  local headers = {}
+  for name, value in pairs(request.headers) do
+    if name:sub(1, 1) ~= ":" and not NOT_FOR_AUTH[name] then
+      headers[name] = headers[name] or {}
+      table.insert(headers[name], value)
+    end
+  end
+  for _, header in ipairs(wanted.headers) do
+    local value = expand(request, header[2])
+    headers[header[1]] = value ~= "" and value or nil
+  end
+  headers[SUBREQUEST] = "1"
+  local response = call(request, wanted.cluster, headers, wanted.timeout_ms)
+  local status = response[":status"]
+  if response["set-cookie"] then remember(request, "cookies", table.concat(as_list(response["set-cookie"]), "\n")) end
+  if status:sub(1, 1) == "2" then return "200", response end
+  return (status == "401" or status == "403") and status or "500", response
+end
+
+local REJECTIONS = {
+  ["401"] = "authentication is required",
+  ["403"] = "access is denied",
+  ["500"] = "the authentication service failed",
+  ["503"] = "passwords cannot be checked now",
+}
+
+local function reject(request, wanted, status, response)
+  if status == "401" and wanted.service and wanted.service.signin then
+    redirect(request, { code = "302", to = wanted.service.signin })
+  end
+  respond(request, status, REJECTIONS[status], { ["www-authenticate"] = response["www-authenticate"] })
+end
+
+-- Returns the response of the authentication service, if that admitted the request.
+local function authenticate(request, wanted)
+  if wanted.any then
+    local ranges = request.info:dynamicMetadata():get("envoy.filters.http.rbac") or {}
+    if ranges.ranges_shadow_engine_result == "allowed" then return {} end
+  end
+  local status, response = "403", {}
+  for _, check in ipairs({ { ask_for_password, wanted.password }, { ask_service, wanted.service } }) do
+    if check[2] then
+      local new_status, new_response = check[1](request, check[2])
+      if new_status == "200" then
+        if wanted.any or check[2] == (wanted.service or wanted.password) then return new_response end
+      elseif not wanted.any or new_status:sub(1, 1) == "5" then
+        reject(request, wanted, new_status, new_response)
+      elseif status ~= "401" then
+        status, response = new_status, new_response
+      end
+    end
+  end
+  reject(request, wanted, status, response)
+end
+
+local function admit(request, wanted)
+  local response = authenticate(request, wanted)
+  if wanted.password then request.headers:remove("authorization") end
+  for _, name in ipairs(wanted.service and wanted.service.response_headers or {}) do
+    set_header(request.headers, name, table.concat(as_list(response[name]), ", "))
+  end
+end
+
+function envoy_on_request(handle)
+  local wanted = handle:metadata():get("request")
+  if not wanted then return end
+  local request = new_request(handle)
+  if wanted.certificate then check_certificate(request, wanted.certificate) end
+  remember_values(request, wanted)
+  if wanted.redirect then redirect(request, wanted.redirect) end
+  if wanted.auth then admit(request, wanted.auth) end
+  if wanted.drops_port then request.headers:replace(":authority", VARIABLES.host(request)) end
+  if wanted.rewrite then
+    local target = rewritten(request, wanted.rewrite)
+    if target:sub(1, 1) ~= "/" then respond(request, "500", "the rewritten path does not begin with a slash") end
+    request.headers:replace(":path", target)
+    request.state.uri, request.query = target:match("^([^?]*)%??(.*)$")
+  end
+  if wanted.auth or wanted.rewrite then remember_values(request, wanted) end
+  if wanted.hash then request.headers:replace("x-kajitori-hash", "=" .. expand(request, wanted.hash)) end
+  remember(request, "admitted", "yes")
+end
+
+-- Responses ----------------------------------------------------------------------------------------------------------
+
+local function replace_start(text, old, new)
+  return text:sub(1, #old) == old and new .. text:sub(#old + 1) or text
+end
+
+local function edit_cookie(cookie, part, old, new)
+  return (cookie:gsub("(;%s*(%a+)=)([^;]*)", function(start, name, value)
+    if name:lower() ~= part then return nil end
+    if part == "path" then return start .. replace_start(value, old, new) end
+    local dot, domain = value:match("^(%.?)(.*)$")
+    return domain:lower() == old:lower():gsub("^%.", "") and start .. dot .. new:gsub("^%.", "") or nil
+  end))
+end
+
+local function edit(headers, part, old, new)
+  if part == "location" then
+    local location, refresh = headers:get("location"), headers:get("refresh")
+    if location then headers:replace("location", replace_start(location, old, new)) end
+    local start, url = (refresh or ""):match("^(.-[uU][rR][lL]=)(.*)$")
+    if url then headers:replace("refresh", start .. replace_start(url, old, new)) end
+    return
+  end
+  local cookies = {}
+  for index = 1, headers:getNumValues("set-cookie") do cookies[index] = headers:getAtIndex("set-cookie", index - 1) end
+  headers:remove("set-cookie")
+  for _, cookie in ipairs(cookies) do headers:add("set-cookie", edit_cookie(cookie, part, old, new)) end
+end
+
+function envoy_on_response(handle)
+  local wanted = handle:metadata():get("response")
+  if not wanted then return end
+  local headers, state = handle:headers(), handle:streamInfo():dynamicMetadata():get(STATE) or {}
+  local is_success = SUCCESS[headers:get(":status")]
+  local function value_of(value)
+    return value.text or state[value.named]
+  end
+  for _, change in ipairs(wanted.edits or {}) do
+    local old, new = value_of(change[2]), value_of(change[3])
+    if old and new then edit(headers, change[1], old, new) end
+  end
+  if wanted.cookies and state.cookies and (is_success or wanted.cookies == "always") then
+    for cookie in state.cookies:gmatch("[^\n]+") do headers:add("set-cookie", cookie) end
+  end
+  local cors = wanted.cors
+  if cors and not cors.is_open then headers:add("vary", "Origin") end
+  if cors and (cors.is_open or state.origin) then
+    headers:replace("access-control-allow-origin", cors.is_open and "*" or state.origin)
+    for name, value in pairs(cors.headers) do headers:replace(name, value) end
+  end
+  for _, change in ipairs(wanted.headers or {}) do
+    local how, name, value = change[1], change[2], value_of(change[3]) or ""
+    if how == "set" then
+      set_header(headers, name, value)
+    elseif value ~= "" and (how == "add" or is_success) then
+      headers:add(name, value)
+    end
+  end
+end

@@ -1,0 +1,14 @@
+"""One real Envoy on loopback ports for the tests that send requests."""
+
+from collections.abc import Iterator
+
+import pytest
+from bench.compare.echo import echo_server
+from bench.compare.envoy import local_envoy
+from tests.network.ingress.served import Served
+
+
+@pytest.fixture(scope="module")
+def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Served]:
+    with echo_server() as first, echo_server() as second, local_envoy(tmp_path_factory.mktemp("envoy")) as envoy:
+        yield Served(envoy, {"web": [first], "other": [second], "both": [first, second]})

@@ -1,0 +1,142 @@
+"""Client certificates, and TLS to backends, on a real Envoy."""
+
+import datetime
+import ssl
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from urllib.parse import unquote
+
+import pytest
+from bench.compare.echo import echo_server
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+from tests.network.ingress.served import Served, any_server, at_host, secret, site
+
+START, END = (datetime.datetime(year, 1, 1, tzinfo=datetime.UTC) for year in (2020, 2120))
+
+
+@dataclass
+class Pair:
+    certificate: x509.Certificate
+    key: ec.EllipticCurvePrivateKey
+    chain: bytes
+
+    @property
+    def key_pem(self) -> bytes:
+        return self.key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+
+    def load(self, context: ssl.SSLContext, folder: Path) -> ssl.SSLContext:
+        (folder / "pair").write_bytes(self.chain + self.key_pem)
+        context.load_cert_chain(folder / "pair")
+        return context
+
+
+def issue(name: str, issuer: Pair | None = None, *, ca: bool = False) -> Pair:
+    key, subject = ec.generate_private_key(ec.SECP256R1()), x509.Name.from_rfc4514_string(f"CN={name}")
+    above = issuer.certificate.subject if issuer else subject
+    builder = x509.CertificateBuilder(above, subject, key.public_key(), x509.random_serial_number(), START, END)
+    builder = builder.add_extension(x509.BasicConstraints(ca, None), critical=True)
+    builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(name)]), critical=False)
+    made = builder.sign(issuer.key if issuer else key, hashes.SHA256())
+    between = issuer.chain if issuer and issuer.certificate.issuer != above else b""
+    return Pair(made, key, made.public_bytes(Encoding.PEM) + between)
+
+
+CA, OTHER_CA = issue("ca", ca=True), issue("other-ca", ca=True)
+ANNA, BERT, STRANGER = issue("anna", CA), issue("bert", CA), issue("anna", OTHER_CA)
+TRUST = secret("ca", {"ca.crt": CA.chain})
+
+
+def status(served: Served, folder: Path, client: Pair | None, path: str = "/", **more: str) -> int:
+    return served.ask(path, tls=client.load(any_server(), folder) if client else any_server(), **more).status
+
+
+@pytest.mark.parametrize(
+    ("mode", "expected"),
+    [("on", [200, 400, 400]), ("optional", [200, 400, 200]), ("optional_no_ca", [200] * 3), ("off", [200] * 3)],
+)
+def test_the_mode_decides_which_clients_are_admitted(
+    served: Served, tmp_path: Path, mode: str, expected: list[int]
+) -> None:
+    served.serve(site(auth_tls_secret="shop/ca", auth_tls_verify_client=mode), TRUST)
+    assert [status(served, tmp_path, client) for client in (ANNA, STRANGER, None)] == expected
+    assert served.ask().status == (308 if mode == "on" else 200)
+
+
+def test_the_backend_learns_about_the_certificate_from_envoy_alone(served: Served, tmp_path: Path) -> None:
+    notes = {"auth_tls_verify_client": "optional", "auth_tls_pass_certificate_to_upstream": "true"}
+    served.serve(site(auth_tls_secret="ca", **notes), TRUST)
+    names = [f"ssl-client-{name}" for name in ("verify", "subject-dn", "issuer-dn", "cert")]
+    forged = dict.fromkeys(names, "SUCCESS")
+    seen = served.ask(headers=forged, tls=ANNA.load(any_server(), tmp_path)).seen["headers"]
+    assert [unquote(seen[name]) for name in names] == ["SUCCESS", "CN=anna", "CN=ca", ANNA.chain.decode()]
+    assert [served.ask(headers=forged).seen["headers"].get(name) for name in names] == ["NONE", None, None, None]
+
+
+def test_subject_depth_revocation_and_error_page(served: Served, tmp_path: Path) -> None:
+    near = issue("near", CA, ca=True)
+    clients = (ANNA, BERT, issue("anna", near), issue("anna", issue("far", near, ca=True)))
+    served.serve(site(auth_tls_secret="ca", auth_tls_match_cn="CN=(anna|carl)"), TRUST)
+    assert [status(served, tmp_path, client) for client in clients] == [200, 403, 200, 400]
+    entry = x509.RevokedCertificateBuilder(BERT.certificate.serial_number, START).build()
+    revoked = x509.CertificateRevocationListBuilder(CA.certificate.subject, START, END).add_revoked_certificate(entry)
+    lists = secret(
+        "ca", {"ca.crt": CA.chain, "ca.crl": revoked.sign(CA.key, hashes.SHA256()).public_bytes(Encoding.PEM)}
+    )
+    served.serve(site(auth_tls_secret="ca", auth_tls_error_page="https://help.test/"), lists)
+    assert [status(served, tmp_path, client) for client in (ANNA, BERT, None)] == [200, 302, 302]
+
+
+def test_a_certificate_for_another_hosts_ca_opens_nothing(served: Served, tmp_path: Path) -> None:
+    theirs = at_host("evil.test", site(name="b", auth_tls_secret="ca"), "strangers")
+    served.serve(site(auth_tls_secret="ca"), theirs, TRUST, secret("ca", {"ca.crt": OTHER_CA.chain}, "strangers"))
+    assert status(served, tmp_path, STRANGER, host="evil.test") == 200
+    assert [status(served, tmp_path, STRANGER, server_name=name) for name in ("evil.test", "plain.test")] == [421, 421]
+
+
+def test_client_certificates_guard_every_path_of_the_host(served: Served, tmp_path: Path) -> None:
+    challenge = "/.well-known/acme-challenge/x"
+    served.serve(site("/a", auth_tls_secret="ca"), site("/b", challenge, name="b"), TRUST)
+    assert [status(served, tmp_path, client, "/b") for client in (ANNA, None)] == [200, 400]
+    assert served.ask(challenge).status == 200
+    served.serve(site("/a", auth_tls_secret="missing"), site("/b", name="b"))
+    assert [status(served, tmp_path, ANNA, path) for path in ("/a", "/b")] == [503, 503]
+
+
+def test_a_newcomer_cannot_close_the_host_of_another_namespace(served: Served, tmp_path: Path) -> None:
+    for notes in ({"auth_tls_secret": "missing"}, {"server_snippet": "deny all;"}):
+        served.serve(site(), at_host("shop.test", site("/x", name="b", **notes), "strangers"))
+        assert [status(served, tmp_path, None, path) for path in ("/", "/x")] == [200, 503]
+
+
+@pytest.fixture
+def tls_backend(served: Served, tmp_path: Path) -> Iterator[None]:
+    """The Service `secure` speaks only TLS 1.3, and rejects client certificates of other CAs."""
+    context = issue("inner.test", CA).load(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), tmp_path)
+    context.minimum_version, context.verify_mode = ssl.TLSVersion.TLSv1_3, ssl.CERT_OPTIONAL
+    context.load_verify_locations(cadata=CA.chain.decode())
+    with echo_server(context) as port:
+        served.ports["secure"] = [port]
+        yield
+        del served.ports["secure"]
+
+
+@pytest.mark.usefixtures("tls_backend")
+@pytest.mark.parametrize(
+    ("name", "ca", "client", "expected"),
+    [
+        ("inner.test", CA, ANNA, 200),
+        ("other.test", CA, ANNA, 503),
+        ("inner.test", OTHER_CA, ANNA, 503),
+        ("inner.test", CA, STRANGER, 503),
+    ],
+)
+def test_a_backend_with_tls_13_is_verified(served: Served, name: str, ca: Pair, client: Pair, expected: int) -> None:
+    notes = {"proxy_ssl_secret": "shop/pair", "proxy_ssl_verify": "on", "proxy_ssl_name": name}
+    pair = secret("pair", {"ca.crt": ca.chain, "tls.crt": client.chain, "tls.key": client.key_pem})
+    https = {"service": "secure", "backend_protocol": "HTTPS"}
+    served.serve(site("/verified", **https, **notes), site(name="b", **https), pair)
+    assert [served.ask(path).status for path in ("/", "/verified")] == [200, expected]
