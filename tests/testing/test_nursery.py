@@ -368,8 +368,7 @@ def test_a_command_reaches_no_other_cluster(nursery, monkeypatch: pytest.MonkeyP
 def test_a_command_and_its_directory_go_when_kajitori_is_killed(monkeypatch: pytest.MonkeyPatch, tmp_path: Path):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     assert kajitori("test", "--", "sh", "-c", "kill -KILL $PPID; exec sleep 3000").returncode == -9
-    while list(tmp_path.iterdir()):  # the test's timeout ends this
-        os.sched_yield()
+    assert not list(tmp_path.iterdir())
 
 
 def test_a_command_finds_the_bundled_kubectl(monkeypatch: pytest.MonkeyPatch, tmp_path: Path):

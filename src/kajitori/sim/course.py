@@ -25,7 +25,7 @@ _LISTS = {
 _AT_ONCE = Event(
     NORMAL,
     "Simulated",
-    "The pod succeeded at once, because its restartPolicy lets it end and it has no port or readiness probe. "
+    "The pod succeeded at once, because its restartPolicy lets it end and it has no port or probe. "
     "A rule with runsFor in the ConfigMap kube-system/simulated-pods keeps it running",
 )
 

@@ -160,6 +160,8 @@ class SimulatedNodes:
             return
         try:
             await self._renew_lease(node)
+            if not condition_is(node, "Ready"):  # a kubelet corrects that with its next heartbeat
+                self._queue.add(key_of(node))
         except (StatusError, Disconnected) as error:
             logger.warning("lease of %s: %s", name, error)
 
@@ -200,7 +202,7 @@ class SimulatedNodes:
         if failure != failed and failure not in (None, *FAILURES):
             self._warn(node, "IgnoredAnnotation", f"{FAILURE}={failure} is ignored: use {' or '.join(FAILURES)}")
         is_resized = node.get("status", {}).get("capacity") != self._capacities.get(name, CAPACITY)
-        if is_resized or changed_conditions(node, self._clock.now()):
+        if is_resized or failure != failed or (failure_of(node) and changed_conditions(node, self._clock.now())):
             self._queue.add(key_of(node))
         if old is not None and (failure != failed or condition_is(node, "Ready") != condition_is(old, "Ready")):
             self._pods.revisit(name)

@@ -5,6 +5,8 @@ from collections.abc import Sequence
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting
 from kajitori.api.pods import TERMINAL
 
+_OF_SERVERS = ("ports", "readinessProbe", "livenessProbe", "startupProbe")
+
 
 def is_settled(pod: Object) -> bool:
     """Whether a pod without a rule needs no work. This is asked for every change of every pod, so it is cheap."""
@@ -32,12 +34,12 @@ def is_of_job(pod: Object) -> bool:
 
 
 def runs_to_completion(pod: Object) -> bool:
-    """Whether a pod succeeds at once unless a rule says how long it runs. A port or a readiness probe marks a server,
+    """Whether a pod succeeds at once unless a rule says how long it runs. A port or a probe marks a server,
     whatever its restart policy."""
     spec = pod["spec"]
     if spec.get("restartPolicy", "Always") == "Always":
         return False
-    return is_of_job(pod) or not any(each.get("ports") or each.get("readinessProbe") for each in spec["containers"])
+    return is_of_job(pod) or not any(each.get(sign) for each in spec["containers"] for sign in _OF_SERVERS)
 
 
 class Addresses:

@@ -46,9 +46,8 @@ def _temporary_directory() -> Iterator[Path]:
     if not (child := os.fork()):
         try:
             os.setsid()
-            os.dup2(watched, 0)
-            os.closerange(1, held + 1)
-            os.read(0, 1)
+            os.close(held)
+            os.read(watched, 1)
             shutil.rmtree(folder, ignore_errors=True)
         finally:
             os._exit(0)
