@@ -29,9 +29,9 @@ import dns.flags
 import dns.message
 import dns.query
 import dns.rcode
+
 from bench.compare.dns_cases import SERVICES, Case, Query, generate
 from bench.compare.dns_resolvers import ADDRESS, resolver
-
 from kajitori.api.core import CONFIG_MAP, SERVICE
 from kajitori.client.cache import Cache
 from kajitori.client.http import HttpClient

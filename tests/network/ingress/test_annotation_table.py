@@ -108,6 +108,8 @@ def test_the_authorizer_knows_every_object_that_is_read() -> None:
         {f"{TRAEFIK}router.tls.options": "mtls@file"},
         {"nginx.org/basic-auth-secret": "users"},
         {"nginx.org/location-snippets": "deny all;"},
+        {"nginx.org/listen-ports": "8081"},
+        {"nginx.ingress.k8s.io/auth-url": "http://login.test"},
         {"nginx.com/jwt-key": "key"},
         {"haproxy.org/allow-list": "10.0.0.0/8"},
         {"haproxy.org/client-ca": "ca"},
@@ -175,6 +177,13 @@ def test_a_hidden_path_and_a_canary_with_other_guards_are_reported() -> None:
         resources = compiled(ingress("a", "/"), ingress("b", "/", annotations=notes))
         assert routes_of(resources) == routes_of(compiled(ingress("a", "/")))
         assert [(notice.owner.name, said in notice.message) for notice in resources.notices] == [("b", True)]
+
+
+def test_an_ingress_learns_that_its_host_is_passed_through() -> None:
+    resources = compiled(ingress("a", "/", annotations={"ssl-passthrough": "true"}), ingress("b", "/b"))
+    assert [(notice.owner.name, "apply to HTTP only" in notice.message) for notice in resources.notices] == [
+        ("b", True)
+    ]
 
 
 def test_an_ingress_for_traefik_speaks_https_to_an_https_port() -> None:

@@ -161,6 +161,15 @@ def test_every_upgrade_is_passed_on(served: Served) -> None:
     assert "upgrade" not in served.ask(headers={"x-kajitori-upgrade": "websocket"}).seen["headers"]
 
 
+def test_a_session_cookie_is_for_the_path_of_its_rule(served: Served) -> None:
+    served.serve(site("/a/", service="both", affinity="cookie", session_cookie_max_age="9", session_cookie_expires="9"))
+    first = served.ask("/a")
+    cookie, *attributes = first.headers["set-cookie"].split("; ")
+    assert {"Path=/a", "Max-Age=9"} <= set(attributes)
+    assert {served.ask("/a//b", {"cookie": cookie}).seen["port"] for _ in range(4)} == {first.seen["port"]}
+    assert served.notices == []
+
+
 def test_a_key_always_reaches_the_same_pod(served: Served) -> None:
     served.serve(site(service="both", upstream_hash_by="$arg_user-x"))
     ports = [{served.ask(f"/{n}?user={user}").seen["port"] for n in range(4)} for user in range(30)]

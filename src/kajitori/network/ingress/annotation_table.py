@@ -62,7 +62,11 @@ ENTRIES = (
     _implemented("proxy-body-size", "rejects larger request bodies (413)"),
     _implemented("proxy-connect-timeout proxy-read-timeout proxy-send-timeout", "connect and idle timeouts in seconds"),
     _implemented("backend-protocol", "`HTTP`, `HTTPS`, `GRPC` or `GRPCS`"),
-    _implemented("ssl-passthrough", "passes TLS connections to the backend without decrypting them"),
+    _implemented(
+        "ssl-passthrough",
+        "passes TLS connections to the backend without decrypting them; only source ranges apply to them. The host's"
+        " oldest Ingress decides",
+    ),
     _implemented(
         "enable-cors cors-allow-origin cors-allow-methods cors-allow-headers cors-expose-headers"
         " cors-allow-credentials cors-max-age",
@@ -77,7 +81,8 @@ ENTRIES = (
     _implemented(
         "canary canary-weight canary-weight-total canary-by-header canary-by-header-value canary-by-header-pattern"
         " canary-by-cookie",
-        "takes a share of the requests of the Ingress with the same namespace, host and path",
+        "takes a share of the requests of the Ingress with the same namespace, host and path; only its backend"
+        " settings apply",
     ),
     _implemented(
         "limit-rps limit-rpm limit-burst-multiplier limit-allowlist limit-whitelist",

@@ -13,7 +13,7 @@ from kajitori.network.ingress import annotation_values as values
 from kajitori.network.ingress.access_annotations import with_access
 from kajitori.network.ingress.annotation_reader import Reader
 from kajitori.network.ingress.annotation_table import BY_NAME, Treatment
-from kajitori.network.ingress.foreign import PREFIXES, may_restrict_access, sort_foreign
+from kajitori.network.ingress.foreign import is_for_a_controller, may_restrict_access, sort_foreign
 from kajitori.network.ingress.settings import Canary, Cors, Settings, Stickiness, cookie_attributes
 from kajitori.network.ingress.snippets import Snippet, snippet
 from kajitori.network.ingress.traefik import OF_INGRESS, with_router
@@ -26,7 +26,7 @@ _SUGGESTIONS_MAX = 20
 
 def read_settings(annotations: Mapping[str, str], namespace: str) -> tuple[Settings, list[str]]:
     """The settings, and a message for each annotation that is ignored."""
-    if not any(name.startswith((PREFIX, _ALLOW_HTTP, *PREFIXES)) for name in annotations):
+    if _ALLOW_HTTP not in annotations and not any(map(is_for_a_controller, annotations)):
         return _DEFAULTS, []
     ours = {name.removeprefix(PREFIX): text for name, text in annotations.items() if name.startswith(PREFIX)}
     reader = Reader(ours, namespace)
@@ -139,7 +139,7 @@ def _stickiness(reader: Reader) -> Stickiness | None:
     domain = reader.take("session-cookie-domain", values.token, "")
     found = Stickiness(
         reader.take("session-cookie-name", values.token, "INGRESSCOOKIE"),
-        reader.take("session-cookie-path", values.path, "/"),
+        reader.take("session-cookie-path", values.path, ""),
         max_age_s or expires_s,
         cookie_attributes(same_site, domain, secure=reader.flag("session-cookie-secure")),
     )

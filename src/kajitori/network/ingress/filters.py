@@ -164,7 +164,7 @@ def _from_any(cidrs: Iterable[str]) -> Resource:
 
 
 def _session(stickiness: Stickiness) -> Resource:
-    cookie: Resource = {"name": stickiness.cookie, "path": stickiness.path, "ttl": f"{stickiness.lifetime_s}s"}
+    cookie: Resource = {"name": stickiness.cookie, "path": stickiness.path or "/", "ttl": f"{stickiness.lifetime_s}s"}
     if stickiness.attributes:
         cookie["attributes"] = [{"name": name, "value": value} for name, value in stickiness.attributes]
     state = {"@type": f"{_EXTENSIONS}http.stateful_session.cookie.v3.CookieBasedSessionState", "cookie": cookie}

@@ -16,6 +16,7 @@ from kajitori.network.ingress.clusters import Backend
 from kajitori.network.ingress.foreign import may_restrict_access
 from kajitori.network.ingress.host_settings import with_host_settings
 from kajitori.network.ingress.notices import ANNOTATION, BAD_PATH, Notice, closed_notice
+from kajitori.network.ingress.paths import canonical
 from kajitori.network.ingress.patterns import literal_start, reason_against
 from kajitori.network.ingress.rules import ACME, Reading, Routing, Rule, TlsEntry
 from kajitori.network.ingress.settings import Settings
@@ -104,6 +105,9 @@ def _path_rules(spec: dict[str, Any], owner: ObjectKey, every: Settings) -> Iter
 def _for_path(settings: Settings, path: str) -> Settings:
     if settings.rewrite_target == path:
         settings = replace(settings, rewrite_target="")
+    is_literal = not (settings.use_regex or settings.rewrite_target) and ";" not in path
+    if settings.stickiness and not settings.stickiness.path and is_literal:
+        settings = replace(settings, stickiness=replace(settings.stickiness, path=canonical(_without_slash(path))))
     if path.startswith(ACME):
         return replace(settings, https_redirect=False, force_https_redirect=False, auth=None, external_auth=None)
     return settings

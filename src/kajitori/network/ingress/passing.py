@@ -28,6 +28,7 @@ def passed_hosts(
     found: list[PassedHost] = []
     notices: list[Notice] = []
     taken: set[str] = set()
+    passed: set[str] = set()
     for reading in readings:
         for host, rule in _shortest(reading.rules).items():
             if rule.settings.passthrough and (not host or host in taken):
@@ -38,6 +39,10 @@ def passed_hosts(
                 upstream = target(replace(rule, settings=replace(rule.settings, protocol="TCP", hash_by="")))
                 if isinstance(upstream, Upstream):
                     found.append(PassedHost(host, upstream, rule.settings))
+                    passed.add(host)
+            elif host in passed:
+                said = f"its rules for {host} apply to HTTP only: an older Ingress has {PREFIX}ssl-passthrough there"
+                notices.append(Notice(rule.owner, ANNOTATION, said))
             taken.add(host)
     return found, notices
 

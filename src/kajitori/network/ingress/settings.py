@@ -28,7 +28,8 @@ class Stickiness:
     """A cookie that keeps a client with one pod; a lifetime of 0 ends with the browser's session."""
 
     cookie: str = "INGRESSCOOKIE"
-    path: str = "/"
+    path: str = ""
+    """Empty for the path of each rule."""
     lifetime_s: int = 0
     attributes: tuple[tuple[str, str], ...] = ()
 

@@ -71,6 +71,7 @@ def _stickiness(found: Mapping[str, str]) -> Stickiness | None:
     age = found.get("sticky.cookie.maxage", "0")
     return Stickiness(
         _cookie(found.get("sticky.cookie.name", "")),
+        path="/",
         lifetime_s=int(age) if age.isdecimal() and len(age) < 10 else 0,
         attributes=cookie_attributes(
             _SAME_SITE.get(found.get("sticky.cookie.samesite", "").lower(), ""),
