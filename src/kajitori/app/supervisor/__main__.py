@@ -23,7 +23,7 @@ from kajitori.app.processes import NOTIFY, READ_AGAIN, RENEW_NOW, parts_of
 from kajitori.app.record import require_record
 from kajitori.app.supervisor.progress import Event, PipeReporter, Reporter, ServiceReporter, Silent, TerminalReporter
 from kajitori.app.supervisor.supervise import Patience, Supervisor
-from kajitori.app.supervisor.systemd import enter_own_scope, machine_is_stopping
+from kajitori.app.supervisor.systemd import STOP_SCOPE, enter_own_scope, machine_is_stopping
 from kajitori.cli.interface import CommandError
 from kajitori.kit import log
 from kajitori.kit.files import replace_file
@@ -34,7 +34,7 @@ OOM_SCORE_ADJ = -997
 logger = logging.getLogger("kajitori.supervisor")
 
 
-async def _supervise(supervisor: Supervisor, layout: Layout) -> None:
+async def _supervise(supervisor: Supervisor, layout: Layout, *, detached: bool) -> None:
     def follow() -> None:
         try:
             supervisor.follow(require_record(layout))
@@ -42,7 +42,7 @@ async def _supervise(supervisor: Supervisor, layout: Layout) -> None:
             logger.error("the parts stay as they are: %s", error)
 
     loop = asyncio.get_running_loop()
-    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, *([STOP_SCOPE] if detached else [])):
         loop.add_signal_handler(number, supervisor.stop)
     loop.add_signal_handler(READ_AGAIN, follow)
     loop.add_signal_handler(RENEW_NOW, supervisor.certificates.look_now)
@@ -71,7 +71,7 @@ def _run(layout: Layout, report: Reporter, options: argparse.Namespace) -> str:
     awaited = {part.name for part in parts_of(record)} if options.wait else {"apiserver", "etcd"}
     supervisor = Supervisor(layout, record, report, Patience(frozenset(awaited)))
     try:
-        asyncio.run(_supervise(supervisor, layout))
+        asyncio.run(_supervise(supervisor, layout, detached=not (options.foreground or options.service)))
     finally:
         layout.supervisor_pid.unlink(missing_ok=True)
         os.close(held)

@@ -2,6 +2,7 @@
 
 import logging
 import os
+import signal
 import subprocess
 import time
 from pathlib import Path
@@ -10,9 +11,11 @@ from kajitori.app.service_unit import BOOTED
 
 logger = logging.getLogger("kajitori.supervisor")
 
+STOP_SCOPE = signal.SIGWINCH
+"""The signal by which systemd stops the scope. It goes to every process, and only the supervisor reacts to this one.
+SIGTERM would end the shims, and containerd kills the containers of a dead shim without a grace period."""
 _MANAGER = ("org.freedesktop.systemd1", "/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager")
 _LIMIT_S = 30.0
-_STOP_LIMIT_S = 300
 _POLL_S = 0.01
 
 
@@ -32,7 +35,7 @@ def enter_own_scope(data_dir: Path) -> None:
         ("TasksMax", "t", str(2**64 - 1)),
         # A shutdown stops units in reverse order, so containers are stopped while disks and the network still work.
         ("After", "as", "3", "basic.target", "remote-fs.target", "network.target"),
-        ("TimeoutStopUSec", "t", str(_STOP_LIMIT_S * 1_000_000)),
+        ("KillSignal", "i", str(int(STOP_SCOPE))),
         ("CollectMode", "s", "inactive-or-failed"),
     )
     words = (str(len(properties)), *(word for each in properties for word in each), "0")
