@@ -5,7 +5,6 @@ import gc
 import os
 import shutil
 import signal
-import sys
 import sysconfig
 import tempfile
 import time
@@ -20,20 +19,12 @@ from kajitori.app.scratch.server_flags import for_test_cluster
 from kajitori.cli.interface import CannotRun
 from kajitori.storage.memory import MemoryStorage
 
-_POD_TOKEN = Path("/var/run/secrets/kubernetes.io/serviceaccount/token")
-_TOKEN_WARNING = (
-    "kajitori: this pod's service account token is mounted. A client that ignores KUBECONFIG for it, as kopf does "
-    "without the package `kubernetes`, reaches the pod's cluster: set automountServiceAccountToken: false\n"
-)
-
 
 def run_with_cluster(command: Sequence[str], nodes: int, apiserver: Sequence[str] = ()) -> int:
     """Returns the command's exit code; for a signal 128 and its number, as shells do. Raises CommandError."""
     import uvloop
 
     flags = for_test_cluster(apiserver)
-    if os.access(_POD_TOKEN, os.R_OK):
-        sys.stderr.write(_TOKEN_WARNING)
     with _temporary_directory() as folder:
         return uvloop.run(_run(command, nodes, flags, folder))
 

@@ -1,6 +1,7 @@
 """The environment variables that point programs at a test cluster and at no other. Imports nothing, so that tests start
 quickly."""
 
+import os
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -8,6 +9,9 @@ KUBECONFIG = "kubeconfig"
 """The name of the administrator's kubeconfig in a test cluster's directory, as in a data directory."""
 CACHE = "cache"
 """The subdirectory for kubectl's discovery cache."""
+POD_TOKEN = Path("/var/run/secrets/kubernetes.io/serviceaccount/token")
+"""It is there if the tests run in a pod."""
+_PYTHON_PATH = str(Path(__file__).with_name("python_path"))
 
 _OVERRIDES = (
     # in-cluster configuration, in every client library
@@ -30,4 +34,7 @@ def environment_for(kubeconfig: Path, base: Mapping[str, str]) -> dict[str, str]
         direct = base.get("no_proxy") or base.get("NO_PROXY") or ""
         if direct != "*":  # a proxy would connect to its own loopback address
             found["NO_PROXY"] = found["no_proxy"] = ",".join(filter(None, (direct, "127.0.0.1")))
+    if os.access(POD_TOKEN, os.R_OK):
+        paths = dict.fromkeys(filter(None, (_PYTHON_PATH, *base.get("PYTHONPATH", "").split(os.pathsep))))
+        found |= {"PYTHONPATH": os.pathsep.join(paths), "KAJITORI_HIDDEN_DIRECTORY": str(POD_TOKEN.parent)}
     return found | {"KUBECACHEDIR": str(kubeconfig.parent / CACHE)}
