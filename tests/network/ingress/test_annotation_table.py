@@ -150,6 +150,8 @@ def test_an_access_control_that_cannot_be_enforced_closes_the_ingress(annotation
         {"haproxy.org/cors-allow-origin": "*"},
         {"alb.ingress.kubernetes.io/auth-type": "none"},
         {"ingress.kubernetes.io/ssl-redirect": "false"},
+        {f"{PREFIX}proxy-ssl-verify": "false", f"{PREFIX}proxy-ssl-name": "$host"},
+        {f"{PREFIX}auth-tls-verify-client": "false", f"{PREFIX}proxy-ssl-server-name": "true"},
         {f"{PREFIX}rewrite-traget": "/"},
         {f"{PREFIX}proxy-body-size": "much"},
     ],

@@ -52,6 +52,14 @@ def test_only_addresses_of_other_machines_are_used(addresses: list[str], expecte
     assert "host_rewrite" not in str(resources.routes["virtual_hosts"]), "the backend gets the client's Host"
 
 
+def test_an_auth_url_reaches_only_loopback_of_the_node_and_only_at_the_ingresss_port() -> None:
+    resolved = [{"endpoints": [{"addresses": ["127.0.0.1", "169.254.0.1"]}]}]
+    for url, expected in (("http://login.example/", [("127.0.0.1", 80)]), ("http://login.example:81/", [])):
+        lookup = Lookup(lambda _: None, lambda _: resolved, lambda _: None)
+        found = compile_ingress([ingress("a", "/", annotations={"auth-url": url})], lookup, ListenConfig())
+        assert targets(found) == expected
+
+
 @pytest.mark.parametrize("name", ["2130706433", "0x7f.1", "127.1"])
 def test_other_spellings_of_loopback_lead_nowhere(name: str) -> None:
     resolver = Resolver(VirtualClock(), lambda: None, system_lookup)

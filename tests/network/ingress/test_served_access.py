@@ -9,6 +9,9 @@ import pytest
 from bench.compare.echo import LOOPBACK
 from tests.network.ingress.served import Served, at_host, secret, site
 
+from kajitori.api.meta import Object
+from kajitori.network.ingress.annotations import PREFIX
+
 OFFICE = {"allowlist_source_range": "127.0.0.2/32"}
 CHECK = "http://other.shop.svc.cluster.local/check"
 USERS = secret("users", {"auth": b"anna:{SHA}" + base64.b64encode(hashlib.sha1(b"tulip").digest())})
@@ -75,6 +78,29 @@ def test_a_guarded_path_that_cannot_be_matched_stays_closed(served: Served) -> N
     served.serve(site("/admin/(?!public).*", use_regex="true", **OFFICE), site(name="open"))
     assert [served.ask(path).status for path in ("/admin/users", "/shop")] == [503, 200]
     assert served.notices[0].startswith("paths that begin with /admin/ get 503")
+
+
+@pytest.mark.parametrize(
+    ("guarded", "other"),
+    [
+        (site("/admin", **OFFICE), at_host("shop.test", site("/admin", name="b", use_regex="true"), "strangers")),
+        (site("/admin(/|$)(.*)", rewrite_target="/$2?u=$remote_user", **OFFICE), site(name="b")),
+        (site("/admin/?(.*)", **OFFICE), site("/.*", name="b", use_regex="true")),
+        (site("/admin", **OFFICE), site(name="b", server_alias="alias.test")),
+        (site("/admin", **OFFICE), at_host("shop.test", site(name="b", server_alias="alias.test"), "strangers")),
+    ],
+)
+def test_no_other_ingress_opens_a_guarded_path(served: Served, guarded: Object, other: Object) -> None:
+    served.serve(guarded, other)
+    host = other["metadata"]["annotations"].get(f"{PREFIX}server-alias", "shop.test")
+    assert served.ask("/admin/users", host=host).status in (403, 503)
+
+
+def test_the_number_of_origins_is_limited(served: Served) -> None:
+    served.serve(site(enable_cors="true", cors_allow_origin=",".join(f"https://{n}.test" for n in range(5000))))
+    responses = [served.ask(headers={"origin": f"https://{n}.test"}, method="OPTIONS") for n in (99, 100)]
+    assert [one.headers["access-control-allow-origin"] for one in responses] == ["https://99.test", None]
+    assert ["exceed the limit of 100" in notice for notice in served.notices] == [True]
 
 
 def test_the_backend_does_not_get_the_password(served: Served) -> None:

@@ -106,6 +106,17 @@ def test_client_certificates_guard_every_path_of_the_host(served: Served, tmp_pa
     assert [status(served, tmp_path, ANNA, path) for path in ("/a", "/b")] == [503, 503]
 
 
+def test_no_path_of_the_host_gets_laxer_settings(served: Served, tmp_path: Path) -> None:
+    served.serve(
+        site(auth_tls_secret="ca"), site("/b", name="b", auth_tls_secret="ca", auth_tls_verify_client="optional"), TRUST
+    )
+    assert status(served, tmp_path, None, "/b") == 503
+    served.serve(site("/a/(?!x)", use_regex="true", auth_tls_secret="ca"), site(name="b"), TRUST)
+    assert [status(served, tmp_path, client) for client in (ANNA, None)] == [200, 400]
+    served.serve(site("/a", auth_tls_secret="elsewhere/ca"), site(name="b"))
+    assert status(served, tmp_path, None) == 503
+
+
 def test_a_newcomer_cannot_close_the_host_of_another_namespace(served: Served, tmp_path: Path) -> None:
     for notes in ({"auth_tls_secret": "missing"}, {"server_snippet": "deny all;"}):
         served.serve(site(), at_host("shop.test", site("/x", name="b", **notes), "strangers"))

@@ -89,7 +89,6 @@ def _client(reader: Reader) -> ClientAuth | None:
 
 def _backend_tls(reader: Reader) -> BackendTls | None:
     reader.needs("proxy-ssl-secret", "proxy-ssl-verify")
-    reader.needs("proxy-ssl-name", "proxy-ssl-verify")
     found = BackendTls(
         reader.local_name("proxy-ssl-secret"),
         reader.take("proxy-ssl-verify", values.is_on, False),
@@ -97,6 +96,8 @@ def _backend_tls(reader: Reader) -> BackendTls | None:
         reader.take("proxy-ssl-name", values.host, ""),
         reader.take("proxy-ssl-server-name", values.is_on, False),
     )
+    if found.verifies and not found.name:
+        reader.closing.append(f"{PREFIX}proxy-ssl-verify needs a host name in proxy-ssl-name")
     return found if found.secret or found.name else None
 
 

@@ -70,7 +70,7 @@ ENTRIES = (
     _implemented(
         "enable-cors cors-allow-origin cors-allow-methods cors-allow-headers cors-expose-headers"
         " cors-allow-credentials cors-max-age",
-        "CORS headers and preflight responses",
+        "CORS headers and preflight responses, for up to 100 origins",
     ),
     _implemented(
         "affinity session-cookie-name session-cookie-path session-cookie-domain session-cookie-samesite"
@@ -111,8 +111,11 @@ ENTRIES = (
     ),
     _implemented("satisfy", "with `any`, one of IP range, basic and external authentication is enough"),
     _access_control(
-        "proxy-ssl-secret proxy-ssl-verify proxy-ssl-verify-depth proxy-ssl-name proxy-ssl-server-name",
-        "client certificate, verification and SNI for HTTPS backends",
+        "proxy-ssl-secret proxy-ssl-verify proxy-ssl-verify-depth",
+        "client certificate and verification for HTTPS backends; verification needs `proxy-ssl-name`",
+    ),
+    _implemented(
+        "proxy-ssl-name proxy-ssl-server-name", "the constant name of an HTTPS backend, and whether it is sent as SNI"
     ),
     _access_control(
         "configuration-snippet auth-snippet",

@@ -36,7 +36,7 @@ affinity = one_of("cookie")
 secret_type = one_of("auth-file", "auth-map")
 auth_type = one_of("basic")
 satisfy = one_of("all", "any")
-verify_client = one_of("on", "off", "optional", "optional_no_ca")
+_verify_client = one_of("on", "off", "optional", "optional_no_ca")
 method = one_of("GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE")
 _on_off = one_of("on", "off")
 _code = one_of("301", "302", "303", "307", "308")
@@ -61,7 +61,11 @@ def flag(text: str) -> bool:
 
 
 def is_on(text: str) -> bool:
-    return _on_off(text) == "on"
+    return not is_off(text) and _on_off(text) == "on"
+
+
+def verify_client(text: str) -> str:
+    return "off" if is_off(text) else _verify_client(text)
 
 
 def is_off(text: str) -> bool:

@@ -22,6 +22,7 @@ PREFIX = NGINX_PREFIX
 _ALLOW_HTTP = "kubernetes.io/ingress.allow-http"
 _DEFAULTS = Settings()
 _SUGGESTIONS_MAX = 20
+_ORIGINS_MAX = 100
 
 
 def read_settings(annotations: Mapping[str, str], namespace: str) -> tuple[Settings, list[str]]:
@@ -30,10 +31,11 @@ def read_settings(annotations: Mapping[str, str], namespace: str) -> tuple[Setti
         return _DEFAULTS, []
     ours = {name.removeprefix(PREFIX): text for name, text in annotations.items() if name.startswith(PREFIX)}
     reader = Reader(ours, namespace)
-    closes_host = reader.has("server-snippet")
+    has_snippet = reader.has("server-snippet")
     settings = with_router(with_access(_read(reader), reader), annotations, reader)
     if annotations.get(_ALLOW_HTTP, "").lower() == "false":
-        settings = replace(settings, scheme="https")
+        settings = replace(settings, force_https_redirect=True)
+    closes_host = has_snippet or any(reason.startswith(f"{PREFIX}auth-tls-") for reason in reader.closing)
     _sort_rest(reader)
     closing, ignored = sort_foreign(annotations, OF_INGRESS)
     reader.closing += [f"{name} may restrict access and is not supported" for name in closing]
@@ -75,6 +77,7 @@ def _read(reader: Reader) -> Settings:
     if prefix := reader.take("x-forwarded-prefix", values.text, ""):
         headers["x-forwarded-prefix"] = prefix
     host = headers.pop("host", "")
+    has_target, target = reader.has("rewrite-target"), reader.take("rewrite-target", values.rewrite_target, "")
     return Settings(
         https_redirect=reader.flag("ssl-redirect"),
         force_https_redirect=reader.flag("force-ssl-redirect"),
@@ -84,8 +87,8 @@ def _read(reader: Reader) -> Settings:
         redirects_are_relative=reader.flag("relative-redirects"),
         www_redirect=reader.flag("from-to-www-redirect"),
         app_root=reader.take("app-root", lambda text: values.word(values.path(text)), ""),
-        rewrite_target=reader.take("rewrite-target", values.rewrite_target, ""),
-        use_regex=reader.flag("use-regex"),
+        rewrite_target=target,
+        use_regex=reader.flag("use-regex") or (has_target and not target),
         body_bytes_max=reader.take("proxy-body-size", values.size, 0),
         connect_timeout_s=reader.take("proxy-connect-timeout", values.seconds, 0),
         silence_s=max(silences),
@@ -119,6 +122,11 @@ def _response_edits(reader: Reader) -> tuple[tuple[str, str, str], ...]:
 def _cors(reader: Reader) -> Cors | None:
     usual = Cors()
     named = [part.strip() for part in reader.take("cors-allow-origin", str, "*").split(",") if part.strip()]
+    if len(named) > _ORIGINS_MAX:
+        reader.ignore(
+            "cors-allow-origin", named[_ORIGINS_MAX], f"and all origins after it exceed the limit of {_ORIGINS_MAX}"
+        )
+        named = named[:_ORIGINS_MAX]
     for origin in named:
         if not values.is_origin(origin):
             reader.ignore("cors-allow-origin", origin, "is not an origin such as https://example.com")

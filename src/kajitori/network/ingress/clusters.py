@@ -88,7 +88,7 @@ class Upstream:
     names_host: bool = False
     """Whether the request's host is the TLS server name."""
     may_be_local: bool = False
-    """Whether addresses of the node itself are allowed, because the port is the Ingress's own."""
+    """Whether loopback addresses are allowed, because the port is the Ingress's own."""
 
     @property
     def keys(self) -> frozenset[ObjectKey]:
@@ -309,7 +309,7 @@ def _ready_addresses(upstream: Upstream, slices: Iterable[Object]) -> Iterable[t
         found = [ip for piece in slices for entry in piece["endpoints"] for ip in entry["addresses"]]
         if literal := address_in(upstream.external):
             found = [str(literal)]
-        yield from ((ip, upstream.fixed_port) for ip in found if upstream.may_be_local or not is_own_machine(ip))
+        yield from ((ip, upstream.fixed_port) for ip in found if _is_permitted(ip, upstream))
         return
     for piece in slices:
         if piece.get("addressType", "IPv4") == "FQDN":
@@ -318,6 +318,10 @@ def _ready_addresses(upstream: Upstream, slices: Iterable[Object]) -> Iterable[t
         for entry in piece.get("endpoints") or ():
             if (entry.get("conditions") or {}).get("ready") is not False:
                 yield from ((ip, port) for ip in entry.get("addresses") or () for port in ports)
+
+
+def _is_permitted(ip: str, upstream: Upstream) -> bool:
+    return not is_own_machine(ip) or (upstream.may_be_local and ip_address(ip).is_loopback)
 
 
 def _ports(piece: Object, name: str) -> list[int]:

@@ -26,10 +26,14 @@ def origin_patterns(cors: Cors) -> list[str]:
     ]
 
 
-def preflights(cors: Cors) -> list[list[Resource]]:
-    """The header conditions of each route that responds to preflight requests, which carry no credentials."""
-    origins = [{"name": "origin", "string_match": {"safe_regex": {"regex": one}}} for one in origin_patterns(cors)]
-    return [[_OPTIONS, origin] for origin in origins] or [[_OPTIONS]]
+def preflights(cors: Cors) -> list[tuple[list[Resource], list[str]]]:
+    """The header conditions and the origin patterns of each route that responds to preflight requests, which carry no
+    credentials."""
+    patterns = origin_patterns(cors)
+    found: list[tuple[list[Resource], list[str]]] = [
+        ([_OPTIONS, {"name": "origin", "string_match": {"safe_regex": {"regex": one}}}], [one]) for one in patterns
+    ]
+    return found or [([_OPTIONS], [])]
 
 
 def response_headers(cors: Cors) -> Resource:

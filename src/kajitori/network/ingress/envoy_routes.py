@@ -125,8 +125,8 @@ class _HostCompiler:
         if settings.closed:
             return [_answer(match, 503, "503: this Ingress is closed; its events have the reason\n")]
         found = [
-            {"match": _with(match, *headers), **Location(rule).respond({"status": 204})}
-            for headers in (cors.preflights(settings.cors) if settings.cors else ())
+            {"match": _with(match, *headers), **Location(rule, origins).respond({"status": 204})}
+            for headers, origins in (cors.preflights(settings.cors) if settings.cors else ())
         ]
         if settings.redirects:
             return [*found, {"match": match, **redirect_of(rule)}]

@@ -11,7 +11,26 @@ from dataclasses import replace
 from kajitori.network.ingress.notices import Notice, closed_notice
 from kajitori.network.ingress.patterns import reason_against
 from kajitori.network.ingress.rules import ACME, Rule
-from kajitori.network.ingress.settings import Settings
+from kajitori.network.ingress.settings import ClientAuth, Settings
+
+_STRICTNESS = ("optional_no_ca", "optional", "on")
+
+
+def with_aliases(rules: Sequence[Rule]) -> Iterator[Rule]:
+    """An alias has all rules of its host that are in the namespace which asks for it. The protected paths of other
+    namespaces are closed there, so that they do not fall to a shorter path."""
+    aliases: dict[str, dict[str, set[str]]] = {}
+    for rule in rules:
+        for alias in rule.settings.aliases if rule.host and not rule.settings.canary else ():
+            aliases.setdefault(rule.host, {}).setdefault(alias, set()).add(rule.owner.namespace)
+    for rule in rules:
+        yield rule
+        for alias, namespaces in aliases[rule.host].items() if rule.host in aliases and not rule.for_alias else ():
+            if rule.owner.namespace in namespaces:
+                yield replace(rule, host=alias, for_alias=True)
+            elif rule.settings.guards:
+                settings = rule.settings.close(f"{alias} is an alias of another namespace")
+                yield replace(rule, host=alias, for_alias=True, settings=settings)
 
 
 def with_host_settings(rules: Sequence[Rule], notices: list[Notice]) -> Sequence[Rule]:
@@ -50,7 +69,12 @@ def _with_guards(rules: Sequence[Rule], notices: list[Notice]) -> list[Rule]:
     )
     found = []
     for rule in rules:
-        settings = _guarded(rule, first_of.get(rule.owner.namespace) or of_owner)
+        settings = rule.settings
+        if rule.written.startswith(ACME):  # a CA has no certificate for its challenges
+            settings = replace(settings, client_auth=None)
+        else:
+            for guard in filter(None, (of_owner, first_of.get(rule.owner.namespace))):
+                settings = settings if settings.closed else _guarded(settings, guard)
         if settings.client_auth and settings.client_auth.fingerprint != trust:
             reason = f"an older Ingress verifies the client certificates of {rule.host} with other settings"
             settings = replace(settings if settings.closed else settings.close(reason), client_auth=None)
@@ -60,16 +84,19 @@ def _with_guards(rules: Sequence[Rule], notices: list[Notice]) -> list[Rule]:
     return found
 
 
-def _guarded(rule: Rule, guard: Rule | None) -> Settings:
-    """The settings of a rule under the Ingress that guards its host. A CA has no certificate for its challenges."""
-    settings = rule.settings
-    if rule.written.startswith(ACME):
-        return replace(settings, client_auth=None)
-    if guard is None or settings.closed:
-        return settings
-    if guard.settings.closed:
-        return settings.close(f"the access control of another Ingress for the host {rule.host} cannot be enforced")
-    return replace(settings, client_auth=settings.client_auth or guard.settings.client_auth)
+def _guarded(settings: Settings, guard: Rule) -> Settings:
+    """The settings of a rule under the Ingress that guards its host."""
+    required = guard.settings.client_auth
+    if guard.settings.closes_host or required is None or not required.ca:
+        return settings.close(f"the access control of another Ingress for the host {guard.host} cannot be enforced")
+    if settings.client_auth and _is_laxer(settings.client_auth, required):
+        return settings.close(f"an older Ingress has stricter settings for the client certificates of {guard.host}")
+    return replace(settings, client_auth=settings.client_auth or required)
+
+
+def _is_laxer(own: ClientAuth, required: ClientAuth) -> bool:
+    other_subject = required.subject_pattern not in ("", own.subject_pattern)
+    return other_subject or _STRICTNESS.index(own.mode) < _STRICTNESS.index(required.mode)
 
 
 def _with_patterns(rules: Sequence[Rule]) -> Iterator[Rule]:

@@ -8,13 +8,13 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from kajitori.api.ingresses import class_names, class_of
+from kajitori.api.ingresses import NGINX_PREFIX, class_names, class_of
 from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of
 from kajitori.network.ingress.annotations import read_settings
 from kajitori.network.ingress.certificates import covers
 from kajitori.network.ingress.clusters import Backend
 from kajitori.network.ingress.foreign import may_restrict_access
-from kajitori.network.ingress.host_settings import with_host_settings
+from kajitori.network.ingress.host_settings import with_aliases, with_host_settings
 from kajitori.network.ingress.notices import ANNOTATION, BAD_PATH, Notice, closed_notice
 from kajitori.network.ingress.paths import canonical
 from kajitori.network.ingress.patterns import literal_start, reason_against
@@ -50,7 +50,7 @@ def read_ingress(ingress: Object, complete: Callable[[Settings], Settings] = lam
     for rule in _path_rules(spec, owner, settings):
         if not (reason := reason_against(rule.path, pattern=rule.pattern)):
             rules.append(rule)
-        elif settings.guards and rule.pattern:
+        elif settings.guards:
             rules.append(_closed(rule, f"path {rule.path} is protected and cannot be matched"))
             said = f"paths that begin with {rules[-1].path} get 503, because {rule.path} is protected and {reason}"
             notices.append(Notice(owner, BAD_PATH, said))
@@ -65,7 +65,7 @@ def read_ingress(ingress: Object, complete: Callable[[Settings], Settings] = lam
         rules += [_www_redirect(host, owner) for host in dict.fromkeys(hosts) if host and "*" not in host]
     if settings.https_redirect and (listed := _listed_for_tls(spec, hosts)):
         rules = [replace(rule, has_tls=rule.for_alias or covers(listed, rule.host)) for rule in rules]
-    aliases = frozenset(rule.host for rule in rules if rule.for_alias)
+    aliases = frozenset(rule.host for rule in rules if rule.for_alias).union(settings.aliases)
     tls = tuple(_tls_entries(spec, owner, frozenset(hosts), aliases))
     return Reading(tuple(rules), None if hosts else default, tls, tuple(notices))
 
@@ -75,14 +75,15 @@ def read_unserved(ingress: Object, reason: str) -> Reading:
     fall to a shorter path of another Ingress."""
     if not any(may_restrict_access(name.rpartition("/")[2], text) for name, text in annotations_of(ingress).items()):
         return Reading()
-    rules = _path_rules(ingress.get("spec") or {}, key_of(ingress), Settings())
+    of_host = any(NGINX_PREFIX + name in annotations_of(ingress) for name in ("auth-tls-secret", "server-snippet"))
+    rules = _path_rules(ingress.get("spec") or {}, key_of(ingress), Settings(closes_host=of_host))
     return Reading(tuple(_closed(rule, reason) for rule in rules))
 
 
 def _closed(rule: Rule, reason: str) -> Rule:
     """A rule that closes every path that this one may match."""
-    path, settings = literal_start(rule.path), Settings(closed=reason)
-    return replace(rule, path=path, exact=False, pattern=True, backend=None, settings=settings)
+    settings = Settings(closed=reason, client_auth=rule.settings.client_auth, closes_host=rule.settings.closes_host)
+    return replace(rule, path=literal_start(rule.path), exact=False, pattern=True, backend=None, settings=settings)
 
 
 def _path_rules(spec: dict[str, Any], owner: ObjectKey, every: Settings) -> Iterator[Rule]:
@@ -96,10 +97,7 @@ def _path_rules(spec: dict[str, Any], owner: ObjectKey, every: Settings) -> Iter
             within = kind == "ImplementationSpecific" and not written.endswith("/")
             text = written if exact or pattern else _without_slash(written)
             backend, host = backend_of(path.get("backend"), owner.namespace), _host_of(entry)
-            for name in dict.fromkeys((host, *(settings.aliases if host else ()))):
-                yield Rule(
-                    name, text, exact, backend, owner, settings, False, name != host, within, pattern, written=written
-                )
+            yield Rule(host, text, exact, backend, owner, settings, within=within, pattern=pattern, written=written)
 
 
 def _for_path(settings: Settings, path: str) -> Settings:
@@ -145,7 +143,7 @@ def _without_slash(path: str) -> str:
 
 def route(readings: Sequence[Reading]) -> Routing:
     """Combine the readings of all Ingresses, given with the oldest first."""
-    every = [rule for reading in readings for rule in reading.rules]
+    every = list(with_aliases([rule for reading in readings for rule in reading.rules]))
     named = {rule.host for rule in every if not rule.for_alias}
     rules = [rule for rule in every if not rule.for_alias or rule.host not in named]
     notices: list[Notice] = []
@@ -154,7 +152,7 @@ def route(readings: Sequence[Reading]) -> Routing:
     alone = canaries.keys() - {_place(rule) for rule in rules} if canaries else ()
     if canaries:
         rules = [_with_canary(rule, canaries.get(_place(rule)), notices) for rule in rules]
-    ordered = _in_order(with_host_settings(rules, notices), notices)
+    ordered = _in_order(with_host_settings(list(_without_newer_patterns(rules, notices)), notices), notices)
     defaults = [found for reading in readings if (found := reading.default) and not found.settings.canary]
     tls = tuple(entry for reading in readings for entry in reading.tls)
     lonely = tuple(canary for place, canary in canaries.items() if place in alone)
@@ -178,6 +176,24 @@ def _with_canary(rule: Rule, canary: Rule | None, notices: list[Notice]) -> Rule
     return rule
 
 
+def _without_newer_patterns(rules: Sequence[Rule], notices: list[Notice]) -> Iterator[Rule]:
+    """A pattern does not take the path of an older Ingress by repeating it."""
+    oldest: dict[tuple[str, str, str], Rule] = {}
+    for rule in rules:
+        place = rule.host, rule.written, rule.settings.scheme
+        first = rule if rule.exact or rule.fallback else oldest.setdefault(place, rule)
+        if rule.pattern and first.owner != rule.owner:
+            notices.append(_hidden(rule, first))
+        else:
+            yield rule
+
+
+def _hidden(rule: Rule, first: Rule) -> Notice:
+    whose = f"Ingress {first.owner.name}" if first.owner.namespace == rule.owner.namespace else "another Ingress"
+    said = f"{rule.host}{rule.written} is not served: {whose} has the same host and path, and takes precedence"
+    return Notice(rule.owner, BAD_PATH, said)
+
+
 def _in_order(rules: Sequence[Rule], notices: list[Notice]) -> list[Rule]:
     """Rules with longer paths come first; a rule that another one hides completely is left out. Sorting is stable, so
     age decides ties."""
@@ -188,11 +204,7 @@ def _in_order(rules: Sequence[Rule], notices: list[Notice]) -> list[Rule]:
         kind = None if rule.pattern else (rule.exact, rule.within)
         first = found.setdefault((rule.host, rule.path, kind, rule.settings.scheme), rule)
         if first.owner != rule.owner and first.written == rule.written and not rule.fallback:
-            whose = (
-                f"Ingress {first.owner.name}" if first.owner.namespace == rule.owner.namespace else "another Ingress"
-            )
-            said = f"{rule.host}{rule.written} is not served: {whose} has the same host and path, and takes precedence"
-            notices.append(Notice(rule.owner, BAD_PATH, said))
+            notices.append(_hidden(rule, first))
     return list(found.values())
 
 

@@ -52,8 +52,10 @@ def redirect_of(rule: Rule) -> Resource:
 class Location:
     """Builds the fields of one route."""
 
-    def __init__(self, rule: Rule) -> None:
+    def __init__(self, rule: Rule, origins: list[str] | None = None) -> None:
+        """`origins` are the patterns for CORS, if the route matches only some of the rule's."""
         self._rule = rule
+        self._origins = origins or (cors.origin_patterns(rule.settings.cors) if rule.settings.cors else [])
         self._request: Resource = {}
         self._uses_groups = self._uses_path = False
 
@@ -174,12 +176,11 @@ class Location:
         return found
 
     def _finished(self, fields: Resource, filters: Resource) -> Resource:
-        settings, response = self._rule.settings, self._response()
+        response = self._response()
         metadata: dict[str, Resource] = {}
         if instructions := {name: part for name, part in (("request", self._request), ("response", response)) if part}:
             metadata[LOCATION], filters[LOCATION] = instructions, ENABLED
-        origins = cors.origin_patterns(settings.cors) if settings.cors else []
-        rules = [("origin", f"^(?:({pattern})|.*)$", r"\1", "origin") for pattern in origins]
+        rules = [("origin", f"^(?:({pattern})|.*)$", r"\1", "origin") for pattern in self._origins]
         if self._uses_groups:
             rules.append(("x-kajitori-uri", *group_list(self._rule.path), "groups"))
             filters[PATHS] = ENABLED
