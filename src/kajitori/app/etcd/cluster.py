@@ -74,22 +74,25 @@ async def refuse_superseded(layout: Layout, record: ClusterRecord, clock: Clock)
     if not (layout.etcd.data / "member").exists():
         return
     name, own_url = member_name(record), peer_url(member_address(record))
+    is_alone = len(known_members(layout)) == 1
 
     async def goes_on_without(address: str) -> bool:
         with suppress(CommandError):
             async with cluster_at(layout, clock, [address]) as cluster:
                 if not (await cluster.status(Member(0, address, (), (address,)))).fault:
-                    return not any(each.name == name or own_url in each.peer_urls for each in await cluster.members())
+                    members = await cluster.members()
+                    return is_alone or not any(each.name == name or own_url in each.peer_urls for each in members)
         return False
 
-    # A restored server knows no members, and the backup may have been restored on another one too.
+    # A restored server knows no members, and must not begin a second cluster beside its former servers.
     former = (with_port(host_and_port(server)[0], CLIENT_PORT) for server in read_servers(layout.servers))
     others = known_members(layout)[1:] or tuple(former)
     for address, without in zip(others, await asyncio.gather(*map(goes_on_without, others)), strict=True):
         if without:
+            again = "; to continue from this server's data instead, stop all others first" if is_alone else ""
             raise CommandError(
                 f"the cluster at {address} continues without this server, after a restore or its removal: run "
-                f"`kajitori down`, `kajitori store rejoin {host_and_port(address)[0]}` and `kajitori up` here"
+                f"`kajitori down`, `kajitori store rejoin {host_and_port(address)[0]}` and `kajitori up` here{again}"
             )
 
 
