@@ -51,6 +51,13 @@ def test_purge_keeps_what_others_put_there(layout: Layout, capsys: pytest.Captur
     assert "notes.txt" in capsys.readouterr().err
 
 
+def test_purge_keeps_copies_whose_names_begin_like_its_own(layout: Layout) -> None:
+    names = {"volumes.bak", "volumes.2026", "restore", "before-restore.tar.gz", "store.db.bak", "cluster.tar.gz"}
+    for name in (*names, "before-restore.20261226-010203-ab12"):
+        (layout.root / name).touch()
+    assert set(data_dir.remove(layout)) == names
+
+
 def test_a_folder_of_others_is_refused_by_up_and_down(tmp_path: Path) -> None:
     (tmp_path / "logs").mkdir()
     with pytest.raises(CommandError, match="no cluster in"):

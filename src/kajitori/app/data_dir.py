@@ -49,7 +49,9 @@ def has_run(layout: Layout) -> bool:
 def refuse_foreign(layout: Layout) -> None:
     """Raises CommandError for a folder with files of other programs. Volumes of an earlier cluster may be there."""
     found = entries(layout)
-    if layout.volumes.is_dir() and all(path.name.startswith("pvc-") for path in volume_directories(layout)):
+    if layout.volumes.is_dir() and all(
+        path.name.startswith(("pvc-", "lost+found")) for path in volume_directories(layout)
+    ):
         found.remove(layout.volumes)
     if layout.restore_draft in found:  # a restore was killed
         found = [path for path in found if path not in (layout.restore_draft, layout.lock)]

@@ -1,6 +1,7 @@
 """Names every path in the data directory; no other module does."""
 
 import hashlib
+import re
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -52,8 +53,11 @@ class EtcdLayout:
         return self.root / "trusted.crt"
 
 
-_NAMES = frozenset({"cluster", "lock", "supervisor", "kubeconfig", "pki", "store", "logs", "volumes"})
-_NAMES |= {"parts", "identities", "nodes", "settings", "servers", "etcd", "apiserver", "restore", "before-restore"}
+_NAMES = frozenset({"cluster", "lock", "supervisor", "kubeconfig", "pki", "store", "logs"})
+_NAMES |= {"parts", "identities", "nodes", "settings", "servers", "etcd", "apiserver"}
+_WHOLE_NAMES = re.compile(r"volumes|\.restore|before-restore\.\d{8}-\d{6}-[0-9a-f]{4}")
+_COPIES = (".bak", ".old", ".orig", ".tar", ".gz", ".tgz", ".xz", ".zst", ".zip")
+"""Endings of the copies that users make."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +68,8 @@ class Layout:
 
     def owns(self, name: str) -> bool:
         """Whether an entry of the data directory belongs to Kajitori. Drafts of files begin with a dot."""
-        return name.lstrip(".").split(".")[0] in _NAMES
+        is_known = name.lstrip(".").split(".")[0] in _NAMES and not name.endswith(_COPIES)
+        return is_known or _WHOLE_NAMES.fullmatch(name) is not None
 
     @property
     def record(self) -> Path:

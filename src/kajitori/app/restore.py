@@ -37,6 +37,10 @@ _OF_THE_MACHINE = (
 """Fields of the record that a restore in place keeps. The backup may be another server's, and volumes belong to the
 names of this machine's nodes."""
 _OWN_STORES = frozenset({"sqlite", ETCD})
+_ONLY_KEYS = (
+    "this backup has keys and settings but no objects, because the cluster's store is not in its data directory: "
+    "restore an external etcd with `etcdctl snapshot restore`"
+)
 
 
 def restore(root: Path, archive: Path, *, force: bool = False, yes: bool = False) -> None:
@@ -52,8 +56,10 @@ def restore(root: Path, archive: Path, *, force: bool = False, yes: bool = False
         try:
             record = _merged(_checked(saved, archive), present)
             keeps_keys = _has_same_ca(layout, saved)
+            if record.store not in _OWN_STORES:
+                click.echo(_ONLY_KEYS, err=True)
             if in_place:
-                _confirm(layout, archive, other_ca=not keeps_keys, force=force, yes=yes)
+                _confirm(layout, archive, record, other_ca=not keeps_keys, force=force, yes=yes)
             others = _advice_for_others(layout, saved, keeps_keys=keeps_keys)
             _install(layout, saved, record, in_place=in_place, keeps_keys=keeps_keys)
         finally:
@@ -122,13 +128,14 @@ def _content(path: Path) -> bytes | None:
     return path.read_bytes() if path.is_file() else None
 
 
-def _confirm(layout: Layout, archive: Path, *, other_ca: bool, force: bool, yes: bool) -> None:
+def _confirm(layout: Layout, archive: Path, record: ClusterRecord, *, other_ca: bool, force: bool, yes: bool) -> None:
     if other_ca and (layout.pki / "ca.key").exists() and not force:
         raise CommandError(
             f"{archive} has another CA than {layout.root}: it is a backup of another cluster, or older than a CA "
             "rotation; --force restores it with its CA, and the other machines must then join again"
         )
-    warning = f"This replaces all objects of the cluster in {layout.root} with those in {archive}. Volumes are kept."
+    replaced = "all objects" if record.store in _OWN_STORES else "the keys and settings"
+    warning = f"This replaces {replaced} of the cluster in {layout.root} with those in {archive}. Volumes are kept."
     confirm(warning, "Restore the backup?", yes=yes)
 
 

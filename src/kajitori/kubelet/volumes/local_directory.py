@@ -42,5 +42,6 @@ def require_directory(volume: Object) -> None:
     if not path.is_dir():
         raise MissingPart(
             f"the directory {path} of PersistentVolume {name_of(volume)} is missing on this node: restore it from a "
-            f"backup; to start without its data, run `mkdir -p -m 777 {path}` on the node, or delete the claim"
+            f"backup; if it never had data, or to start without it, run `mkdir -p -m 777 {path}` on the node, "
+            "or delete the claim"
         )
