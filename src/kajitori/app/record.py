@@ -2,7 +2,6 @@
 
 import dataclasses
 import json
-import re
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from ipaddress import ip_network
@@ -24,8 +23,6 @@ ADMINISTRATORS = "kajitori:administrators"
 """This group has its rights through a ClusterRoleBinding of the same name, which can be deleted."""
 
 NODE_NETWORK = "10.89.0.0/24"
-OF_FIRST_MACHINE = re.compile(r"node-[0-9]{1,3}")
-"""Names of nodes on the machine that began the cluster. Joined machines have others."""
 
 ETCD = "etcd"
 """The store in an etcd that the cluster runs itself, while `etcd://...` is an etcd of the user's."""

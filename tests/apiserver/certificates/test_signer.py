@@ -17,6 +17,7 @@ from kajitori.api.core import NODE
 from kajitori.api.meta import condition_is
 from kajitori.api.times import micro_timestamp
 from kajitori.apiserver.authn import pki
+from kajitori.apiserver.certificates.node_names import denial_for
 from kajitori.apiserver.certificates.signer import (
     CLIENT,
     CSR,
@@ -281,3 +282,8 @@ def test_a_token_gets_the_name_of_no_live_node_and_no_server(
     assert found is not None
     assert [condition["reason"] for condition in found["status"]["conditions"]] == [reason]
     assert ("certificate" in found["status"]) is (reason == "AutoApproved")
+
+
+def test_a_token_gets_no_name_that_the_first_server_may_use_later() -> None:
+    denials = [denial_for(FakeObjects(0), name, 0) for name in ("node-2", "node-b")]
+    assert [denial and denial.reason for denial in denials] == ["NodeIsServer", None]

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from kajitori.api import core
 from kajitori.api.coordination import LEASE
-from kajitori.api.machines import CONTROL_PLANE_LABEL, NODE_IS_ALIVE, machine_addresses
+from kajitori.api.machines import CONTROL_PLANE_LABEL, NODE_IS_ALIVE, OF_FIRST_MACHINE, machine_addresses
 from kajitori.api.meta import Object, condition_is, labels_of
 from kajitori.api.times import parse_timestamp
 from kajitori.apiserver.requests.interfaces import Objects
@@ -28,6 +28,8 @@ class Denial:
 def denial_for(objects: Objects, name: str, now_s: float) -> Denial | None:
     """None if the name is free, or that of a dead worker, which may have been reinstalled."""
     node = objects.cached(core.NODE, name)
+    if OF_FIRST_MACHINE.fullmatch(name):
+        return Denial("NodeIsServer", f'the name "{name}" is reserved for the first server: join under another name')
     if node is None:
         return None
     remedy = f"join under another name, or remove the node first with `kajitori node remove {name}`"

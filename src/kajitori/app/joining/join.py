@@ -17,6 +17,7 @@ import click
 
 from kajitori.api.core import NODE
 from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.machines import OF_FIRST_MACHINE
 from kajitori.api.meta import condition_is
 from kajitori.apiserver.authn.pki import Pair
 from kajitori.apiserver.authn.pki_files import read_pair
@@ -34,7 +35,7 @@ from kajitori.app.joining.cluster_contact import (
     trusted_authority,
 )
 from kajitori.app.layout import Layout
-from kajitori.app.record import OF_FIRST_MACHINE, ClusterRecord, read_record, write_record
+from kajitori.app.record import ClusterRecord, read_record, write_record
 from kajitori.app.settings.secure_defaults import confined
 from kajitori.app.up import refuse_what_cannot_work, start
 from kajitori.app.version_skew import refuse_older_server
