@@ -105,7 +105,7 @@ def test_a_wildcard_host_ignores_case(served: Served) -> None:
 
 
 def test_variables_in_headers_for_the_backend(served: Served) -> None:
-    snippet = 'proxy_set_header X-Who "$cookie_user $arg_q 100%"; # a comment\nproxy_set_header X-Gone "";'
+    snippet = 'proxy_set_header X-Who "$cookie_user $arg_q 100%"; # a comment\nmore_set_input_headers "X-Gone:";'
     served.serve(
         site(
             "/(a|b)/(.*)",

@@ -34,11 +34,12 @@ def snippet(text: str) -> Snippet:
                 pass
             case ["proxy_set_header", name, value]:
                 request.append(("host" if name.lower() == "host" else values.header_name(name), values.text(value)))
+            case ["more_set_input_headers", *lines] if not any(line.startswith("-") for line in lines):
+                request += map(_header, lines)
             case ["add_header", name, value, *always] if always in ([], ["always"]):
                 response.append(("add" if always else "add_on_success", values.header_name(name), values.text(value)))
             case ["more_set_headers", *lines] if not any(line.startswith("-") for line in lines):
-                for name, _, value in (line.partition(":") for line in lines):
-                    response.append(("set", values.header_name(name), values.text(value.strip())))
+                response += [("set", *_header(line)) for line in lines]
             case ["more_clear_headers" | "proxy_hide_header", *names] if not any(n.startswith("-") for n in names):
                 response += [("set", values.header_name(name.removesuffix(":")), "") for name in names]
             case _:
@@ -53,6 +54,11 @@ def auth_snippet(text: str) -> tuple[Header, ...]:
     if found.response:
         raise ValueError("sets response headers; only proxy_set_header is supported")
     return found.request
+
+
+def _header(line: str) -> Header:
+    name, _, value = line.partition(":")
+    return values.header_name(name), values.text(value.strip())
 
 
 def _directives(text: str) -> Iterator[list[str]]:
