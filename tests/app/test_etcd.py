@@ -299,8 +299,10 @@ def test_a_member_that_the_cluster_no_longer_has_does_not_start(
     (layout.etcd.data / "member").mkdir(parents=True)
     write_servers(layout.servers, ["192.0.2.7:6443"])
     remember_members(layout, [] if is_restored else ["192.0.2.7:2379"])
-    if not is_restored:  # a restored server begins a new cluster, even if the old one still lists it
-        asyncio.run(refuse_superseded(layout, ALONE, SystemClock()))
+    asyncio.run(refuse_superseded(layout, ALONE, SystemClock()))
+    if is_restored:  # it would begin a new cluster, even if the old one still lists it
+        layout.etcd.restored.touch()
+    else:
         names.remove("node-1")
     with pytest.raises(CommandError, match=r"store rejoin 192\.0\.2\.7`"):
         asyncio.run(refuse_superseded(layout, ALONE, SystemClock()))

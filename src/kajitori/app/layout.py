@@ -38,6 +38,11 @@ class EtcdLayout:
         return self.root / "birth.json"
 
     @property
+    def restored(self) -> Path:
+        """This file exists from a restore until the first start, which begins a new cluster."""
+        return self.root / "restored"
+
+    @property
     def members(self) -> Path:
         """The addresses at which all members answered last: `HOST:PORT`."""
         return self.root / "members.json"

@@ -74,14 +74,14 @@ async def refuse_superseded(layout: Layout, record: ClusterRecord, clock: Clock)
     if not (layout.etcd.data / "member").exists():
         return
     name, own_url = member_name(record), peer_url(member_address(record))
-    is_alone = len(known_members(layout)) == 1
+    is_new = layout.etcd.restored.exists()
 
     async def goes_on_without(address: str) -> bool:
         with suppress(CommandError):
             async with cluster_at(layout, clock, [address]) as cluster:
                 if not (await cluster.status(Member(0, address, (), (address,)))).fault:
                     members = await cluster.members()
-                    return is_alone or not any(each.name == name or own_url in each.peer_urls for each in members)
+                    return is_new or not any(each.name == name or own_url in each.peer_urls for each in members)
         return False
 
     # A restored server knows no members, and must not begin a second cluster beside its former servers.
@@ -89,11 +89,12 @@ async def refuse_superseded(layout: Layout, record: ClusterRecord, clock: Clock)
     others = known_members(layout)[1:] or tuple(former)
     for address, without in zip(others, await asyncio.gather(*map(goes_on_without, others)), strict=True):
         if without:
-            again = "; to continue from this server's data instead, stop all others first" if is_alone else ""
+            again = "; to continue from this server's data instead, stop all others first" if is_new else ""
             raise CommandError(
                 f"the cluster at {address} continues without this server, after a restore or its removal: run "
                 f"`kajitori down`, `kajitori store rejoin {host_and_port(address)[0]}` and `kajitori up` here{again}"
             )
+    layout.etcd.restored.unlink(missing_ok=True)
 
 
 async def _member_at(layout: Layout, clock: Clock, host: str) -> Member | None:

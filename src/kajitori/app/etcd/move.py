@@ -48,6 +48,8 @@ def move_to_etcd(layout: Layout, record: ClusterRecord, skipped: Revision = 0) -
     try:
         shutil.rmtree(layout.etcd.root, ignore_errors=True)
         permit_birth(layout, {member_name(record): peer_url(member_address(record))}, joins=False)
+        if skipped:
+            layout.etcd.restored.touch()
         count = asyncio.run(_fill(layout, record, skipped))
         write_record(layout, record)
         open_writer(layout.store, whole=False).close()  # the last one to close brings the log into the file
