@@ -72,13 +72,16 @@ async def _remove_unborn(cluster: EtcdCluster) -> bool:
 
 
 async def _add_learner(cluster: EtcdCluster, own_url: str, clock: Clock) -> Member:
-    until_s, is_reported = clock.monotonic() + LEARNER_LIMIT_S, False
+    until_s, is_reported, timed_out = clock.monotonic() + LEARNER_LIMIT_S, False, False
     while True:
         try:
-            return await cluster.add_learner(own_url)
+            # A request that timed out may have taken effect.
+            known = await cluster.members() if timed_out else ()
+            return next((one for one in known if own_url in one.peer_urls), None) or await cluster.add_learner(own_url)
         except StorageError as error:
             # One member learns at a time; and a member that was just added makes the others wait for it.
-            if "learner" not in str(error) and "unhealthy" not in str(error):
+            timed_out |= "Deadline Exceeded" in str(error)
+            if not any(word in str(error) for word in ("learner", "unhealthy", "Deadline Exceeded")):
                 raise
             if not is_reported:
                 click.echo("waiting until etcd accepts another member: all its present members must run", err=True)
