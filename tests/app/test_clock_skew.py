@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from kajitori.app.clock_skew import skewed_clocks
-from kajitori.app.known_servers import KnownServers, write_servers
-from kajitori.app.layout import Layout
 from kajitori.app.prepare import prepare
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.known_servers import KnownServers, write_servers
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import VirtualClock
 

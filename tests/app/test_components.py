@@ -6,9 +6,9 @@ from pathlib import Path
 
 from kajitori.app import components, processes
 from kajitori.app.components import component_checks
-from kajitori.app.layout import Layout
 from kajitori.app.processes import PartState, write_state
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.health import run_check
 

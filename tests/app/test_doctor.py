@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from kajitori.app import doctor, kernel_checks
-from kajitori.app.layout import Layout
-from kajitori.app.record import ClusterRecord, write_record
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord, write_record
 from kajitori.network.dropping_chains import DroppingChain
 
 

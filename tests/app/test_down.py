@@ -10,14 +10,14 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app import data_dir
-from kajitori.app.data_dir import is_ours, refuse_foreign, refuse_unmountable
 from kajitori.app.down import down
-from kajitori.app.layout import Layout
-from kajitori.app.locks import is_running
 from kajitori.app.prepare import prepare
 from kajitori.app.processes import PartState, is_part, write_state
-from kajitori.app.record import ClusterRecord, write_record
+from kajitori.app.state import data_dir
+from kajitori.app.state.data_dir import is_ours, refuse_foreign, refuse_unmountable
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.locks import is_running
+from kajitori.app.state.record import ClusterRecord, write_record
 from kajitori.cli.interface import CommandError
 
 ALONE = ClusterRecord(nodes=0)

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from kajitori.app.etcd import process
-from kajitori.app.layout import Layout
-from kajitori.app.record import ClusterRecord, write_record
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord, write_record
 from kajitori.cli.interface import CommandError, PartOptions
 
 WAITS = ("sleep", "60")

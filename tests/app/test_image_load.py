@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from kajitori.app.image import load
-from kajitori.app.layout import Layout, NodeLayout
-from kajitori.app.record import ClusterRecord, write_record
+from kajitori.app.state.layout import Layout, NodeLayout
+from kajitori.app.state.record import ClusterRecord, write_record
 from kajitori.cli.interface import CommandError
 from kajitori.kubelet.runtime.ctr import ctr_command, major_version
 

@@ -5,11 +5,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from kajitori.app.known_servers import write_servers
 from kajitori.app.kubeconfig import kubeconfig_text
-from kajitori.app.layout import Layout
 from kajitori.app.prepare import alternative_names, prepare
-from kajitori.app.record import ETCD, ClusterRecord, write_record
+from kajitori.app.state.known_servers import write_servers
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ETCD, ClusterRecord, write_record
 from kajitori.cli.interface import CommandError
 from kajitori.client.kubeconfig import read_kubeconfig
 

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from kajitori.app import kubectl
-from kajitori.app.layout import Layout
+from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 
 

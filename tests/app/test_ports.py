@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 from kajitori.app.ports import Claim, claims, refuse_taken_ports
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 
 

@@ -5,10 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app import data_dir, restart
-from kajitori.app.layout import Layout
-from kajitori.app.locks import lock_data_dir
-from kajitori.app.record import ClusterRecord, write_record
+from kajitori.app import restart
+from kajitori.app.state import data_dir
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.locks import lock_data_dir
+from kajitori.app.state.record import ClusterRecord, write_record
 from kajitori.cli.interface import CommandError
 
 

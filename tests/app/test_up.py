@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.record import ClusterRecord
 from kajitori.app.up import record_of
 from kajitori.cli.interface import CommandError, UpOptions
 

@@ -9,7 +9,7 @@ import pytest
 from real_cluster import NOTES, Cluster
 from three_machines import Web, three_machines
 
-from kajitori.app.locks import HOST_LOCK
+from kajitori.app.state.locks import HOST_LOCK
 
 
 @pytest.fixture(scope="session")

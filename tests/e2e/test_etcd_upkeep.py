@@ -14,7 +14,7 @@ from real_cluster import Wait
 
 from kajitori.app.etcd import upkeep
 from kajitori.app.etcd.upkeep import Upkeep
-from kajitori.app.layout import Layout
+from kajitori.app.state.layout import Layout
 from kajitori.kit.clock import SystemClock
 from kajitori.storage import etcd_cluster
 from kajitori.storage.etcd import EtcdStorage

@@ -10,8 +10,8 @@ import pytest
 from machines import Machine, laboratory
 from real_cluster import eventually
 
-from kajitori.app.layout import Layout
 from kajitori.app.service_unit import USUAL, unit_text
+from kajitori.app.state.layout import Layout
 
 pytestmark = pytest.mark.e2e
 

@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 from kajitori.api.errors import NotFound, StatusError
-from kajitori.app.layout import Layout
+from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected

@@ -15,9 +15,9 @@ from pathlib import Path, PurePosixPath
 import apsw
 import click
 
-from kajitori.app.failure import about_file
-from kajitori.app.layout import Layout
-from kajitori.app.record import ETCD, ClusterRecord, require_record
+from kajitori.app.state.failure import about_file
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ETCD, ClusterRecord, require_record
 from kajitori.cli.interface import CommandError
 from kajitori.storage.interface import StorageError
 from kajitori.storage.sqlite_file import open_reader, unavailable

@@ -6,8 +6,8 @@ from contextlib import suppress
 from email.utils import parsedate_to_datetime
 
 from kajitori.api.errors import StatusError
-from kajitori.app.known_servers import KnownServers, read_servers
-from kajitori.app.layout import Layout
+from kajitori.app.state.known_servers import KnownServers, read_servers
+from kajitori.app.state.layout import Layout
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.client.servers import describe_skew

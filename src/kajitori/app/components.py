@@ -5,9 +5,9 @@ upstream's components use.
 import asyncio
 import ssl
 
-from kajitori.app.layout import Layout
 from kajitori.app.processes import is_part, read_state
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.health import Check
 

@@ -14,8 +14,8 @@ import click
 from kajitori.app import kernel_checks
 from kajitori.app.finding import Finding
 from kajitori.app.image.mirrors import KEYRING
-from kajitori.app.layout import Layout
-from kajitori.app.record import ETCD, read_record
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ETCD, read_record
 from kajitori.cli.interface import CommandError
 from kajitori.kit.distribution import install_command
 

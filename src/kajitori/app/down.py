@@ -12,14 +12,14 @@ from pathlib import Path
 import click
 
 from kajitori.api.machines import OF_FIRST_MACHINE
-from kajitori.app import data_dir
 from kajitori.app.confirmation import confirm
-from kajitori.app.failure import one_line
-from kajitori.app.layout import Layout
-from kajitori.app.locks import host_is_free, is_running, lock_data_dir, remove_host_lock, supervisor_of
 from kajitori.app.processes import STOP_LIMIT_S, end_orphans, end_process, stop_limit_s
-from kajitori.app.record import ETCD, BrokenRecord, ClusterRecord, read_record
 from kajitori.app.service_unit import Service
+from kajitori.app.state import data_dir
+from kajitori.app.state.failure import one_line
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.locks import host_is_free, is_running, lock_data_dir, remove_host_lock, supervisor_of
+from kajitori.app.state.record import ETCD, BrokenRecord, ClusterRecord, read_record
 from kajitori.cli.interface import CommandError
 
 

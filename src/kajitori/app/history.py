@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any
 
 from kajitori.api.yaml_documents import dump_yaml
-from kajitori.app.layout import Layout
 from kajitori.app.redaction import redacted
+from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 from kajitori.client.blocking import ApiFailure, BlockingClient, Kind
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig

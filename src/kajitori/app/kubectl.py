@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from itertools import takewhile
 from pathlib import Path
 
-from kajitori.app.layout import Layout
+from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 
 

@@ -10,8 +10,8 @@ import uuid
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
-from kajitori.app.layout import Layout
-from kajitori.app.record import read_record
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import read_record
 from kajitori.cli.interface import CommandError, PartOptions
 from kajitori.client.interface import Client
 from kajitori.client.leader import LeaderElection, LeadershipLost, LeaseTiming

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from kajitori.app.etcd.member import CLIENT_PORT, METRICS_PORT, PEER_PORT
-from kajitori.app.record import ETCD, ClusterRecord
+from kajitori.app.state.record import ETCD, ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.network.family import IPV6, family_of
 

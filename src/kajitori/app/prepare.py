@@ -5,12 +5,12 @@ from pathlib import Path
 
 from kajitori.apiserver.authn import pki, pki_files
 from kajitori.apiserver.authn.rotation import AUTHORITIES, settle
-from kajitori.app.addresses import outside_addresses
-from kajitori.app.cluster_network import cluster_network
 from kajitori.app.etcd.certificates import ensure_certificates
-from kajitori.app.failure import about_file
-from kajitori.app.layout import Layout
-from kajitori.app.record import ETCD, MASTERS, SWITCH_PORT, ClusterRecord
+from kajitori.app.state.addresses import outside_addresses
+from kajitori.app.state.cluster_network import cluster_network
+from kajitori.app.state.failure import about_file
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ETCD, MASTERS, SWITCH_PORT, ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
 from kajitori.kit.addresses import with_port

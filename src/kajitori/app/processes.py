@@ -10,9 +10,9 @@ from collections.abc import Iterable
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from kajitori.app.flags import Flags
-from kajitori.app.layout import Layout
-from kajitori.app.record import ETCD, ClusterRecord
+from kajitori.app.state.flags import Flags
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ETCD, ClusterRecord
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.files import replace_file
 

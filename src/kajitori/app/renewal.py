@@ -7,9 +7,9 @@ import time
 from pathlib import Path
 
 from kajitori.app.certificates.renewal import renew
-from kajitori.app.layout import Layout
 from kajitori.app.processes import parts_of
-from kajitori.app.record import require_record
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import require_record
 from kajitori.cli.interface import CommandError
 
 

@@ -13,17 +13,17 @@ from pathlib import Path
 
 import click
 
-from kajitori.app import data_dir
-from kajitori.app.addresses import outside_addresses
 from kajitori.app.backup import as_command_error, unpack
 from kajitori.app.confirmation import confirm
 from kajitori.app.etcd.member import known_members, member_address
 from kajitori.app.etcd.membership import running_members
 from kajitori.app.etcd.move import RESTORED_SKIP
-from kajitori.app.layout import Layout
-from kajitori.app.locks import is_running, lock_data_dir
 from kajitori.app.processes import end_orphans
-from kajitori.app.record import ETCD, BrokenRecord, ClusterRecord, read_record, write_record
+from kajitori.app.state import data_dir
+from kajitori.app.state.addresses import outside_addresses
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.locks import is_running, lock_data_dir
+from kajitori.app.state.record import ETCD, BrokenRecord, ClusterRecord, read_record, write_record
 from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import SystemClock
 from kajitori.storage.copying import skip_revisions

@@ -12,8 +12,8 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
-from kajitori.app.failure import about_file, last_words
-from kajitori.app.layout import Layout
+from kajitori.app.state.failure import about_file, last_words
+from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 from kajitori.kit.files import replace_file
 

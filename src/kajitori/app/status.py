@@ -12,11 +12,11 @@ from kajitori.api import core
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import condition_is, name_of
 from kajitori.app.clock_skew import skewed_clocks
-from kajitori.app.data_dir import full_disk
-from kajitori.app.layout import Layout
-from kajitori.app.locks import is_running
 from kajitori.app.processes import is_part, parts_of, read_state
-from kajitori.app.record import ETCD, SWITCH_PORT, ClusterRecord, require_record
+from kajitori.app.state.data_dir import full_disk
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.locks import is_running
+from kajitori.app.state.record import ETCD, SWITCH_PORT, ClusterRecord, require_record
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig

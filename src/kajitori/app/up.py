@@ -9,20 +9,20 @@ from pathlib import Path
 
 import click
 
-from kajitori.app import data_dir
-from kajitori.app.cluster_network import cluster_network, refuse_missing_family, refuse_wrong_network
 from kajitori.app.doctor import refuse_missing
 from kajitori.app.down import stop_supervisor
 from kajitori.app.etcd.member import known_members, member_address, member_name, peer_url, permit_birth, program
-from kajitori.app.failure import about_file
-from kajitori.app.layout import Layout
-from kajitori.app.locks import is_running, refuse_taken_host
 from kajitori.app.ports import claims, refuse_taken_ports
 from kajitori.app.prepare import prepare
 from kajitori.app.processes import end_orphans
-from kajitori.app.record import ETCD, ClusterRecord, read_record, require_record, write_record
 from kajitori.app.service_unit import WITHIN_SERVICE, Service
 from kajitori.app.settings.secure_defaults import kubelet_settings_file, making_room, placed, secured, still_readable
+from kajitori.app.state import data_dir
+from kajitori.app.state.cluster_network import cluster_network, refuse_missing_family, refuse_wrong_network
+from kajitori.app.state.failure import about_file
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.locks import is_running, refuse_taken_host
+from kajitori.app.state.record import ETCD, ClusterRecord, read_record, require_record, write_record
 from kajitori.app.supervisor.background import start_in_background
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.cli.option_table import renewed

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import orjson
 
-from kajitori.app.addresses import outside_addresses
-from kajitori.app.known_servers import CERTIFIED, read_servers
-from kajitori.app.layout import Layout
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.addresses import outside_addresses
+from kajitori.app.state.known_servers import CERTIFIED, read_servers
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected

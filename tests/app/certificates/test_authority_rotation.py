@@ -19,8 +19,8 @@ from kajitori.app.certificates.authority_followers import (
     wanted_of,
 )
 from kajitori.app.certificates.authority_rotation import AuthorityRotation, rotate_authority
-from kajitori.app.layout import Layout
-from kajitori.app.record import ClusterRecord, write_record
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord, write_record
 from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.cluster import ControlPlane

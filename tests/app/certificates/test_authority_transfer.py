@@ -12,8 +12,8 @@ from kajitori.apiserver.authn.rotation import AUTHORITIES, Rotation
 from kajitori.apiserver.authn.token_keys import TokenKeys
 from kajitori.app.certificates.authority_followers import WANTED, annotate, fingerprint, lead
 from kajitori.app.certificates.authority_transfer import _take_over, install, publish, seal, withdraw
-from kajitori.app.layout import Layout
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.testing.cluster import ControlPlane
 

@@ -22,8 +22,8 @@ from kajitori.app.certificates.inventory import certificates_of
 from kajitori.app.certificates.machine_identity import write_identity
 from kajitori.app.certificates.node_certificates import CLIENT, SERVING, signed_pair
 from kajitori.app.certificates.node_renewal import Identity, _present, renew_identity, renew_node
-from kajitori.app.layout import Layout
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 from kajitori.app.supervisor.certificate_upkeep import LOOKED_AT_S
 from kajitori.cli.interface import CommandError
 from kajitori.client.interface import Client

@@ -14,14 +14,14 @@ from kajitori.apiserver.bootstrap.joining import JoiningFacts
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.app.certificates.machine_identity import at_present_address
-from kajitori.app.cluster_network import cluster_network
 from kajitori.app.joining.cluster_contact import ClusterFacts, key_hashes, read_facts
 from kajitori.app.joining.join import join, joined_record, node_name, refuse_taken_name, this_machine
 from kajitori.app.joining.tokens import GROUP, token_object
-from kajitori.app.known_servers import write_servers
-from kajitori.app.layout import Layout
 from kajitori.app.prepare import prepare
-from kajitori.app.record import ClusterRecord, write_record
+from kajitori.app.state.cluster_network import cluster_network
+from kajitori.app.state.known_servers import write_servers
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord, write_record
 from kajitori.cli.interface import CommandError, JoinOptions
 from kajitori.client.interface import Client
 from kajitori.kit.clock import VirtualClock
@@ -176,7 +176,7 @@ def test_a_joined_server_that_lost_its_second_address_goes_on_without(
     record = ClusterRecord(joined_as="second", machine_ip="192.0.2.7", second_machine_ip="fd00::7", controllers=both)
     for present, second in ((("192.0.2.7", "fd00::8", "fd00::7"), "fd00::7"), (("192.0.2.7",), "")):
         monkeypatch.setattr("kajitori.app.certificates.machine_identity.outside_addresses", lambda now=present: now)
-        monkeypatch.setattr("kajitori.app.addresses.outside_addresses", lambda now=present: now)
+        monkeypatch.setattr("kajitori.app.state.addresses.outside_addresses", lambda now=present: now)
         assert at_present_address(Layout(tmp_path), record).second_machine_ip == second
 
 
@@ -187,7 +187,7 @@ def test_a_joined_node_keeps_its_second_address_whatever_the_order(
     both = ("--cluster-cidr=10.1.0.0/16,fd00:1::/56",)
     record = ClusterRecord(joined_as="worker", second_machine_ip="fd00::7", controllers=both, control_plane=False)
     write_servers(Layout(tmp_path).servers, ("127.0.0.1:6443",))
-    for place in ("kajitori.app.certificates.machine_identity", "kajitori.app.addresses"):
+    for place in ("kajitori.app.certificates.machine_identity", "kajitori.app.state.addresses"):
         monkeypatch.setattr(f"{place}.outside_addresses", lambda: ("127.0.0.1", "fd00::8", "fd00::7"))
     assert at_present_address(Layout(tmp_path), record).second_machine_ip == "fd00::7"
 

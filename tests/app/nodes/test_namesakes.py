@@ -15,9 +15,9 @@ from kajitori.api.meta import Object
 from kajitori.api.times import micro_timestamp
 from kajitori.app.etcd import cluster
 from kajitori.app.etcd.membership import Namesake, _remove_dead, leaving_member
-from kajitori.app.layout import Layout
 from kajitori.app.nodes import leaving, namesakes
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.client.interface import Client
 from kajitori.kit.clock import VirtualClock

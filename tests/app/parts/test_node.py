@@ -7,9 +7,9 @@ import pytest
 
 from kajitori.api.core import NODE
 from kajitori.api.times import timestamp
-from kajitori.app.layout import Layout
 from kajitori.app.parts.node import _Node, _node_ready
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import PartOptions
 from kajitori.client.cache import Cache
 from kajitori.kit.clock import VirtualClock

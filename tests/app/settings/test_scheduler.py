@@ -9,7 +9,6 @@ import pytest
 
 from kajitori.app.access import access_of
 from kajitori.app.processes import parts_of
-from kajitori.app.record import ClusterRecord
 from kajitori.app.settings.scheduler import (
     leading_options,
     load_document,
@@ -19,6 +18,7 @@ from kajitori.app.settings.scheduler import (
     whole_configuration,
     write_configuration,
 )
+from kajitori.app.state.record import ClusterRecord
 from kajitori.app.up import record_of
 from kajitori.cli.interface import CommandError, PartOptions, UpOptions
 from kajitori.cli.main import run

@@ -5,9 +5,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from kajitori.app.layout import Layout
 from kajitori.app.processes import NOTIFY
-from kajitori.app.record import ClusterRecord, write_record
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord, write_record
 
 LOADED = "import sys, kajitori.app.supervisor.__main__; print(*{name.partition('.')[0] for name in sys.modules})"
 WITH_SMALL_PARTS = """

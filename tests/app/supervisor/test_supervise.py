@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app.layout import Layout
 from kajitori.app.processes import Part, parts_of
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 from kajitori.app.supervisor import certificate_upkeep, supervise
 from kajitori.app.supervisor.progress import PipeReporter
 from kajitori.app.supervisor.supervise import Patience, Supervisor

@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from kajitori.api.errors import ServiceUnavailable
-from kajitori.app.known_servers import ANSWER_S
+from kajitori.app.state.known_servers import ANSWER_S
 from kajitori.app.switch.choice import REMEMBERED_MAX, rebalanced, remembered
 from kajitori.app.switch.switch import LEARN_S, ServerSwitch
 from kajitori.kit.clock import VirtualClock

@@ -25,8 +25,8 @@ from kajitori.apiserver.authn.rotation import AUTHORITIES, SHARED_FILES, STORE_A
 from kajitori.apiserver.authn.token_keys import TokenKeys
 from kajitori.app.certificates.authority_followers import FOLLOWED, annotate, fingerprints, wanted_of
 from kajitori.app.etcd.trust import until_trusted
-from kajitori.app.layout import Layout
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected

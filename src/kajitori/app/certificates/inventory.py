@@ -10,8 +10,8 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.x509.oid import NameOID
 
 from kajitori.apiserver.authn.pki import RENEWED_AFTER, renewal_time_s
-from kajitori.app.layout import Layout
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 
 SOON_S = 30 * 86400.0
 """People are told of a certificate that nothing renews this long before its end."""

@@ -15,10 +15,10 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
 from kajitori.app.certificates.inventory import certificates_of
-from kajitori.app.layout import Layout
 from kajitori.app.prepare import CONTROL_PLANE, prepare
 from kajitori.app.processes import parts_of
-from kajitori.app.record import ETCD, ClusterRecord, read_record, require_record, write_record
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ETCD, ClusterRecord, read_record, require_record, write_record
 from kajitori.cli.interface import CommandError
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.kit.clock import SystemClock

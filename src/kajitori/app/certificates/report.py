@@ -8,9 +8,9 @@ import click
 
 from kajitori.api.times import timestamp
 from kajitori.app.certificates.inventory import Certificate, certificates_of
-from kajitori.app.layout import Layout
-from kajitori.app.locks import is_running
-from kajitori.app.record import require_record
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.locks import is_running
+from kajitori.app.state.record import require_record
 
 _TITLES = ("CERTIFICATE", "OF", "SIGNED BY", "ENDS", "RENEWED")
 

@@ -8,10 +8,10 @@ from contextlib import asynccontextmanager
 
 from kajitori.app.etcd.member import CLIENT_PORT, LOOPBACK, store_url
 from kajitori.app.etcd.process import command
-from kajitori.app.failure import last_words
-from kajitori.app.layout import Layout
-from kajitori.app.locks import is_running
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.failure import last_words
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.locks import is_running
+from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import Clock
 from kajitori.storage.etcd import EtcdStorage

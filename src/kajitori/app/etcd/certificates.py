@@ -4,8 +4,8 @@ import socket
 
 from kajitori.apiserver.authn import pki, pki_files
 from kajitori.app.etcd.member import LOOPBACK, member_address, member_name
-from kajitori.app.layout import Layout
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 
 CLIENT = "kube-apiserver-etcd-client"
 

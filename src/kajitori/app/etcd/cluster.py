@@ -15,9 +15,9 @@ from kajitori.app.etcd.member import (
     peer_url,
     store_url,
 )
-from kajitori.app.known_servers import read_servers
-from kajitori.app.layout import Layout
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.known_servers import read_servers
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.client.servers import host_and_port
 from kajitori.kit.addresses import with_port

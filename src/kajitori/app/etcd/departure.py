@@ -6,8 +6,8 @@ import click
 
 from kajitori.app.etcd.member import known_members, member_address, member_name, peer_url
 from kajitori.app.etcd.membership import Namesake, remove_member
-from kajitori.app.layout import Layout
-from kajitori.app.record import ETCD, ClusterRecord
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ETCD, ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import SystemClock
 

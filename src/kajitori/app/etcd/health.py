@@ -4,7 +4,7 @@ import asyncio
 
 from kajitori.app.etcd.cluster import cluster_at
 from kajitori.app.etcd.member import known_members
-from kajitori.app.layout import Layout
+from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import SystemClock, within
 

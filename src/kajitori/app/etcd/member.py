@@ -6,9 +6,9 @@ import shutil
 from collections.abc import Sequence
 from urllib.parse import urlencode
 
-from kajitori.app.addresses import outside_addresses
-from kajitori.app.layout import Layout
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.addresses import outside_addresses
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.kit.addresses import with_port
 from kajitori.kit.files import replace_file

@@ -18,8 +18,8 @@ from kajitori.app.etcd.member import (
     remember_members,
 )
 from kajitori.app.etcd.versions import installed_version, refuse_incompatible
-from kajitori.app.layout import Layout
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import Clock
 from kajitori.storage.etcd_cluster import EtcdCluster, Member, MemberStatus

@@ -16,9 +16,9 @@ from kajitori.api.coordination import LEASE
 from kajitori.apiserver.store.documents import prefix_of
 from kajitori.app.etcd.brief import brief_member, running_store
 from kajitori.app.etcd.member import member_address, member_name, peer_url, permit_birth
-from kajitori.app.layout import Layout
-from kajitori.app.locks import lock_data_dir
-from kajitori.app.record import ETCD, ClusterRecord, write_record
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.locks import lock_data_dir
+from kajitori.app.state.record import ETCD, ClusterRecord, write_record
 from kajitori.cli.interface import CommandError
 from kajitori.client.servers import NAMESPACE, SERVER_LEASE
 from kajitori.kit.clock import SystemClock

@@ -8,8 +8,8 @@ import re
 
 from kajitori.app.etcd.cluster import cluster_at
 from kajitori.app.etcd.member import known_members, member_name
-from kajitori.app.layout import Layout
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import Clock
 from kajitori.kit.files import replace_file

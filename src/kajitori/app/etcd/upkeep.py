@@ -7,7 +7,7 @@ import math
 import grpc.aio
 
 from kajitori.app.etcd.member import PEER_PORT, remember_members
-from kajitori.app.layout import Layout
+from kajitori.app.state.layout import Layout
 from kajitori.kit.clock import Clock
 from kajitori.storage.etcd import EtcdStorage
 from kajitori.storage.etcd_cluster import EtcdCluster, Member, MemberStatus

@@ -13,10 +13,10 @@ from pathlib import Path
 
 import click
 
-from kajitori.app.failure import about_file
-from kajitori.app.layout import Layout, NodeLayout
-from kajitori.app.locks import is_running
-from kajitori.app.record import require_record
+from kajitori.app.state.failure import about_file
+from kajitori.app.state.layout import Layout, NodeLayout
+from kajitori.app.state.locks import is_running
+from kajitori.app.state.record import require_record
 from kajitori.cli.interface import CommandError
 from kajitori.kubelet.runtime.ctr import ctr_command
 

@@ -21,12 +21,8 @@ from kajitori.api.machines import OF_FIRST_MACHINE
 from kajitori.api.meta import condition_is
 from kajitori.apiserver.authn.pki import Pair
 from kajitori.apiserver.authn.pki_files import read_pair
-from kajitori.app import data_dir
-from kajitori.app.addresses import own_address, second_address
 from kajitori.app.certificates.machine_identity import Identity, write_identity
 from kajitori.app.certificates.node_certificates import CLIENT, SERVING, NodeIsAlive, Purpose, signed_pair
-from kajitori.app.cluster_network import cluster_network
-from kajitori.app.failure import about_file
 from kajitori.app.joining.cluster_contact import (
     ClusterFacts,
     bootstrap_client,
@@ -34,9 +30,13 @@ from kajitori.app.joining.cluster_contact import (
     read_facts,
     trusted_authority,
 )
-from kajitori.app.layout import Layout
-from kajitori.app.record import ClusterRecord, read_record, write_record
 from kajitori.app.settings.secure_defaults import confined
+from kajitori.app.state import data_dir
+from kajitori.app.state.addresses import own_address, second_address
+from kajitori.app.state.cluster_network import cluster_network
+from kajitori.app.state.failure import about_file
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord, read_record, write_record
 from kajitori.app.up import refuse_what_cannot_work, start
 from kajitori.app.version_skew import refuse_older_server
 from kajitori.cli.interface import CommandError, JoinOptions, UpOptions

@@ -24,8 +24,8 @@ from kajitori.api.rbac import ROLE, ROLE_BINDING
 from kajitori.apiserver.authn.pki_files import write_secret
 from kajitori.apiserver.authn.rotation import SHARED_FILES
 from kajitori.app.etcd.member import CLIENT_PORT, known_members, member_address
-from kajitori.app.layout import Layout
-from kajitori.app.record import ETCD, ClusterRecord
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ETCD, ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.client.interface import Client
 from kajitori.kit.addresses import with_port

@@ -9,7 +9,7 @@ from kajitori.api.core import NODE, POD
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.machines import OF_FIRST_MACHINE, machine_addresses
 from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, uid_of
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.record import ClusterRecord
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.servers import NAMESPACE, SELECTOR, SERVER, host_and_port, is_address
 from kajitori.kit.backoff import Backoff

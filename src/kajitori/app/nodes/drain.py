@@ -10,7 +10,7 @@ from kajitori.api.errors import NotFound
 from kajitori.api.meta import condition_is
 from kajitori.app.administrator import ask
 from kajitori.app.kubectl import kubectl_path
-from kajitori.app.layout import Layout
+from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 
 DRAIN_LIMIT_S, LOOK_S = 120, 2.0

@@ -9,10 +9,10 @@ import asyncio
 import sys
 from pathlib import Path
 
-from kajitori.app.layout import Layout
 from kajitori.app.nodes.configurations import kubelet_config
 from kajitori.app.nodes.removal import stop_node
-from kajitori.app.record import require_record
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import require_record
 from kajitori.kit.clock import SystemClock
 from kajitori.kubelet.node.purge import terminate_containers
 

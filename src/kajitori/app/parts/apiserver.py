@@ -14,12 +14,8 @@ from kajitori.apiserver.bootstrap.joining import JoiningFacts
 from kajitori.apiserver.bootstrap.presence import Presence
 from kajitori.apiserver.http.tls import ServingTls, TlsSettings
 from kajitori.apiserver.server import ApiServer
-from kajitori.app.addresses import reached_at
-from kajitori.app.cluster_network import cluster_network
 from kajitori.app.components import component_checks
 from kajitori.app.etcd.member import store_url
-from kajitori.app.flags import Flags
-from kajitori.app.layout import Layout
 from kajitori.app.parts.encrypted_store import encrypted_storage
 from kajitori.app.parts.reloads import Reloads
 from kajitori.app.parts.server_place import place_of
@@ -27,10 +23,14 @@ from kajitori.app.parts.signing import signing_authorities
 from kajitori.app.prepare import alternative_names
 from kajitori.app.processes import is_part, process_end, read_state
 from kajitori.app.readiness import notify_ready
-from kajitori.app.record import ETCD, MASTERS, ClusterRecord, require_record
 from kajitori.app.settings.apiserver import ServerSettings, read_settings
 from kajitori.app.settings.controllers_choice import server_loops
 from kajitori.app.settings.secure_defaults import ENCRYPTION, options_of
+from kajitori.app.state.addresses import reached_at
+from kajitori.app.state.cluster_network import cluster_network
+from kajitori.app.state.flags import Flags
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ETCD, MASTERS, ClusterRecord, require_record
 from kajitori.cli.interface import CommandError, PartOptions
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.addresses import with_port

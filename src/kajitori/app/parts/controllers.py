@@ -10,9 +10,6 @@ from functools import partial
 from typing import Any
 
 from kajitori.app.access import access_of, client_of
-from kajitori.app.cluster_network import cluster_network
-from kajitori.app.flags import Flags
-from kajitori.app.layout import Layout
 from kajitori.app.leader_election import keep_leading, lead
 from kajitori.app.nodes.departed import forget_departed
 from kajitori.app.parts.controllers_page import GROUP, in_force
@@ -21,10 +18,13 @@ from kajitori.app.parts.scheduling import Scheduling
 from kajitori.app.ports import claims
 from kajitori.app.prepare import CONTROL_PLANE, SCHEDULER
 from kajitori.app.readiness import notify_ready
-from kajitori.app.record import read_record, require_record
 from kajitori.app.services import run_until
 from kajitori.app.settings.controllers import ControllersSettings, read_settings
 from kajitori.app.settings.parts import tell_what_has_no_effect
+from kajitori.app.state.cluster_network import cluster_network
+from kajitori.app.state.flags import Flags
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import read_record, require_record
 from kajitori.app.status_port import Status, configuration_page
 from kajitori.cli.controllers_options import WITHOUT_EFFECT
 from kajitori.cli.interface import PartOptions

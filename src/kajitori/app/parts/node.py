@@ -11,10 +11,7 @@ from kajitori.api.meta import Object, condition_of
 from kajitori.api.times import parse_timestamp
 from kajitori.app.access import access_of, client_of
 from kajitori.app.certificates.authority_followers import follow_servers
-from kajitori.app.cluster_network import cluster_network
-from kajitori.app.failure import leaves
 from kajitori.app.image.spread import take_over_images
-from kajitori.app.layout import Layout
 from kajitori.app.nodes.configurations import gateway_config, ingress_config, kubelet_config, pod_network_config
 from kajitori.app.nodes.dismissal import Dismissed, leave, watch_for_dismissal
 from kajitori.app.nodes.namesakes import refuse_namesake
@@ -23,11 +20,14 @@ from kajitori.app.parts.isolation import Parts
 from kajitori.app.parts.network_condition import NetworkCondition
 from kajitori.app.prepare import DNS, INGRESS, PROXY
 from kajitori.app.readiness import notify_ready
-from kajitori.app.record import ClusterRecord, require_record
 from kajitori.app.services import run_until
 from kajitori.app.settings.kubelet import read_settings
 from kajitori.app.settings.proxy import read_settings as read_proxy_settings
 from kajitori.app.settings.secure_defaults import kubelet_settings_file
+from kajitori.app.state.cluster_network import cluster_network
+from kajitori.app.state.failure import leaves
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord, require_record
 from kajitori.cli.interface import CommandError, PartOptions
 from kajitori.client.cache import Cache
 from kajitori.client.events import WARNING, EventRecorder

@@ -5,11 +5,11 @@ import logging
 import signal
 from collections.abc import Awaitable, Callable
 
-from kajitori.app.failure import about_file, one_line
-from kajitori.app.layout import Layout
 from kajitori.app.open_files import open_as_many_files_as_allowed
 from kajitori.app.readiness import die_with_parent
-from kajitori.app.record import require_record
+from kajitori.app.state.failure import about_file, one_line
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import require_record
 from kajitori.cli.interface import CommandError, PartOptions
 from kajitori.kit import log
 from kajitori.kit.clock import SystemClock

@@ -7,7 +7,6 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any
 
 from kajitori.app.access import client_of
-from kajitori.app.flags import Flags
 from kajitori.app.prepare import SCHEDULER
 from kajitori.app.settings.scheduler import (
     configuration_of,
@@ -17,6 +16,7 @@ from kajitori.app.settings.scheduler import (
     warn_about_ignored,
     whole_configuration,
 )
+from kajitori.app.state.flags import Flags
 from kajitori.app.status_port import Status, configuration_page
 from kajitori.cli.interface import PartOptions
 from kajitori.client.cache import Cache

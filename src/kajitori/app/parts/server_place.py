@@ -5,7 +5,7 @@ import socket
 from kajitori.api.core import NODE
 from kajitori.apiserver.bootstrap.presence import Place
 from kajitori.apiserver.requests.interfaces import Objects
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.record import ClusterRecord
 from kajitori.kit.addresses import with_port
 from kajitori.network.layout import ClusterNetwork
 from kajitori.network.machines import machine_of

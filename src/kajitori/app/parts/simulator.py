@@ -3,11 +3,11 @@
 import asyncio
 
 from kajitori.app.access import client_of
-from kajitori.app.layout import Layout
 from kajitori.app.prepare import SIMULATOR
 from kajitori.app.readiness import notify_ready
-from kajitori.app.record import require_record
 from kajitori.app.services import run_until
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import require_record
 from kajitori.cli.interface import PartOptions
 from kajitori.client.cache import Cache
 from kajitori.client.informer import without_managers

@@ -29,9 +29,9 @@ from kajitori.apiserver.outside.expressions import compiled
 from kajitori.apiserver.server import ApiServerConfig
 from kajitori.apiserver.services.allocation import NODE_PORTS
 from kajitori.apiserver.wiring import CLUSTER_ISSUER, SecurityConfig
-from kajitori.app.flags import Flags
 from kajitori.app.settings.certificates import TlsOptions, read_front_proxy, read_tls, read_trust
 from kajitori.app.settings.runtime_config import ServedVersions, read_runtime_config
+from kajitori.app.state.flags import Flags
 from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration
 

@@ -8,8 +8,8 @@ from kajitori.apiserver.authn.front_proxy import HeaderNames
 from kajitori.apiserver.authn.trust import TrustSettings
 from kajitori.apiserver.http.ciphers import openssl_names
 from kajitori.apiserver.http.tls import KeyPair, TlsSettings
-from kajitori.app.flags import Flags
-from kajitori.app.layout import Layout
+from kajitori.app.state.flags import Flags
+from kajitori.app.state.layout import Layout
 from kajitori.configuration.section import BadConfiguration
 
 _VERSIONS = {"VersionTLS12": ssl.TLSVersion.TLSv1_2, "VersionTLS13": ssl.TLSVersion.TLSv1_3}

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.app.flags import Flags
+from kajitori.app.state.flags import Flags
 from kajitori.configuration.section import BadConfiguration
 from kajitori.controllers.names import IN_API_SERVER, Choice, UnknownController
 

@@ -3,8 +3,8 @@
 from collections.abc import Mapping, Sequence
 from ipaddress import ip_network
 
-from kajitori.app.address_ranges import ranges_of
-from kajitori.app.flags import Flags
+from kajitori.app.state.address_ranges import ranges_of
+from kajitori.app.state.flags import Flags
 from kajitori.configuration.section import BadConfiguration
 from kajitori.network.family import family_of
 

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kajitori.app.flags import Flags
+from kajitori.app.state.flags import Flags
 from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration
 from kajitori.network.family import IPV4, IPFamily

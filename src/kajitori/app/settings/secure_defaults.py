@@ -10,9 +10,9 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from kajitori.app.layout import Layout
-from kajitori.app.record import ADMINISTRATORS, ETCD, ClusterRecord
 from kajitori.app.settings.secure_files import ANONYMOUS, AUDIT_POLICY, KUBELET, encryption
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ADMINISTRATORS, ETCD, ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.cli.option_table import renewed
 from kajitori.configuration.section import BadConfiguration

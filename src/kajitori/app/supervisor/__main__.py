@@ -15,12 +15,12 @@ import subprocess
 import sys
 from pathlib import Path
 
-from kajitori.app.failure import one_line
-from kajitori.app.layout import Layout
-from kajitori.app.locks import lock_data_dir, lock_host
 from kajitori.app.open_files import open_as_many_files_as_allowed
 from kajitori.app.processes import NOTIFY, READ_AGAIN, RENEW_NOW, parts_of
-from kajitori.app.record import require_record
+from kajitori.app.state.failure import one_line
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.locks import lock_data_dir, lock_host
+from kajitori.app.state.record import require_record
 from kajitori.app.supervisor.progress import Event, PipeReporter, Reporter, ServiceReporter, Silent, TerminalReporter
 from kajitori.app.supervisor.supervise import Patience, Supervisor
 from kajitori.app.supervisor.systemd import STOP_SCOPE, enter_own_scope, machine_is_stopping

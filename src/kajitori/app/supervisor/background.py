@@ -9,9 +9,9 @@ from pathlib import Path
 
 import click
 
-from kajitori.app.layout import Layout
 from kajitori.app.processes import NOTIFY
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 from kajitori.app.supervisor.progress import Event, TerminalReporter, read_report
 from kajitori.cli.interface import CommandError
 

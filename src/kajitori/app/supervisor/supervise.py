@@ -14,8 +14,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from kajitori.app.failure import last_words, one_line
-from kajitori.app.layout import Layout
 from kajitori.app.processes import (
     NOTIFY,
     Part,
@@ -25,7 +23,9 @@ from kajitori.app.processes import (
     stop_limit_s,
     write_state,
 )
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.failure import last_words, one_line
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
 from kajitori.app.supervisor.certificate_upkeep import CertificateUpkeep, renew_in_process
 from kajitori.app.supervisor.progress import Event, Reporter
 from kajitori.kit.backoff import Backoff

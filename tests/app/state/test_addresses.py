@@ -2,8 +2,8 @@
 
 import pytest
 
-from kajitori.app.addresses import address_of, own_address, parse_addresses, reached_at, second_address
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.addresses import address_of, own_address, parse_addresses, reached_at, second_address
+from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 
 
@@ -26,7 +26,7 @@ def test_an_address_has_a_host_and_a_port() -> None:
 
 
 def test_other_machines_reach_this_one_at_an_address_of_the_primary_family(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("kajitori.app.addresses.outside_addresses", lambda: ("192.0.2.7", "2001:db8::7"))
+    monkeypatch.setattr("kajitori.app.state.addresses.outside_addresses", lambda: ("192.0.2.7", "2001:db8::7"))
     first, both = "fd00:10:89::/64", "fd00:10:89::/64,10.89.0.0/24"
     assert reached_at(ClusterRecord()) == "192.0.2.7:6443"
     assert reached_at(ClusterRecord(node_network=first)) == reached_at(ClusterRecord(node_network=both))

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app.failure import about_file, last_words, one_line
+from kajitori.app.state.failure import about_file, last_words, one_line
 
 
 def test_a_group_is_its_errors() -> None:

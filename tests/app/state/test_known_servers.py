@@ -11,7 +11,7 @@ import orjson
 import pytest
 
 from kajitori.apiserver.authn import pki_files
-from kajitori.app.known_servers import ANSWER_S, KnownServers, read_servers, write_servers
+from kajitori.app.state.known_servers import ANSWER_S, KnownServers, read_servers, write_servers
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.kit.clock import SystemClock, VirtualClock
 

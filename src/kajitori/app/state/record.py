@@ -8,9 +8,9 @@ from ipaddress import ip_network
 from itertools import count, islice
 from typing import Any
 
-from kajitori.app.address_ranges import Ranges, ranges_of
-from kajitori.app.flags import Flags
-from kajitori.app.layout import Layout
+from kajitori.app.state.address_ranges import Ranges, ranges_of
+from kajitori.app.state.flags import Flags
+from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 from kajitori.kit.files import replace_file
 

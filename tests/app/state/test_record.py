@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app.layout import Layout
-from kajitori.app.locks import is_running, lock_data_dir, supervisor_of
-from kajitori.app.record import BrokenRecord, ClusterRecord, read_record, require_record, write_record
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.locks import is_running, lock_data_dir, supervisor_of
+from kajitori.app.state.record import BrokenRecord, ClusterRecord, read_record, require_record, write_record
 from kajitori.cli.interface import CommandError
 
 

@@ -8,8 +8,8 @@ from dataclasses import replace
 from ipaddress import ip_network
 from pathlib import Path
 
-from kajitori.app.address_ranges import NODES, PODS, SERVICES
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.address_ranges import NODES, PODS, SERVICES
+from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.network.layout import ClusterNetwork
 

@@ -5,8 +5,8 @@ import os
 import shutil
 from pathlib import Path
 
-from kajitori.app.failure import about_file
-from kajitori.app.layout import Layout
+from kajitori.app.state.failure import about_file
+from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 from kajitori.kit.mounts import remove_tree
 

@@ -6,8 +6,8 @@ import os
 import time
 from pathlib import Path
 
-from kajitori.app.failure import about_file
-from kajitori.app.layout import Layout
+from kajitori.app.state.failure import about_file
+from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 
 HOST_LOCK = Path("/run/kajitori/host.lock")

@@ -6,7 +6,7 @@ import subprocess
 from typing import Any
 from urllib.parse import urlsplit
 
-from kajitori.app.record import ClusterRecord
+from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.kit.addresses import with_port
 from kajitori.network.family import IPV4, IPFamily, family_of

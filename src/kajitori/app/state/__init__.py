@@ -1,0 +1,1 @@
+"""The data directory: its layout, locks and stored cluster configuration, and the addresses derived from it."""
