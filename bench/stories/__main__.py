@@ -26,7 +26,7 @@ from bench.stories.chance import story_by_chance
 from bench.stories.picture import Picture, differences, picture, plain
 from kajitori.api import apps, autoscaling, batch, core, discovery, policy
 from kajitori.api.meta import Object, name_of
-from kajitori.app.kubectl import kubectl_path
+from kajitori.app.host.kubectl import kubectl_path
 from kajitori.client.cache import Cache
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig

@@ -4,9 +4,10 @@ import asyncio
 import os
 from pathlib import Path
 
-from kajitori.app import components, processes
+from kajitori.app import components
 from kajitori.app.components import component_checks
-from kajitori.app.processes import PartState, write_state
+from kajitori.app.host import processes
+from kajitori.app.host.processes import PartState, write_state
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
 from kajitori.kit.clock import VirtualClock

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from kajitori.app.down import down
+from kajitori.app.host.processes import PartState, is_part, write_state
 from kajitori.app.prepare import prepare
-from kajitori.app.processes import PartState, is_part, write_state
 from kajitori.app.state import data_dir
 from kajitori.app.state.data_dir import is_ours, refuse_foreign, refuse_unmountable
 from kajitori.app.state.layout import Layout

@@ -10,7 +10,7 @@ import pytest
 from machines import Machine, laboratory
 from real_cluster import eventually
 
-from kajitori.app.service_unit import USUAL, unit_text
+from kajitori.app.host.service_unit import USUAL, unit_text
 from kajitori.app.state.layout import Layout
 
 pytestmark = pytest.mark.e2e

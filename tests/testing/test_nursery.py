@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from kajitori.api.errors import BadRequest
-from kajitori.app.kubectl import kubectl_path
+from kajitori.app.host.kubectl import kubectl_path
 from kajitori.app.scratch.fault_rules import ERRORS, FIELDS, read_rule
 from kajitori.client.blocking import ApiFailure, BlockingClient
 from kajitori.testing.nursery import Cluster, Nursery

@@ -5,7 +5,7 @@ upstream's components use.
 import asyncio
 import ssl
 
-from kajitori.app.processes import is_part, read_state
+from kajitori.app.host.processes import is_part, read_state
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
 from kajitori.kit.clock import Clock, within

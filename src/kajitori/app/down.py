@@ -13,8 +13,8 @@ import click
 
 from kajitori.api.machines import OF_FIRST_MACHINE
 from kajitori.app.confirmation import confirm
-from kajitori.app.processes import STOP_LIMIT_S, end_orphans, end_process, stop_limit_s
-from kajitori.app.service_unit import Service
+from kajitori.app.host.processes import STOP_LIMIT_S, end_orphans, end_process, stop_limit_s
+from kajitori.app.host.service_unit import Service
 from kajitori.app.state import data_dir
 from kajitori.app.state.failure import one_line
 from kajitori.app.state.layout import Layout

@@ -121,12 +121,12 @@ class Kajitori:
         rotate_authority(data_dir, without)
 
     def doctor(self, data_dir: Path) -> int:
-        from kajitori.app.doctor import show_diagnosis
+        from kajitori.app.host.doctor import show_diagnosis
 
         return show_diagnosis(data_dir)
 
     def kubectl(self, data_dir: Path, arguments: Sequence[str]) -> None:
-        from kajitori.app.kubectl import replace_with_kubectl
+        from kajitori.app.host.kubectl import replace_with_kubectl
 
         replace_with_kubectl(data_dir, arguments)
 

@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 
 from kajitori.app.certificates.renewal import renew
-from kajitori.app.processes import parts_of
+from kajitori.app.host.processes import parts_of
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import require_record
 from kajitori.cli.interface import CommandError

@@ -18,7 +18,7 @@ from kajitori.app.confirmation import confirm
 from kajitori.app.etcd.member import known_members, member_address
 from kajitori.app.etcd.membership import running_members
 from kajitori.app.etcd.move import RESTORED_SKIP
-from kajitori.app.processes import end_orphans
+from kajitori.app.host.processes import end_orphans
 from kajitori.app.state import data_dir
 from kajitori.app.state.addresses import outside_addresses
 from kajitori.app.state.layout import Layout

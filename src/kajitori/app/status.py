@@ -11,8 +11,8 @@ import click
 from kajitori.api import core
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import condition_is, name_of
-from kajitori.app.clock_skew import skewed_clocks
-from kajitori.app.processes import is_part, parts_of, read_state
+from kajitori.app.host.clock_skew import skewed_clocks
+from kajitori.app.host.processes import is_part, parts_of, read_state
 from kajitori.app.state.data_dir import full_disk
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running

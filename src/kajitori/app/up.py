@@ -9,13 +9,13 @@ from pathlib import Path
 
 import click
 
-from kajitori.app.doctor import refuse_missing
 from kajitori.app.down import stop_supervisor
 from kajitori.app.etcd.member import known_members, member_address, member_name, peer_url, permit_birth, program
+from kajitori.app.host.doctor import refuse_missing
+from kajitori.app.host.processes import end_orphans
+from kajitori.app.host.service_unit import WITHIN_SERVICE, Service
 from kajitori.app.ports import claims, refuse_taken_ports
 from kajitori.app.prepare import prepare
-from kajitori.app.processes import end_orphans
-from kajitori.app.service_unit import WITHIN_SERVICE, Service
 from kajitori.app.settings.secure_defaults import kubelet_settings_file, making_room, placed, secured, still_readable
 from kajitori.app.state import data_dir
 from kajitori.app.state.cluster_network import cluster_network, refuse_missing_family, refuse_wrong_network
@@ -50,7 +50,7 @@ def up(options: UpOptions) -> None:
     refuse_bad_settings(layout, record)
     refuse_what_cannot_work(layout, record)
     if record.has_switch:
-        from kajitori.app.clock_skew import skewed_clocks
+        from kajitori.app.host.clock_skew import skewed_clocks
         from kajitori.app.version_skew import refuse_skew
         from kajitori.kit.clock import SystemClock
 

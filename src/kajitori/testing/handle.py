@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from kajitori.api.manifests import Manifests
-from kajitori.app.kubectl import kubectl_path
+from kajitori.app.host.kubectl import kubectl_path
 from kajitori.app.scratch.environment import environment_for
 from kajitori.app.scratch.requests import UNDISTURBED, UNDISTURBED_KUBECONFIG
 from kajitori.client.blocking import ApiFailure, BlockingClient

@@ -15,7 +15,7 @@ from kajitori.apiserver.authn import pki_files
 from kajitori.apiserver.authn.chain import Anonymous
 from kajitori.apiserver.authn.trust import TrustSettings
 from kajitori.apiserver.http.tls import KeyPair
-from kajitori.app.processes import STOP_LIMIT_S, stop_limit_s
+from kajitori.app.host.processes import STOP_LIMIT_S, stop_limit_s
 from kajitori.app.settings.apiserver import read_settings
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, read_record, write_record

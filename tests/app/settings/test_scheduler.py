@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from kajitori.app.access import access_of
-from kajitori.app.processes import parts_of
+from kajitori.app.host.processes import parts_of
 from kajitori.app.settings.scheduler import (
     leading_options,
     load_document,

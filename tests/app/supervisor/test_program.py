@@ -5,7 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from kajitori.app.processes import NOTIFY
+from kajitori.app.host.processes import NOTIFY
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app.processes import Part, parts_of
+from kajitori.app.host.processes import Part, parts_of
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
 from kajitori.app.supervisor import certificate_upkeep, supervise

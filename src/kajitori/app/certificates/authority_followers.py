@@ -14,7 +14,7 @@ from kajitori.api.core import NODE
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.meta import Object, annotations_of, condition_is, name_of
 from kajitori.apiserver.authn.rotation import STORE_AUTHORITY
-from kajitori.app.processes import RENEW_NOW, handles
+from kajitori.app.host.processes import RENEW_NOW, handles
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import supervisor_of
 from kajitori.client.cache import Cache

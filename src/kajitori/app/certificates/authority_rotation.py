@@ -23,8 +23,8 @@ from kajitori.app.certificates.authority_transfer import publish, withdraw
 from kajitori.app.certificates.rotation_turn import alone
 from kajitori.app.etcd.cluster import member_names
 from kajitori.app.etcd.trust import until_trusted
+from kajitori.app.host.processes import RENEW_NOW, handles
 from kajitori.app.prepare import CONTROL_PLANE
-from kajitori.app.processes import RENEW_NOW, handles
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running, supervisor_of
 from kajitori.app.state.record import ETCD, ClusterRecord, require_record

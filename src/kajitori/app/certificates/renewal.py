@@ -15,8 +15,8 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
 from kajitori.app.certificates.inventory import certificates_of
+from kajitori.app.host.processes import parts_of
 from kajitori.app.prepare import CONTROL_PLANE, prepare
-from kajitori.app.processes import parts_of
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ETCD, ClusterRecord, read_record, require_record, write_record
 from kajitori.cli.interface import CommandError

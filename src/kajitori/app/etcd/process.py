@@ -9,8 +9,8 @@ from typing import Any
 from kajitori.app.etcd.cluster import refuse_clone, refuse_superseded
 from kajitori.app.etcd.member import CLIENT_PORT, LOOPBACK, METRICS_PORT, member_address, member_name, peer_url, program
 from kajitori.app.etcd.trust import note_trusted, turn_to_restart
-from kajitori.app.processes import is_part, process_end, read_state, stop_limit_s
-from kajitori.app.readiness import notify_ready
+from kajitori.app.host.processes import is_part, process_end, read_state, stop_limit_s
+from kajitori.app.host.readiness import notify_ready
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, require_record
 from kajitori.cli.interface import CommandError, PartOptions

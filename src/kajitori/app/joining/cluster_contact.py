@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives import serialization
 from kajitori.api.core import CONFIG_MAP
 from kajitori.api.errors import Forbidden, NotFound, StatusError, Unauthorized
 from kajitori.api.yaml_documents import load_yaml
-from kajitori.app.clock_skew import server_time_s
+from kajitori.app.host.clock_skew import server_time_s
 from kajitori.app.state.addresses import address_of
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient

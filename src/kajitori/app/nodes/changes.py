@@ -11,12 +11,12 @@ from pathlib import Path
 
 import click
 
-from kajitori.app.doctor import refuse_missing
+from kajitori.app.host.doctor import refuse_missing
+from kajitori.app.host.processes import READ_AGAIN, handles, read_state
 from kajitori.app.nodes.departed import let_go
 from kajitori.app.nodes.drain import drain_node
 from kajitori.app.nodes.removal import remove_node_traces, stop_node
 from kajitori.app.prepare import prepare
-from kajitori.app.processes import READ_AGAIN, handles, read_state
 from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.failure import last_words, one_line
 from kajitori.app.state.layout import Layout

@@ -3,7 +3,7 @@
 from ipaddress import ip_network
 
 from kajitori.app.components import CONTROLLERS_PORT, SCHEDULER_PORT
-from kajitori.app.doctor import CNI_FOLDERS, cni_folder
+from kajitori.app.host.doctor import CNI_FOLDERS, cni_folder
 from kajitori.app.nodes.proxy_ports import HEALTH_PORT, METRICS_PORT
 from kajitori.app.ports import KUBELET_PORT
 from kajitori.app.prepare import kubelet_serving

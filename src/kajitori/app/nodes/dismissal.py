@@ -13,8 +13,8 @@ from dataclasses import replace
 from kajitori.api.core import NODE
 from kajitori.api.machines import AGREED, ASKED, REMOVED
 from kajitori.api.meta import Object, annotations_of
+from kajitori.app.host.processes import NOTIFY
 from kajitori.app.prepare import NODE_PARTS, forget_authorities
-from kajitori.app.processes import NOTIFY
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import require_record, write_record
 from kajitori.client.cache import Cache

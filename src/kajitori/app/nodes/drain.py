@@ -9,7 +9,7 @@ from kajitori.api.core import NODE
 from kajitori.api.errors import NotFound
 from kajitori.api.meta import condition_is
 from kajitori.app.administrator import ask
-from kajitori.app.kubectl import kubectl_path
+from kajitori.app.host.kubectl import kubectl_path
 from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 

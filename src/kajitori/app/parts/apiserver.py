@@ -16,13 +16,13 @@ from kajitori.apiserver.http.tls import ServingTls, TlsSettings
 from kajitori.apiserver.server import ApiServer
 from kajitori.app.components import component_checks
 from kajitori.app.etcd.member import store_url
+from kajitori.app.host.processes import is_part, process_end, read_state
+from kajitori.app.host.readiness import notify_ready
 from kajitori.app.parts.encrypted_store import encrypted_storage
 from kajitori.app.parts.reloads import Reloads
 from kajitori.app.parts.server_place import place_of
 from kajitori.app.parts.signing import signing_authorities
 from kajitori.app.prepare import alternative_names
-from kajitori.app.processes import is_part, process_end, read_state
-from kajitori.app.readiness import notify_ready
 from kajitori.app.settings.apiserver import ServerSettings, read_settings
 from kajitori.app.settings.controllers_choice import server_loops
 from kajitori.app.settings.secure_defaults import ENCRYPTION, options_of

@@ -10,6 +10,7 @@ from functools import partial
 from typing import Any
 
 from kajitori.app.access import access_of, client_of
+from kajitori.app.host.readiness import notify_ready
 from kajitori.app.leader_election import keep_leading, lead
 from kajitori.app.nodes.departed import forget_departed
 from kajitori.app.parts.controllers_page import GROUP, in_force
@@ -17,7 +18,6 @@ from kajitori.app.parts.own_role import label_own_node
 from kajitori.app.parts.scheduling import Scheduling
 from kajitori.app.ports import claims
 from kajitori.app.prepare import CONTROL_PLANE, SCHEDULER
-from kajitori.app.readiness import notify_ready
 from kajitori.app.services import run_until
 from kajitori.app.settings.controllers import ControllersSettings, read_settings
 from kajitori.app.settings.parts import tell_what_has_no_effect

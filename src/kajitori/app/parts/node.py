@@ -11,6 +11,7 @@ from kajitori.api.meta import Object, condition_of
 from kajitori.api.times import parse_timestamp
 from kajitori.app.access import access_of, client_of
 from kajitori.app.certificates.authority_followers import follow_servers
+from kajitori.app.host.readiness import notify_ready
 from kajitori.app.image.spread import take_over_images
 from kajitori.app.nodes.configurations import gateway_config, ingress_config, kubelet_config, pod_network_config
 from kajitori.app.nodes.dismissal import Dismissed, leave, watch_for_dismissal
@@ -19,7 +20,6 @@ from kajitori.app.nodes.proxy_ports import serve_figures, serve_health
 from kajitori.app.parts.isolation import Parts
 from kajitori.app.parts.network_condition import NetworkCondition
 from kajitori.app.prepare import DNS, INGRESS, PROXY
-from kajitori.app.readiness import notify_ready
 from kajitori.app.services import run_until
 from kajitori.app.settings.kubelet import read_settings
 from kajitori.app.settings.proxy import read_settings as read_proxy_settings

@@ -5,8 +5,8 @@ import logging
 import signal
 from collections.abc import Awaitable, Callable
 
-from kajitori.app.open_files import open_as_many_files_as_allowed
-from kajitori.app.readiness import die_with_parent
+from kajitori.app.host.open_files import open_as_many_files_as_allowed
+from kajitori.app.host.readiness import die_with_parent
 from kajitori.app.state.failure import about_file, one_line
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import require_record

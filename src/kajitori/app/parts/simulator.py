@@ -3,8 +3,8 @@
 import asyncio
 
 from kajitori.app.access import client_of
+from kajitori.app.host.readiness import notify_ready
 from kajitori.app.prepare import SIMULATOR
-from kajitori.app.readiness import notify_ready
 from kajitori.app.services import run_until
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import require_record

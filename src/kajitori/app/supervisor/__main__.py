@@ -15,8 +15,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from kajitori.app.open_files import open_as_many_files_as_allowed
-from kajitori.app.processes import NOTIFY, READ_AGAIN, RENEW_NOW, parts_of
+from kajitori.app.host.open_files import open_as_many_files_as_allowed
+from kajitori.app.host.processes import NOTIFY, READ_AGAIN, RENEW_NOW, parts_of
 from kajitori.app.state.failure import one_line
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import lock_data_dir, lock_host

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import click
 
-from kajitori.app.processes import NOTIFY
+from kajitori.app.host.processes import NOTIFY
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
 from kajitori.app.supervisor.progress import Event, TerminalReporter, read_report

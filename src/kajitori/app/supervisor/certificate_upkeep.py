@@ -10,7 +10,7 @@ import subprocess
 from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
 
-from kajitori.app.processes import renewal_command
+from kajitori.app.host.processes import renewal_command
 from kajitori.app.state.addresses import outside_addresses
 from kajitori.app.state.layout import Layout
 from kajitori.kit.clock import Clock, within

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from kajitori.app.processes import (
+from kajitori.app.host.processes import (
     NOTIFY,
     Part,
     PartState,

@@ -7,7 +7,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from kajitori.app.service_unit import BOOTED
+from kajitori.app.host.service_unit import BOOTED
 
 logger = logging.getLogger("kajitori.supervisor")
 

@@ -20,7 +20,7 @@ from typing import Protocol
 
 from kajitori.api.errors import StatusError
 from kajitori.app.access import access_of
-from kajitori.app.readiness import notify_ready
+from kajitori.app.host.readiness import notify_ready
 from kajitori.app.services import run_until
 from kajitori.app.state.failure import one_line
 from kajitori.app.state.known_servers import KnownServers, read_servers, write_servers

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from kajitori.app import kubectl
+from kajitori.app.host import kubectl
 from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 

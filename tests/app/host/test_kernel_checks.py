@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app import doctor, kernel_checks
+from kajitori.app.host import doctor, kernel_checks
 from kajitori.kit.distribution import install_command
 
 
@@ -77,7 +77,7 @@ def test_other_systems_get_one_line_before_any_linux_import(system: str, advice:
 
 def test_the_soft_limit_of_open_files_is_raised() -> None:
     program = (
-        "from resource import *; from kajitori.app.open_files import *; _, hard = getrlimit(RLIMIT_NOFILE); "
+        "from resource import *; from kajitori.app.host.open_files import *; _, hard = getrlimit(RLIMIT_NOFILE); "
         "setrlimit(RLIMIT_NOFILE, (256, hard)); open_as_many_files_as_allowed(); "
         "assert min(hard, OPEN_FILES) <= getrlimit(RLIMIT_NOFILE)[0] <= OPEN_FILES"
     )

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app.clock_skew import skewed_clocks
+from kajitori.app.host.clock_skew import skewed_clocks
 from kajitori.app.prepare import prepare
 from kajitori.app.state.known_servers import KnownServers, write_servers
 from kajitori.app.state.layout import Layout

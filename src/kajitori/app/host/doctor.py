@@ -11,8 +11,8 @@ from pathlib import Path
 
 import click
 
-from kajitori.app import kernel_checks
-from kajitori.app.finding import Finding
+from kajitori.app.host import kernel_checks
+from kajitori.app.host.finding import Finding
 from kajitori.app.image.mirrors import KEYRING
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ETCD, read_record

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app import doctor, kernel_checks
+from kajitori.app.host import doctor, kernel_checks
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
 from kajitori.network.dropping_chains import DroppingChain

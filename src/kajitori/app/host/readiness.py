@@ -4,7 +4,7 @@ import ctypes
 import os
 import signal
 
-from kajitori.app.processes import NOTIFY
+from kajitori.app.host.processes import NOTIFY
 
 _PR_SET_PDEATHSIG = 1
 

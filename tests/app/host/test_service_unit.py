@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app import service_unit
-from kajitori.app.service_unit import Service, environment_text, unit_text
+from kajitori.app.host import service_unit
+from kajitori.app.host.service_unit import Service, environment_text, unit_text
 from kajitori.app.state.layout import Layout
 from kajitori.app.supervisor.progress import Event, ServiceReporter
 from kajitori.cli.interface import CommandError
