@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from kajitori.app.backup import back_up
-from kajitori.app.prepare import prepare
 from kajitori.app.restore import restore
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import lock_data_dir
 from kajitori.app.state.record import ClusterRecord, read_record, write_record
+from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
 from kajitori.storage.interface import Compacted, Put
 from kajitori.storage.sqlite import SqliteStorage

@@ -12,12 +12,12 @@ import pytest
 
 from kajitori.app.down import down
 from kajitori.app.host.processes import PartState, is_part, write_state
-from kajitori.app.prepare import prepare
 from kajitori.app.state import data_dir
 from kajitori.app.state.data_dir import is_ours, refuse_foreign, refuse_unmountable
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running
 from kajitori.app.state.record import ClusterRecord, write_record
+from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
 
 ALONE = ClusterRecord(nodes=0)

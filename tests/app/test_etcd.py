@@ -19,11 +19,11 @@ from kajitori.app.etcd.move import forget_servers
 from kajitori.app.etcd.process import command, read_record
 from kajitori.app.etcd.upkeep import UNBORN_MAX_S, Upkeep
 from kajitori.app.etcd.versions import refuse_incompatible
-from kajitori.app.prepare import prepare
 from kajitori.app.state.known_servers import write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, require_record
 from kajitori.app.up import up
+from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.kit.clock import SystemClock, VirtualClock
 from kajitori.storage.etcd import EtcdStorage

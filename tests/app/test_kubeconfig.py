@@ -6,10 +6,10 @@ import pytest
 import yaml
 
 from kajitori.app.kubeconfig import kubeconfig_text
-from kajitori.app.prepare import alternative_names, prepare
 from kajitori.app.state.known_servers import write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ETCD, ClusterRecord, write_record
+from kajitori.app.wiring.prepare import alternative_names, prepare
 from kajitori.cli.interface import CommandError
 from kajitori.client.kubeconfig import read_kubeconfig
 

@@ -4,9 +4,9 @@ import subprocess
 import sys
 import time
 
-from kajitori.app.prepare import prepare
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
+from kajitori.app.wiring.prepare import prepare
 
 
 def renewal(root):

@@ -17,9 +17,9 @@ from real_cluster import Wait
 
 from kajitori.api import core
 from kajitori.api.errors import AlreadyExists, Conflict, Expired, StatusError
-from kajitori.app.prepare import prepare
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
+from kajitori.app.wiring.prepare import prepare
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Disconnected, WatchEventType
 from kajitori.client.kubeconfig import read_kubeconfig

@@ -5,11 +5,11 @@ from urllib.parse import urlsplit
 
 import yaml
 
-from kajitori.app.prepare import alternative_names
 from kajitori.app.state.addresses import reached_at
 from kajitori.app.state.known_servers import read_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import require_record
+from kajitori.app.wiring.prepare import alternative_names
 from kajitori.cli.interface import CommandError
 
 

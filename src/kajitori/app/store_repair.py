@@ -12,13 +12,13 @@ import click
 
 from kajitori.app.etcd.member import CLIENT_PORT, member_address
 from kajitori.app.etcd.membership import begin_anew, go_on_alone
-from kajitori.app.prepare import prepare
 from kajitori.app.state.addresses import outside_addresses, own_address
 from kajitori.app.state.known_servers import read_servers, write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import lock_data_dir
 from kajitori.app.state.record import ETCD, ClusterRecord, require_record, write_record
 from kajitori.app.switch.choice import remembered
+from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
 from kajitori.client.servers import host_and_port, is_address
 from kajitori.kit.addresses import with_port

@@ -14,8 +14,6 @@ from kajitori.app.etcd.member import known_members, member_address, member_name,
 from kajitori.app.host.doctor import refuse_missing
 from kajitori.app.host.processes import end_orphans
 from kajitori.app.host.service_unit import WITHIN_SERVICE, Service
-from kajitori.app.ports import claims, refuse_taken_ports
-from kajitori.app.prepare import prepare
 from kajitori.app.settings.secure_defaults import kubelet_settings_file, making_room, placed, secured, still_readable
 from kajitori.app.state import data_dir
 from kajitori.app.state.cluster_network import cluster_network, refuse_missing_family, refuse_wrong_network
@@ -24,6 +22,8 @@ from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running, refuse_taken_host
 from kajitori.app.state.record import ETCD, ClusterRecord, read_record, require_record, write_record
 from kajitori.app.supervisor.background import start_in_background
+from kajitori.app.wiring.ports import claims, refuse_taken_ports
+from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.cli.option_table import renewed
 
@@ -51,7 +51,7 @@ def up(options: UpOptions) -> None:
     refuse_what_cannot_work(layout, record)
     if record.has_switch:
         from kajitori.app.host.clock_skew import skewed_clocks
-        from kajitori.app.version_skew import refuse_skew
+        from kajitori.app.wiring.version_skew import refuse_skew
         from kajitori.kit.clock import SystemClock
 
         refuse_skew(layout, record)

@@ -4,10 +4,10 @@ import asyncio
 
 from kajitori.api.core import PERSISTENT_VOLUME
 from kajitori.api.meta import name_of
-from kajitori.app.administrator import ask
 from kajitori.app.state.data_dir import volume_directories
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running
+from kajitori.app.wiring.administrator import ask
 from kajitori.cli.interface import CommandError
 
 ANSWER_LIMIT_S = 5.0

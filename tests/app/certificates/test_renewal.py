@@ -10,11 +10,11 @@ from kajitori.apiserver.authn.rotation import Rotation
 from kajitori.app.certificates import authority_transfer
 from kajitori.app.certificates.inventory import Certificate, certificates_of
 from kajitori.app.certificates.renewal import renew
-from kajitori.app.prepare import prepare
 from kajitori.app.state.known_servers import write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ETCD, ClusterRecord, require_record, write_record
 from kajitori.app.supervisor.certificate_upkeep import LOOKED_AT_S
+from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
 from kajitori.client.kubeconfig import read_kubeconfig
 

@@ -7,9 +7,9 @@ import pytest
 
 from kajitori.app.certificates import report
 from kajitori.app.certificates.report import show_certificates
-from kajitori.app.prepare import prepare
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
+from kajitori.app.wiring.prepare import prepare
 
 NOW_S = 1_800_000_000.0
 DAY_S = 86_400.0

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from kajitori.app.host.clock_skew import skewed_clocks
-from kajitori.app.prepare import prepare
 from kajitori.app.state.known_servers import KnownServers, write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
+from kajitori.app.wiring.prepare import prepare
 from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import VirtualClock
 

@@ -17,11 +17,11 @@ from kajitori.app.certificates.machine_identity import at_present_address
 from kajitori.app.joining.cluster_contact import ClusterFacts, key_hashes, read_facts
 from kajitori.app.joining.join import join, joined_record, node_name, refuse_taken_name, this_machine
 from kajitori.app.joining.tokens import GROUP, token_object
-from kajitori.app.prepare import prepare
 from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.known_servers import write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
+from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError, JoinOptions
 from kajitori.client.interface import Client
 from kajitori.kit.clock import VirtualClock

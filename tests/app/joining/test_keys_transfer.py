@@ -7,9 +7,9 @@ from cryptography import x509
 
 from kajitori.apiserver.authn.rotation import STORE_AUTHORITY, Rotation
 from kajitori.app.joining.keys_transfer import collect, install, seal, unseal
-from kajitori.app.prepare import prepare
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
+from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
 
 RECORD = ClusterRecord(nodes=0, port=7443, store="etcd", apiserver=("--audit-log-path=",), disable=("dns",))

@@ -7,8 +7,8 @@ import pytest
 
 from kajitori.app.joining import server_join
 from kajitori.app.joining.keys_transfer import ServerKeys
-from kajitori.app.prepare import prepare
 from kajitori.app.state.record import ClusterRecord, require_record
+from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError, JoinOptions
 
 TOKEN = "abcdef.0123456789abcdef"

@@ -8,9 +8,9 @@ import pytest
 from kajitori.api.core import NODE
 from kajitori.api.machines import AGREED, REMOVED
 from kajitori.app.nodes import dismissal
-from kajitori.app.prepare import prepare
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, require_record, write_record
+from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
 from kajitori.testing.cluster import ControlPlane
 

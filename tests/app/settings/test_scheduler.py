@@ -7,7 +7,6 @@ from typing import Any
 
 import pytest
 
-from kajitori.app.access import access_of
 from kajitori.app.host.processes import parts_of
 from kajitori.app.settings.scheduler import (
     leading_options,
@@ -20,6 +19,7 @@ from kajitori.app.settings.scheduler import (
 )
 from kajitori.app.state.record import ClusterRecord
 from kajitori.app.up import record_of
+from kajitori.app.wiring.access import access_of
 from kajitori.cli.interface import CommandError, PartOptions, UpOptions
 from kajitori.cli.main import run
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig

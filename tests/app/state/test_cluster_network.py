@@ -6,11 +6,11 @@ from ipaddress import IPv4Network
 import pytest
 
 from kajitori.app.nodes.configurations import kubelet_config
-from kajitori.app.prepare import alternative_names
 from kajitori.app.state.cluster_network import cluster_network, refuse_missing_family, refuse_wrong_network
 from kajitori.app.state.data_dir import has_run
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
+from kajitori.app.wiring.prepare import alternative_names
 from kajitori.cli.interface import CommandError
 
 CHOSEN = ClusterRecord(

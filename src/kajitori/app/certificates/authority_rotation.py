@@ -24,10 +24,10 @@ from kajitori.app.certificates.rotation_turn import alone
 from kajitori.app.etcd.cluster import member_names
 from kajitori.app.etcd.trust import until_trusted
 from kajitori.app.host.processes import RENEW_NOW, handles
-from kajitori.app.prepare import CONTROL_PLANE
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running, supervisor_of
 from kajitori.app.state.record import ETCD, ClusterRecord, require_record
+from kajitori.app.wiring.prepare import CONTROL_PLANE
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected

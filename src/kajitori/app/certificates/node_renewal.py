@@ -15,10 +15,10 @@ from kajitori.app.certificates.authority_followers import FOLLOWED, annotate, fi
 from kajitori.app.certificates.inventory import is_from, node_renewal_s
 from kajitori.app.certificates.machine_identity import Identity, write_identity
 from kajitori.app.certificates.node_certificates import CLIENT, SERVING, Purpose, signed_pair
-from kajitori.app.prepare import kubelet_serving
 from kajitori.app.state.known_servers import read_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
+from kajitori.app.wiring.prepare import kubelet_serving
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected

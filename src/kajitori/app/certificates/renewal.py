@@ -16,9 +16,9 @@ from pathlib import Path
 
 from kajitori.app.certificates.inventory import certificates_of
 from kajitori.app.host.processes import parts_of
-from kajitori.app.prepare import CONTROL_PLANE, prepare
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ETCD, ClusterRecord, read_record, require_record, write_record
+from kajitori.app.wiring.prepare import CONTROL_PLANE, prepare
 from kajitori.cli.interface import CommandError
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.kit.clock import SystemClock

@@ -38,7 +38,7 @@ from kajitori.app.state.failure import about_file
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, read_record, write_record
 from kajitori.app.up import refuse_what_cannot_work, start
-from kajitori.app.version_skew import refuse_older_server
+from kajitori.app.wiring.version_skew import refuse_older_server
 from kajitori.cli.interface import CommandError, JoinOptions, UpOptions
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected

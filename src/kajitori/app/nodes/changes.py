@@ -16,13 +16,13 @@ from kajitori.app.host.processes import READ_AGAIN, handles, read_state
 from kajitori.app.nodes.departed import let_go
 from kajitori.app.nodes.drain import drain_node
 from kajitori.app.nodes.removal import remove_node_traces, stop_node
-from kajitori.app.prepare import prepare
 from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.failure import last_words, one_line
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running, supervisor_of
 from kajitori.app.state.record import ClusterRecord, require_record, write_record
 from kajitori.app.status import ask_api
+from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig

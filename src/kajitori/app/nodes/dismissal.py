@@ -14,9 +14,9 @@ from kajitori.api.core import NODE
 from kajitori.api.machines import AGREED, ASKED, REMOVED
 from kajitori.api.meta import Object, annotations_of
 from kajitori.app.host.processes import NOTIFY
-from kajitori.app.prepare import NODE_PARTS, forget_authorities
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import require_record, write_record
+from kajitori.app.wiring.prepare import NODE_PARTS, forget_authorities
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, WatchEventType
 

@@ -8,9 +8,9 @@ import click
 from kajitori.api.core import NODE
 from kajitori.api.errors import NotFound
 from kajitori.api.meta import condition_is
-from kajitori.app.administrator import ask
 from kajitori.app.host.kubectl import kubectl_path
 from kajitori.app.state.layout import Layout
+from kajitori.app.wiring.administrator import ask
 from kajitori.cli.interface import CommandError
 
 DRAIN_LIMIT_S, LOOK_S = 120, 2.0

@@ -6,12 +6,12 @@ from kajitori.api.core import NODE
 from kajitori.api.errors import NotFound
 from kajitori.api.machines import AGREED, ASKED, MACHINE_IP, REMOVED
 from kajitori.api.meta import Object, annotations_of, condition_is, name_of
-from kajitori.app.administrator import ask
 from kajitori.app.etcd.departure import forget
 from kajitori.app.nodes.departed import forget_server, let_go
 from kajitori.app.nodes.drain import drain_node
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
+from kajitori.app.wiring.administrator import ask
 from kajitori.cli.interface import CommandError
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock, SystemClock

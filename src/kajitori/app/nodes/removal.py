@@ -6,10 +6,10 @@ import shutil
 import click
 
 from kajitori.app.nodes.configurations import containerd_config, envoy, ingress_config, kubelet_config
-from kajitori.app.prepare import kubelet_serving
 from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, node_number
+from kajitori.app.wiring.prepare import kubelet_serving
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.mounts import remove_tree
 from kajitori.kubelet.node.leftovers import remove_shared_leftovers

@@ -22,7 +22,6 @@ from kajitori.app.parts.encrypted_store import encrypted_storage
 from kajitori.app.parts.reloads import Reloads
 from kajitori.app.parts.server_place import place_of
 from kajitori.app.parts.signing import signing_authorities
-from kajitori.app.prepare import alternative_names
 from kajitori.app.settings.apiserver import ServerSettings, read_settings
 from kajitori.app.settings.controllers_choice import server_loops
 from kajitori.app.settings.secure_defaults import ENCRYPTION, options_of
@@ -31,6 +30,7 @@ from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.flags import Flags
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ETCD, MASTERS, ClusterRecord, require_record
+from kajitori.app.wiring.prepare import alternative_names
 from kajitori.cli.interface import CommandError, PartOptions
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.addresses import with_port

@@ -9,23 +9,23 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from kajitori.app.access import access_of, client_of
 from kajitori.app.host.readiness import notify_ready
-from kajitori.app.leader_election import keep_leading, lead
 from kajitori.app.nodes.departed import forget_departed
 from kajitori.app.parts.controllers_page import GROUP, in_force
 from kajitori.app.parts.own_role import label_own_node
 from kajitori.app.parts.scheduling import Scheduling
-from kajitori.app.ports import claims
-from kajitori.app.prepare import CONTROL_PLANE, SCHEDULER
-from kajitori.app.services import run_until
 from kajitori.app.settings.controllers import ControllersSettings, read_settings
 from kajitori.app.settings.parts import tell_what_has_no_effect
 from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.flags import Flags
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import read_record, require_record
-from kajitori.app.status_port import Status, configuration_page
+from kajitori.app.wiring.access import access_of, client_of
+from kajitori.app.wiring.leader_election import keep_leading, lead
+from kajitori.app.wiring.ports import claims
+from kajitori.app.wiring.prepare import CONTROL_PLANE, SCHEDULER
+from kajitori.app.wiring.services import run_until
+from kajitori.app.wiring.status_port import Status, configuration_page
 from kajitori.cli.controllers_options import WITHOUT_EFFECT
 from kajitori.cli.interface import PartOptions
 from kajitori.cli.option_table import renewed

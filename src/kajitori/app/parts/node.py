@@ -9,7 +9,6 @@ from typing import Any, cast
 from kajitori.api.core import NODE
 from kajitori.api.meta import Object, condition_of
 from kajitori.api.times import parse_timestamp
-from kajitori.app.access import access_of, client_of
 from kajitori.app.certificates.authority_followers import follow_servers
 from kajitori.app.host.readiness import notify_ready
 from kajitori.app.image.spread import take_over_images
@@ -19,8 +18,6 @@ from kajitori.app.nodes.namesakes import refuse_namesake
 from kajitori.app.nodes.proxy_ports import serve_figures, serve_health
 from kajitori.app.parts.isolation import Parts
 from kajitori.app.parts.network_condition import NetworkCondition
-from kajitori.app.prepare import DNS, INGRESS, PROXY
-from kajitori.app.services import run_until
 from kajitori.app.settings.kubelet import read_settings
 from kajitori.app.settings.proxy import read_settings as read_proxy_settings
 from kajitori.app.settings.secure_defaults import kubelet_settings_file
@@ -28,6 +25,9 @@ from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.failure import leaves
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, require_record
+from kajitori.app.wiring.access import access_of, client_of
+from kajitori.app.wiring.prepare import DNS, INGRESS, PROXY
+from kajitori.app.wiring.services import run_until
 from kajitori.cli.interface import CommandError, PartOptions
 from kajitori.client.cache import Cache
 from kajitori.client.events import WARNING, EventRecorder

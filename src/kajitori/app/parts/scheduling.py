@@ -6,8 +6,6 @@ import signal
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any
 
-from kajitori.app.access import client_of
-from kajitori.app.prepare import SCHEDULER
 from kajitori.app.settings.scheduler import (
     configuration_of,
     document_of,
@@ -17,7 +15,9 @@ from kajitori.app.settings.scheduler import (
     whole_configuration,
 )
 from kajitori.app.state.flags import Flags
-from kajitori.app.status_port import Status, configuration_page
+from kajitori.app.wiring.access import client_of
+from kajitori.app.wiring.prepare import SCHEDULER
+from kajitori.app.wiring.status_port import Status, configuration_page
 from kajitori.cli.interface import PartOptions
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder

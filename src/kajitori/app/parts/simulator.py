@@ -2,12 +2,12 @@
 
 import asyncio
 
-from kajitori.app.access import client_of
 from kajitori.app.host.readiness import notify_ready
-from kajitori.app.prepare import SIMULATOR
-from kajitori.app.services import run_until
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import require_record
+from kajitori.app.wiring.access import client_of
+from kajitori.app.wiring.prepare import SIMULATOR
+from kajitori.app.wiring.services import run_until
 from kajitori.cli.interface import PartOptions
 from kajitori.client.cache import Cache
 from kajitori.client.informer import without_managers

@@ -5,12 +5,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from kajitori.app.components import CONTROLLERS_PORT
-from kajitori.app.leader_election import CONTROLLER_MANAGER, LeaseSettings
 from kajitori.app.settings.controllers_choice import choice_of, server_loops
 from kajitori.app.settings.parts import lease_of, port_of
 from kajitori.app.settings.pod_networks import cluster_cidrs, prefix_lengths
 from kajitori.app.state.flags import Flags
-from kajitori.app.status_port import PortSettings
+from kajitori.app.wiring.leader_election import CONTROLLER_MANAGER, LeaseSettings
+from kajitori.app.wiring.status_port import PortSettings
 from kajitori.cli.controllers_options import CONCURRENT
 from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from kajitori.api.coordination import LEASE
-from kajitori.app.leader_election import has_equals, keep_leading, lead, scheduler_lease
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
+from kajitori.app.wiring.leader_election import has_equals, keep_leading, lead, scheduler_lease
 from kajitori.cli.interface import CommandError, PartOptions
 from kajitori.kit.exposition import Figures
 from kajitori.testing.cluster import ControlPlane

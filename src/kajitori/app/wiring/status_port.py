@@ -11,9 +11,9 @@ from pathlib import Path
 
 from kajitori.api.meta import Object
 from kajitori.apiserver.authn import pki
-from kajitori.app.access import access_of
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import read_record
+from kajitori.app.wiring.access import access_of
 from kajitori.cli.interface import CommandError, PartOptions
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import ClusterAccess

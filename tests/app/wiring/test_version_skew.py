@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kajitori.app.version_skew import refuse_distant_server, refuse_older_server, releases_apart
+from kajitori.app.wiring.version_skew import refuse_distant_server, refuse_older_server, releases_apart
 from kajitori.cli.interface import CommandError
 from kajitori.kit.version import VERSION, release_of
 from kajitori.testing.cluster import ControlPlane

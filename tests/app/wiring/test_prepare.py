@@ -7,9 +7,9 @@ import pytest
 from cryptography import x509
 
 from kajitori.apiserver.authn import pki_files
-from kajitori.app.prepare import kubelet_serving, prepare
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
+from kajitori.app.wiring.prepare import kubelet_serving, prepare
 from kajitori.cli.interface import CommandError
 
 NOW_S = 1_800_000_000.0

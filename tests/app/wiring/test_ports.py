@@ -5,8 +5,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from kajitori.app.ports import Claim, claims, refuse_taken_ports
 from kajitori.app.state.record import ClusterRecord
+from kajitori.app.wiring.ports import Claim, claims, refuse_taken_ports
 from kajitori.cli.interface import CommandError
 
 
