@@ -13,27 +13,27 @@ class Kajitori:
     """The `Application` that carries out the commands."""
 
     def up(self, options: UpOptions) -> None:
-        from kajitori.app.up import up
+        from kajitori.app.commands.up import up
 
         up(options)
 
     def token(self, data_dir: Path, ttl_s: float, *, control_plane: bool) -> None:
-        from kajitori.app.joining.tokens import make_token
+        from kajitori.app.commands.joining.tokens import make_token
 
         make_token(data_dir, ttl_s, control_plane=control_plane)
 
     def token_list(self, data_dir: Path) -> None:
-        from kajitori.app.joining.tokens import list_tokens
+        from kajitori.app.commands.joining.tokens import list_tokens
 
         list_tokens(data_dir)
 
     def token_delete(self, data_dir: Path, token: str) -> None:
-        from kajitori.app.joining.tokens import delete_token
+        from kajitori.app.commands.joining.tokens import delete_token
 
         delete_token(data_dir, token)
 
     def join(self, options: JoinOptions) -> None:
-        from kajitori.app.joining.join import join
+        from kajitori.app.commands.joining.join import join
 
         join(options)
 
@@ -43,22 +43,22 @@ class Kajitori:
         run_part(part, options)
 
     def down(self, data_dir: Path, purge: bool, *, force: bool, yes: bool, keep_volumes: bool) -> None:
-        from kajitori.app.down import down
+        from kajitori.app.commands.down import down
 
         down(data_dir, purge, force=force, yes=yes, keep_volumes=keep_volumes)
 
     def restart(self, data_dir: Path) -> None:
-        from kajitori.app.restart import restart
+        from kajitori.app.commands.restart import restart
 
         restart(data_dir)
 
     def backup(self, data_dir: Path, archive: Path) -> None:
-        from kajitori.app.backup import back_up
+        from kajitori.app.commands.backup import back_up
 
         back_up(data_dir, archive)
 
     def restore(self, data_dir: Path, archive: Path, *, force: bool, yes: bool) -> None:
-        from kajitori.app.restore import restore
+        from kajitori.app.commands.restore import restore
 
         restore(data_dir, archive, force=force, yes=yes)
 
@@ -86,32 +86,32 @@ class Kajitori:
     def history(
         self, data_dir: Path, kubeconfig: Path | None, since: str, until: str, kinds: Sequence[str]
     ) -> Iterator[str]:
-        from kajitori.app.history import history
+        from kajitori.app.commands.history import history
 
         return history(data_dir, kubeconfig, since, until, kinds)
 
     def store_rejoin(self, data_dir: Path, address: str) -> None:
-        from kajitori.app.store_repair import rejoin
+        from kajitori.app.commands.store_repair import rejoin
 
         rejoin(data_dir, address)
 
     def store_alone(self, data_dir: Path) -> None:
-        from kajitori.app.store_repair import alone
+        from kajitori.app.commands.store_repair import alone
 
         alone(data_dir)
 
     def kubeconfig(self, data_dir: Path, server: str) -> str:
-        from kajitori.app.kubeconfig import kubeconfig_text
+        from kajitori.app.commands.kubeconfig import kubeconfig_text
 
         return kubeconfig_text(data_dir, server)
 
     def status(self, data_dir: Path, output: str) -> int:
-        from kajitori.app.status import show_status
+        from kajitori.app.commands.status import show_status
 
         return show_status(data_dir, output)
 
     def certificates(self, data_dir: Path, output: str) -> int:
-        from kajitori.app.certificates.report import show_certificates
+        from kajitori.app.commands.certificates import show_certificates
 
         return show_certificates(data_dir, output)
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
-from kajitori.app.history import Change, object_changes
+from kajitori.app.commands.history import Change, object_changes
 from kajitori.client.blocking import ApiFailure
 from kajitori.testing.handle import Cluster
 

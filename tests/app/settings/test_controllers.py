@@ -7,13 +7,13 @@ from typing import Any
 import pytest
 
 from kajitori.apiserver.authn import pki
+from kajitori.app.commands.up import record_of
 from kajitori.app.parts.controllers_page import in_force
 from kajitori.app.parts.signing import signing_authorities
 from kajitori.app.settings.controllers import read_settings
 from kajitori.app.settings.controllers_choice import SIGNERS, server_loops
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, read_record, write_record
-from kajitori.app.up import record_of
 from kajitori.cli.controllers_options import CONTROLLERS, CONTROLLERS_OF_CLUSTER
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.cli.main import run

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from kajitori.app.commands.up import record_of
 from kajitori.app.settings.kubelet import read_settings, refuse_impossible
 from kajitori.app.settings.kubelet_table import FIELDS
 from kajitori.app.state.record import ClusterRecord
-from kajitori.app.up import record_of
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.configuration.support import Support, markdown
 from kajitori.kubelet.config import KubeletConfig, Verification

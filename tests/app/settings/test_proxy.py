@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
+from kajitori.app.commands.up import record_of
 from kajitori.app.nodes.configurations import pod_network_config
 from kajitori.app.settings.proxy import read_settings
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, read_record, write_record
-from kajitori.app.up import record_of
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.cli.main import run
 from kajitori.network.sysctl import ConnectionTracking

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from kajitori.app.commands.up import record_of
 from kajitori.app.host.processes import parts_of
 from kajitori.app.settings.scheduler import (
     leading_options,
@@ -18,7 +19,6 @@ from kajitori.app.settings.scheduler import (
     write_configuration,
 )
 from kajitori.app.state.record import ClusterRecord
-from kajitori.app.up import record_of
 from kajitori.app.wiring.access import access_of
 from kajitori.cli.interface import CommandError, PartOptions, UpOptions
 from kajitori.cli.main import run

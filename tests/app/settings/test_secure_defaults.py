@@ -7,12 +7,12 @@ import pytest
 
 from kajitori.apiserver.audit.policy import Level
 from kajitori.apiserver.requests.interfaces import Attributes, User
+from kajitori.app.commands.up import record_of
 from kajitori.app.settings.apiserver import ServerSettings, read_settings
 from kajitori.app.settings.kubelet import read_settings as read_kubelet_settings
 from kajitori.app.settings.secure_defaults import kubelet_settings_file, options_of, secured, still_readable
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ADMINISTRATORS, MASTERS, ClusterRecord
-from kajitori.app.up import record_of
 from kajitori.cli.interface import UpOptions
 
 JANE = User("jane", ("system:authenticated",))

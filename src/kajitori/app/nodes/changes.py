@@ -11,6 +11,7 @@ from pathlib import Path
 
 import click
 
+from kajitori.app.commands.status import ask_api
 from kajitori.app.host.doctor import refuse_missing
 from kajitori.app.host.processes import READ_AGAIN, handles, read_state
 from kajitori.app.nodes.departed import let_go
@@ -21,7 +22,6 @@ from kajitori.app.state.failure import last_words, one_line
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running, supervisor_of
 from kajitori.app.state.record import ClusterRecord, require_record, write_record
-from kajitori.app.status import ask_api
 from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient

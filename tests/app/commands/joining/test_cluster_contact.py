@@ -15,7 +15,7 @@ import pytest
 
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.apiserver.authn import pki
-from kajitori.app.joining.cluster_contact import key_hashes, trusted_authority
+from kajitori.app.commands.joining.cluster_contact import key_hashes, trusted_authority
 from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import SystemClock
 

@@ -23,13 +23,14 @@ from kajitori.apiserver.authn.pki import Pair
 from kajitori.apiserver.authn.pki_files import read_pair
 from kajitori.app.certificates.machine_identity import Identity, write_identity
 from kajitori.app.certificates.node_certificates import CLIENT, SERVING, NodeIsAlive, Purpose, signed_pair
-from kajitori.app.joining.cluster_contact import (
+from kajitori.app.commands.joining.cluster_contact import (
     ClusterFacts,
     bootstrap_client,
     key_hashes,
     read_facts,
     trusted_authority,
 )
+from kajitori.app.commands.up import refuse_what_cannot_work, start
 from kajitori.app.settings.secure_defaults import confined
 from kajitori.app.state import data_dir
 from kajitori.app.state.addresses import own_address, second_address
@@ -37,7 +38,6 @@ from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.failure import about_file
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, read_record, write_record
-from kajitori.app.up import refuse_what_cannot_work, start
 from kajitori.app.wiring.version_skew import refuse_older_server
 from kajitori.cli.interface import CommandError, JoinOptions, UpOptions
 from kajitori.client.http import HttpClient
@@ -58,7 +58,7 @@ def join(options: JoinOptions) -> None:
         return
     _refuse_other_cluster(layout, before, options)
     if options.control_plane:
-        from kajitori.app.joining.server_join import join_as_server
+        from kajitori.app.commands.joining.server_join import join_as_server
 
         join_as_server(layout, before, options)
         return
@@ -86,7 +86,7 @@ def _start_again(layout: Layout, before: ClusterRecord | None, options: JoinOpti
         raise CommandError(
             "join which cluster? Run `kajitori token` on one of its servers, and here the line that it prints"
         )
-    from kajitori.app.up import up
+    from kajitori.app.commands.up import up
 
     up(
         UpOptions(

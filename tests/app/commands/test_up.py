@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from kajitori.app.commands.up import record_of
 from kajitori.app.state.record import ClusterRecord
-from kajitori.app.up import record_of
 from kajitori.cli.interface import CommandError, UpOptions
 
 DATA = Path("/d")

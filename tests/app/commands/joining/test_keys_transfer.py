@@ -6,7 +6,7 @@ import pytest
 from cryptography import x509
 
 from kajitori.apiserver.authn.rotation import STORE_AUTHORITY, Rotation
-from kajitori.app.joining.keys_transfer import collect, install, seal, unseal
+from kajitori.app.commands.joining.keys_transfer import collect, install, seal, unseal
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
 from kajitori.app.wiring.prepare import prepare

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app.joining import server_join
-from kajitori.app.joining.keys_transfer import ServerKeys
+from kajitori.app.commands.joining import server_join
+from kajitori.app.commands.joining.keys_transfer import ServerKeys
 from kajitori.app.state.record import ClusterRecord, require_record
 from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError, JoinOptions

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import click
 
-from kajitori.app.down import stop_supervisor
+from kajitori.app.commands.down import stop_supervisor
 from kajitori.app.etcd.member import known_members, member_address, member_name, peer_url, permit_birth, program
 from kajitori.app.host.doctor import refuse_missing
 from kajitori.app.host.processes import end_orphans

@@ -14,8 +14,8 @@ from kajitori.api.core import SECRET
 from kajitori.api.errors import NotFound
 from kajitori.api.meta import Object
 from kajitori.api.times import timestamp
-from kajitori.app.joining.cluster_contact import key_hashes
-from kajitori.app.joining.keys_transfer import VALID_S, collect, offer, seal
+from kajitori.app.commands.joining.cluster_contact import key_hashes
+from kajitori.app.commands.joining.keys_transfer import VALID_S, collect, offer, seal
 from kajitori.app.state.addresses import reached_at
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, require_record

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from kajitori.api.yaml_documents import dump_yaml
-from kajitori.app.redaction import redacted
+from kajitori.app.commands.redaction import redacted
 from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 from kajitori.client.blocking import ApiFailure, BlockingClient, Kind

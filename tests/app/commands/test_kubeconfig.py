@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from kajitori.app.kubeconfig import kubeconfig_text
+from kajitori.app.commands.kubeconfig import kubeconfig_text
 from kajitori.app.state.known_servers import write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ETCD, ClusterRecord, write_record

@@ -2,7 +2,7 @@
 
 import json
 
-from kajitori.app.history import Change
+from kajitori.app.commands.history import Change
 from kajitori.client.blocking import Kind
 
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app.backup import back_up
-from kajitori.app.restore import restore
+from kajitori.app.commands.backup import back_up
+from kajitori.app.commands.restore import restore
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import lock_data_dir
 from kajitori.app.state.record import ClusterRecord, read_record, write_record

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app.down import down
+from kajitori.app.commands.down import down
 from kajitori.app.host.processes import PartState, is_part, write_state
 from kajitori.app.state import data_dir
 from kajitori.app.state.data_dir import is_ours, refuse_foreign, refuse_unmountable
@@ -157,12 +157,12 @@ def test_a_node_that_resists_leaves_the_record_alone_to_try_again_with(
     layout: Layout, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(Layout, "node_folders", lambda layout: ["node-1"])
-    monkeypatch.setattr("kajitori.app.down._stop_nodes", lambda *_, purge: "the bridge is busy")
+    monkeypatch.setattr("kajitori.app.commands.down._stop_nodes", lambda *_, purge: "the bridge is busy")
     monkeypatch.setattr("os.geteuid", lambda: 0)
     with pytest.raises(CommandError, match="the bridge is busy; run this again"):
         down(layout.root, purge=True)
     assert [path.name for path in layout.root.iterdir()] == [layout.record.name]
-    monkeypatch.setattr("kajitori.app.down._stop_nodes", lambda *_, purge: "")
+    monkeypatch.setattr("kajitori.app.commands.down._stop_nodes", lambda *_, purge: "")
     down(layout.root, purge=True)
     assert not layout.root.exists()
 

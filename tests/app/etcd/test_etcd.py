@@ -12,6 +12,7 @@ from cryptography import x509
 
 from kajitori.apiserver.authn.rotation import STORE_AUTHORITY, Rotation
 from kajitori.apiserver.bootstrap.presence import lease_name
+from kajitori.app.commands.up import up
 from kajitori.app.etcd import membership, trust
 from kajitori.app.etcd.cluster import refuse_superseded
 from kajitori.app.etcd.member import known_members, permit_birth, remember_members, store_url
@@ -22,7 +23,6 @@ from kajitori.app.etcd.versions import refuse_incompatible
 from kajitori.app.state.known_servers import write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, require_record
-from kajitori.app.up import up
 from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.kit.clock import SystemClock, VirtualClock
@@ -84,11 +84,11 @@ def test_a_start_that_failed_early_is_repeated(tmp_path: Path, monkeypatch: pyte
         raise CommandError("the disk is full")
 
     monkeypatch.setattr("shutil.which", lambda name, **_: f"/usr/bin/{name}")
-    monkeypatch.setattr("kajitori.app.up.refuse_what_cannot_work", lambda *_: None)
-    monkeypatch.setattr("kajitori.app.up.start", lambda *_, **__: None)
+    monkeypatch.setattr("kajitori.app.commands.up.refuse_what_cannot_work", lambda *_: None)
+    monkeypatch.setattr("kajitori.app.commands.up.start", lambda *_, **__: None)
     options, layout = UpOptions(data_dir=tmp_path, nodes=0, store="etcd"), Layout(tmp_path)
     with monkeypatch.context() as broken:
-        broken.setattr("kajitori.app.up.prepare", full)
+        broken.setattr("kajitori.app.commands.up.prepare", full)
         with pytest.raises(CommandError, match="disk is full"):
             up(options)
     up(options)

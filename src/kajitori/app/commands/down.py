@@ -12,7 +12,7 @@ from pathlib import Path
 import click
 
 from kajitori.api.machines import OF_FIRST_MACHINE
-from kajitori.app.confirmation import confirm
+from kajitori.app.commands.confirmation import confirm
 from kajitori.app.host.processes import STOP_LIMIT_S, end_orphans, end_process, stop_limit_s
 from kajitori.app.host.service_unit import Service
 from kajitori.app.state import data_dir
@@ -73,7 +73,7 @@ def _confirm_loss_of_volumes(layout: Layout, *, yes: bool) -> None:
     # A purge removes only the link to a directory elsewhere.
     if layout.volumes.is_symlink() or not data_dir.volume_directories(layout):
         return
-    from kajitori.app.volume_data import describe_volumes
+    from kajitori.app.commands.volume_data import describe_volumes
 
     warning = "--purge deletes the data of these PersistentVolumes (--keep-volumes keeps it):"
     confirm("\n  ".join((warning, *describe_volumes(layout))), "Delete this data?", yes=yes)

@@ -13,8 +13,8 @@ from pathlib import Path
 
 import click
 
-from kajitori.app.backup import as_command_error, unpack
-from kajitori.app.confirmation import confirm
+from kajitori.app.commands.backup import as_command_error, unpack
+from kajitori.app.commands.confirmation import confirm
 from kajitori.app.etcd.member import known_members, member_address
 from kajitori.app.etcd.membership import running_members
 from kajitori.app.etcd.move import RESTORED_SKIP

@@ -8,11 +8,11 @@ from pathlib import Path
 import click
 
 from kajitori import __version__
-from kajitori.app.down import stop_supervisor
+from kajitori.app.commands.down import stop_supervisor
+from kajitori.app.commands.up import refuse_bad_settings, refuse_unfit_host, up
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running, supervisor_of
 from kajitori.app.state.record import require_record
-from kajitori.app.up import refuse_bad_settings, refuse_unfit_host, up
 from kajitori.app.wiring.version_skew import refuse_skew
 from kajitori.cli.interface import CommandError, UpOptions
 

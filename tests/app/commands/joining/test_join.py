@@ -14,9 +14,9 @@ from kajitori.apiserver.bootstrap.joining import JoiningFacts
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.app.certificates.machine_identity import at_present_address
-from kajitori.app.joining.cluster_contact import ClusterFacts, key_hashes, read_facts
-from kajitori.app.joining.join import join, joined_record, node_name, refuse_taken_name, this_machine
-from kajitori.app.joining.tokens import GROUP, token_object
+from kajitori.app.commands.joining.cluster_contact import ClusterFacts, key_hashes, read_facts
+from kajitori.app.commands.joining.join import join, joined_record, node_name, refuse_taken_name, this_machine
+from kajitori.app.commands.joining.tokens import GROUP, token_object
 from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.known_servers import write_servers
 from kajitori.app.state.layout import Layout

@@ -6,18 +6,18 @@ import asyncio
 import time
 from contextlib import suppress
 
+from kajitori.app.commands.joining.join import introduce
+from kajitori.app.commands.joining.keys_transfer import ServerKeys, fetch, install
+from kajitori.app.commands.joining.tokens import delete_token
+from kajitori.app.commands.up import refuse_what_cannot_work, start
 from kajitori.app.etcd.member import program
 from kajitori.app.etcd.membership import take_part
-from kajitori.app.joining.join import introduce
-from kajitori.app.joining.keys_transfer import ServerKeys, fetch, install
-from kajitori.app.joining.tokens import delete_token
 from kajitori.app.settings.secure_defaults import confined
 from kajitori.app.state import data_dir
 from kajitori.app.state.failure import about_file
 from kajitori.app.state.known_servers import write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
-from kajitori.app.up import refuse_what_cannot_work, start
 from kajitori.app.wiring.prepare import forget_authorities, prepare
 from kajitori.app.wiring.version_skew import refuse_distant_server
 from kajitori.cli.interface import CommandError, JoinOptions

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app import restart
+from kajitori.app.commands import restart
 from kajitori.app.state import data_dir
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import lock_data_dir

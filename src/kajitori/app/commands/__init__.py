@@ -1,0 +1,1 @@
+"""The implementation of the commands that a user runs, one module each."""
