@@ -38,7 +38,7 @@ class Kajitori:
         join(options)
 
     def run_part(self, part: str, options: PartOptions) -> None:
-        from kajitori.app.parts.run import run_part
+        from kajitori.app.components.run import run_part
 
         run_part(part, options)
 

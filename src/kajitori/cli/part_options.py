@@ -12,7 +12,7 @@ UNNEEDED = """
 
 
 def part_options(port: int, lease: str) -> tuple[Option, ...]:
-    """The options with the part's own defaults. `app/settings/parts.py` reads them."""
+    """The options with the part's own defaults. `app/settings/component.py` reads them."""
     return (
         Option("bind-address", "Address at which health and metrics are served. [default: 0.0.0.0]"),
         Option("secure-port", f"Port for health and metrics; 0 for none. [default: {port}]", "number"),

@@ -8,8 +8,8 @@ import pytest
 
 from kajitori.apiserver.authn import pki
 from kajitori.app.commands.up import record_of
-from kajitori.app.parts.controllers_page import in_force
-from kajitori.app.parts.signing import signing_authorities
+from kajitori.app.components.controllers_configz import in_force
+from kajitori.app.components.signing import signing_authorities
 from kajitori.app.settings.controllers import read_settings
 from kajitori.app.settings.controllers_choice import SIGNERS, server_loops
 from kajitori.app.state.layout import Layout

@@ -2,13 +2,13 @@
 
 from ipaddress import ip_network
 
-from kajitori.app.components import CONTROLLERS_PORT, SCHEDULER_PORT
 from kajitori.app.host.doctor import CNI_FOLDERS, cni_folder
 from kajitori.app.nodes.proxy_ports import HEALTH_PORT, METRICS_PORT
 from kajitori.app.settings.proxy import read_settings
 from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
+from kajitori.app.wiring.component_status import CONTROLLERS_PORT, SCHEDULER_PORT
 from kajitori.app.wiring.ports import KUBELET_PORT
 from kajitori.app.wiring.prepare import kubelet_serving
 from kajitori.kit.clock import Clock

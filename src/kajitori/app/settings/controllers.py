@@ -4,11 +4,11 @@ import logging
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kajitori.app.components import CONTROLLERS_PORT
+from kajitori.app.settings.component import lease_of, port_of
 from kajitori.app.settings.controllers_choice import choice_of, server_loops
-from kajitori.app.settings.parts import lease_of, port_of
 from kajitori.app.settings.pod_networks import cluster_cidrs, prefix_lengths
 from kajitori.app.state.flags import Flags
+from kajitori.app.wiring.component_status import CONTROLLERS_PORT
 from kajitori.app.wiring.leader_election import CONTROLLER_MANAGER, LeaseSettings
 from kajitori.app.wiring.status_port import PortSettings
 from kajitori.cli.controllers_options import CONCURRENT

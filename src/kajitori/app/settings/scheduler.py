@@ -8,11 +8,11 @@ from pathlib import Path
 from kajitori.api.go_durations import duration_text
 from kajitori.api.meta import Object
 from kajitori.api.yaml_documents import dump_yaml
-from kajitori.app.components import SCHEDULER_PORT
-from kajitori.app.settings.parts import lease_of, port_of, tell_what_has_no_effect
+from kajitori.app.settings.component import lease_of, port_of, tell_what_has_no_effect
 from kajitori.app.state.flags import Flags
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import read_record
+from kajitori.app.wiring.component_status import SCHEDULER_PORT
 from kajitori.app.wiring.leader_election import LeaseSettings, has_equals, scheduler_lease
 from kajitori.app.wiring.status_port import PortSettings
 from kajitori.cli.interface import CommandError, PartOptions

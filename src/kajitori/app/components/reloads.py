@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from kajitori.apiserver.http.tls import ServingTls
 from kajitori.apiserver.outside.reload import Reload, Reloader, ReloadFigures
 from kajitori.apiserver.wiring import Security
-from kajitori.app.parts.encrypted_store import Encrypted
+from kajitori.app.components.encrypted_store import Encrypted
 from kajitori.app.settings.apiserver import ServerSettings
 from kajitori.configuration.section import read_file
 from kajitori.kit.clock import Clock

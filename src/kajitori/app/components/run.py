@@ -43,7 +43,7 @@ def run_part(part: str, options: PartOptions) -> None:
         raise CommandError(about_file(error, layout.logs)) from error
     try:
         if part == "node":
-            from kajitori.app.parts.node import enter
+            from kajitori.app.components.node import enter
 
             enter(options)
         run = _runner(part)
@@ -63,11 +63,11 @@ def run_part(part: str, options: PartOptions) -> None:
 
 def _runner(part: str) -> Run:
     if part == "apiserver":
-        from kajitori.app.parts.apiserver import run_apiserver
+        from kajitori.app.components.apiserver import run_apiserver
 
         return run_apiserver
     if part == "node":
-        from kajitori.app.parts.node import run_node
+        from kajitori.app.components.node import run_node
 
         return run_node
     if part == "etcd":
@@ -75,14 +75,14 @@ def _runner(part: str) -> Run:
 
         return run_etcd
     if part == "simulator":
-        from kajitori.app.parts.simulator import run_simulator
+        from kajitori.app.components.simulator import run_simulator
 
         return run_simulator
     if part == "switch":
         from kajitori.app.switch.switch import run_switch
 
         return run_switch
-    from kajitori.app.parts.controllers import run_controllers, run_scheduler
+    from kajitori.app.components.controllers import run_controllers, run_scheduler
 
     return run_scheduler if part == "scheduler" else run_controllers
 

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from kajitori.app.parts.isolation import PATIENCE, Parts
+from kajitori.app.components.isolation import PATIENCE, Parts
 from kajitori.kit.clock import VirtualClock
 from kajitori.network.errors import AddressTaken
 

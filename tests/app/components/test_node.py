@@ -7,7 +7,7 @@ import pytest
 
 from kajitori.api.core import NODE
 from kajitori.api.times import timestamp
-from kajitori.app.parts.node import _Node, _node_ready
+from kajitori.app.components.node import _Node, _node_ready
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import PartOptions
@@ -49,7 +49,7 @@ def test_every_part_of_the_network_runs_alone(tmp_path: Path, monkeypatch: pytes
     """A part that was not started by `Parts.keep` would end the kubelet when it fails."""
 
     async def scenario() -> None:
-        monkeypatch.setattr("kajitori.app.parts.node.client_of", lambda *_: None)
+        monkeypatch.setattr("kajitori.app.components.node.client_of", lambda *_: None)
         layout = Layout(tmp_path)
         options = PartOptions(data_dir=tmp_path, node="node-1")
         node = _Node(options, layout, ClusterRecord(), VirtualClock())

@@ -14,14 +14,13 @@ from kajitori.apiserver.bootstrap.joining import JoiningFacts
 from kajitori.apiserver.bootstrap.presence import Presence
 from kajitori.apiserver.http.tls import ServingTls, TlsSettings
 from kajitori.apiserver.server import ApiServer
-from kajitori.app.components import component_checks
+from kajitori.app.components.encrypted_store import encrypted_storage
+from kajitori.app.components.reloads import Reloads
+from kajitori.app.components.server_address import place_of
+from kajitori.app.components.signing import signing_authorities
 from kajitori.app.etcd.member import store_url
 from kajitori.app.host.processes import is_part, process_end, read_state
 from kajitori.app.host.readiness import notify_ready
-from kajitori.app.parts.encrypted_store import encrypted_storage
-from kajitori.app.parts.reloads import Reloads
-from kajitori.app.parts.server_place import place_of
-from kajitori.app.parts.signing import signing_authorities
 from kajitori.app.settings.apiserver import ServerSettings, read_settings
 from kajitori.app.settings.controllers_choice import server_loops
 from kajitori.app.settings.secure_defaults import ENCRYPTION, options_of
@@ -30,6 +29,7 @@ from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.flags import Flags
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ETCD, MASTERS, ClusterRecord, require_record
+from kajitori.app.wiring.component_status import component_checks
 from kajitori.app.wiring.prepare import alternative_names
 from kajitori.cli.interface import CommandError, PartOptions
 from kajitori.configuration.section import BadConfiguration

@@ -6,7 +6,7 @@ import pytest
 
 from kajitori.api.core import NODE
 from kajitori.api.meta import Object, condition_of
-from kajitori.app.parts.network_condition import PROBLEM, NetworkCondition
+from kajitori.app.components.network_condition import PROBLEM, NetworkCondition
 from kajitori.testing.cluster import ControlPlane
 
 

@@ -7,7 +7,7 @@ from kajitori.api.core import NODE
 from kajitori.api.machines import CONTROL_PLANE_LABEL
 from kajitori.api.meta import labels_of
 from kajitori.apiserver.local_client import LocalClient
-from kajitori.app.parts.own_role import label_own_node
+from kajitori.app.components.role_label import label_own_node
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.requests import ADMIN
 from kajitori.testing.secured import secured_server
