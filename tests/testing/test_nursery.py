@@ -15,7 +15,7 @@ import pytest
 
 from kajitori.api.errors import BadRequest
 from kajitori.app.host.kubectl import kubectl_path
-from kajitori.app.scratch.fault_rules import ERRORS, FIELDS, read_rule
+from kajitori.app.test_cluster.fault_rules import ERRORS, FIELDS, read_rule
 from kajitori.client.blocking import ApiFailure, BlockingClient
 from kajitori.testing.nursery import Cluster, Nursery
 from kajitori.testing.waiting import holds

@@ -74,12 +74,12 @@ class Kajitori:
 
     def test(self, command: Sequence[str], nodes: int, apiserver: Sequence[str] = ()) -> int:
         gc.disable()  # nothing that a start makes is garbage; the collector is enabled when the cluster is ready
-        from kajitori.app.scratch.command import run_with_cluster
+        from kajitori.app.test_cluster.command import run_with_cluster
 
         return run_with_cluster(command, nodes, apiserver)
 
     def envtest(self) -> Path:
-        from kajitori.app.scratch.envtest import write_programs
+        from kajitori.app.test_cluster.envtest import write_programs
 
         return write_programs()
 

@@ -15,8 +15,8 @@ from typing import Any
 
 from kajitori.api.manifests import Manifests
 from kajitori.app.host.kubectl import kubectl_path
-from kajitori.app.scratch.environment import environment_for
-from kajitori.app.scratch.requests import UNDISTURBED, UNDISTURBED_KUBECONFIG
+from kajitori.app.test_cluster.environment import environment_for
+from kajitori.app.test_cluster.requests import UNDISTURBED, UNDISTURBED_KUBECONFIG
 from kajitori.client.blocking import ApiFailure, BlockingClient
 from kajitori.client.kubeconfig import ClusterAccess, read_kubeconfig, write_kubeconfig
 from kajitori.sim.node import UNREACHABLE, failure_patch
@@ -149,7 +149,7 @@ class Cluster:
         return [_event_line(event) for event in found]
 
     def disturb(self, *rules: Mapping[str, Any], seed: int = 0) -> Fault:
-        """Replace the fault rules for clients (`app/scratch/fault_rules.py`); without any, the faults end. The result
+        """Replace the fault rules for clients (`app/test_cluster/fault_rules.py`); without any, the faults end. The result
         says how often they have fired."""
         ids = self.client.request("PUT", "/kajitori/faults", {"rules": rules, "seed": seed})["ids"]
         self.faults.append(Fault(self.client, rules, ids))

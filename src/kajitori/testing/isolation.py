@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from unittest.mock import patch
 
-from kajitori.app.scratch.environment import environment_for
+from kajitori.app.test_cluster.environment import environment_for
 from kajitori.testing.other_clusters import blocked, other_servers
 
 

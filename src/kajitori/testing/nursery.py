@@ -21,8 +21,8 @@ from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any, Self
 
-from kajitori.app.scratch.environment import CACHE
-from kajitori.app.scratch.server_flags import for_test_cluster
+from kajitori.app.test_cluster.environment import CACHE
+from kajitori.app.test_cluster.server_flags import for_test_cluster
 from kajitori.cli.interface import CommandError
 from kajitori.testing.handle import BAD_DAY, Cluster
 from kajitori.testing.waiting import Condition
@@ -39,7 +39,7 @@ class Nursery:
         self._folder = Path(tempfile.mkdtemp(prefix="kajitori-"))
         with (self._folder / "nursery.err").open("wb") as errors:
             self._process = subprocess.Popen(
-                [sys.executable, "-m", "kajitori.app.scratch", str(self._folder)],
+                [sys.executable, "-m", "kajitori.app.test_cluster", str(self._folder)],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=errors,

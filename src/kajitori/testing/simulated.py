@@ -14,7 +14,7 @@ from kajitori.api.meta import Object
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.server import ApiServer, ApiServerConfig
-from kajitori.app.scratch.kubelets import SimulatedKubelets
+from kajitori.app.test_cluster.kubelets import SimulatedKubelets
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import PatchType
 from kajitori.controllers.run import ControllerManager

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app.scratch import environment
+from kajitori.app.test_cluster import environment
 
 PROGRAM = """
 import os, pathlib, sys

@@ -26,9 +26,9 @@ from kajitori.apiserver.http.protocol import Application, HttpConnection
 from kajitori.apiserver.requests.info import RequestInfo, request_info
 from kajitori.apiserver.requests.responses import json_response, status_response
 from kajitori.apiserver.requests.types import CONNECTION_TAKEN, Handler, Request, RequestContext, Response
-from kajitori.app.scratch.fault_rules import ERRORS, Rule, read_rule
-from kajitori.app.scratch.open_watch import OpenWatch
-from kajitori.app.scratch.requests import UNDISTURBED
+from kajitori.app.test_cluster.fault_rules import ERRORS, Rule, read_rule
+from kajitori.app.test_cluster.open_watch import OpenWatch
+from kajitori.app.test_cluster.requests import UNDISTURBED
 from kajitori.kit.clock import Clock
 
 PATH = "/kajitori"

@@ -17,7 +17,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from kajitori.app.scratch.server_flags import RUNTIME_CONFIG, checked, flags_of
+from kajitori.app.test_cluster.server_flags import RUNTIME_CONFIG, checked, flags_of
 from kajitori.cli.apiserver_options import APISERVER
 from kajitori.cli.interface import CommandError, PartOptions
 from kajitori.kit.files import replace_file
@@ -26,7 +26,7 @@ PROGRAMS = ("etcd", "kube-apiserver")
 _DATA_DIR_PATH = "/kajitori/data-dir"
 _SCRIPT = """\
 #!/bin/sh
-exec {python} -m kajitori.app.scratch.envtest {program} "$@"
+exec {python} -m kajitori.app.test_cluster.envtest {program} "$@"
 """
 _ADDRESSES = ("advertise-address", "bind-address")
 _LOOPBACK = ("", "127.0.0.1", "localhost")

@@ -1,11 +1,11 @@
-"""`python -m kajitori.app.scratch FOLDER` is the nursery (`nursery.py`)."""
+"""`python -m kajitori.app.test_cluster FOLDER` is the nursery (`nursery.py`)."""
 
 import gc
 
 
 def main() -> None:
     gc.disable()  # nothing that a start makes is garbage; the nursery enables the collector when a cluster is ready
-    from kajitori.app.scratch.nursery import main as serve
+    from kajitori.app.test_cluster.fork_server import main as serve
 
     serve()
 

@@ -13,9 +13,9 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from kajitori.app.readiness import end_with_parent
-from kajitori.app.scratch.cluster import Keys, scratch_cluster
-from kajitori.app.scratch.environment import KUBECONFIG, environment_for
-from kajitori.app.scratch.server_flags import for_test_cluster
+from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
+from kajitori.app.test_cluster.environment import KUBECONFIG, environment_for
+from kajitori.app.test_cluster.server_flags import for_test_cluster
 from kajitori.cli.interface import CannotRun
 from kajitori.storage.memory import MemoryStorage
 

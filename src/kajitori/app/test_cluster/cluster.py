@@ -18,10 +18,10 @@ from kajitori.apiserver.http.tls import KeyPair, ServingTls, TlsSettings
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.server import ApiServer
 from kajitori.app.record import MASTERS
-from kajitori.app.scratch.faults import Faults
-from kajitori.app.scratch.kubelets import SimulatedKubelets
-from kajitori.app.scratch.requests import UNDISTURBED_KUBECONFIG
 from kajitori.app.settings.apiserver import read_settings
+from kajitori.app.test_cluster.faults import Faults
+from kajitori.app.test_cluster.kubelets import SimulatedKubelets
+from kajitori.app.test_cluster.requests import UNDISTURBED_KUBECONFIG
 from kajitori.cli.interface import CommandError
 from kajitori.client.events import EventRecorder
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app.scratch.server_flags import checked, flags_of
 from kajitori.app.settings.runtime_config import read_runtime_config
+from kajitori.app.test_cluster.server_flags import checked, flags_of
 from kajitori.cli.apiserver_options import APISERVER
 from kajitori.cli.interface import CommandError
 from kajitori.client.blocking import BlockingClient

@@ -1,4 +1,4 @@
-"""A process from which new clusters fork: `python -m kajitori.app.scratch FOLDER`.
+"""A process from which new clusters fork: `python -m kajitori.app.test_cluster FOLDER`.
 
 It imports everything and runs one cluster up to the moment when it is ready. Every further cluster is a fork of this
 process that begins with that one's objects, so that it is ready after some 50 ms and shares the memory of the program.
@@ -27,8 +27,8 @@ import uvloop
 
 from kajitori.app.failure import one_line
 from kajitori.app.readiness import end_with_parent
-from kajitori.app.scratch.cluster import Keys, scratch_cluster
-from kajitori.app.scratch.environment import KUBECONFIG
+from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
+from kajitori.app.test_cluster.environment import KUBECONFIG
 from kajitori.kit import log
 from kajitori.storage.memory import MemoryStorage
 
