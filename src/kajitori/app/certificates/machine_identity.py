@@ -6,11 +6,11 @@ from pathlib import Path
 
 from kajitori.apiserver.authn.pki import Pair
 from kajitori.apiserver.authn.pki_files import write_secret
+from kajitori.app.api_balancer.balancer import HOST, PORT
 from kajitori.app.state.addresses import outside_addresses, own_address, second_address
 from kajitori.app.state.known_servers import read_servers, write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
-from kajitori.app.switch.switch import HOST, PORT
 from kajitori.app.wiring.prepare import NODE_PARTS, kubelet_serving
 from kajitori.cli.interface import CommandError
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig

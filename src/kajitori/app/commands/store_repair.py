@@ -10,6 +10,7 @@ from pathlib import Path
 
 import click
 
+from kajitori.app.api_balancer.choice import remembered
 from kajitori.app.etcd.member import CLIENT_PORT, member_address
 from kajitori.app.etcd.membership import begin_anew, go_on_alone
 from kajitori.app.state.addresses import outside_addresses, own_address
@@ -17,7 +18,6 @@ from kajitori.app.state.known_servers import read_servers, write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import lock_data_dir
 from kajitori.app.state.record import ETCD, ClusterRecord, require_record, write_record
-from kajitori.app.switch.choice import remembered
 from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
 from kajitori.client.servers import host_and_port, is_address

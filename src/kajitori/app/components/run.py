@@ -79,7 +79,7 @@ def _runner(part: str) -> Run:
 
         return run_simulator
     if part == "switch":
-        from kajitori.app.switch.switch import run_switch
+        from kajitori.app.api_balancer.balancer import run_switch
 
         return run_switch
     from kajitori.app.components.controllers import run_controllers, run_scheduler

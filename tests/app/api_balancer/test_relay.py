@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import asynccontextmanager
 
-from kajitori.app.switch.relay import HOLD_S, Relay
+from kajitori.app.api_balancer.relay import HOLD_S, Relay
 from kajitori.kit.clock import SystemClock, VirtualClock
 
 Serve = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]

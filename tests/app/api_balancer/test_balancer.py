@@ -8,9 +8,9 @@ from contextlib import asynccontextmanager
 import pytest
 
 from kajitori.api.errors import ServiceUnavailable
+from kajitori.app.api_balancer.balancer import LEARN_S, ServerSwitch
+from kajitori.app.api_balancer.choice import REMEMBERED_MAX, rebalanced, remembered
 from kajitori.app.state.known_servers import ANSWER_S
-from kajitori.app.switch.choice import REMEMBERED_MAX, rebalanced, remembered
-from kajitori.app.switch.switch import LEARN_S, ServerSwitch
 from kajitori.kit.clock import VirtualClock
 
 A, B, C = "192.0.2.1:6443", "192.0.2.2:6443", "192.0.2.3:6443"

@@ -19,13 +19,13 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Protocol
 
 from kajitori.api.errors import StatusError
+from kajitori.app.api_balancer.choice import rebalanced, remembered
+from kajitori.app.api_balancer.relay import Relay
 from kajitori.app.host.readiness import notify_ready
 from kajitori.app.state.failure import one_line
 from kajitori.app.state.known_servers import KnownServers, read_servers, write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import SWITCH_PORT, require_record
-from kajitori.app.switch.choice import rebalanced, remembered
-from kajitori.app.switch.relay import Relay
 from kajitori.app.wiring.access import access_of
 from kajitori.app.wiring.services import run_until
 from kajitori.cli.interface import CommandError, PartOptions
