@@ -10,7 +10,7 @@ from expiry import NamespaceExpiry
 from kajitori.api.apps import DEPLOYMENT
 from kajitori.api.coordination import LEASE
 from kajitori.api.discovery import ENDPOINT_SLICE
-from kajitori.app.image.definition import read_definition
+from kajitori.app.image.spec import read_definition
 from kajitori.controllers.run import ControllerManager
 from kajitori.testing.simulated import simulated_cluster
 

@@ -116,7 +116,7 @@ class Kajitori:
         return show_certificates(data_dir, output)
 
     def rotate_authority(self, data_dir: Path, without: Sequence[str]) -> None:
-        from kajitori.app.certificates.authority_rotation import rotate_authority
+        from kajitori.app.certificates.ca_rotation import rotate_authority
 
         rotate_authority(data_dir, without)
 

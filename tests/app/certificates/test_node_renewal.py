@@ -17,14 +17,14 @@ from kajitori.apiserver.authn.rotation import Rotation
 from kajitori.apiserver.bootstrap.joining import JoiningFacts
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
-from kajitori.app.certificates.authority_followers import FOLLOWED, WANTED, annotate, fingerprint
+from kajitori.app.certificates.ca_followers import FOLLOWED, WANTED, annotate, fingerprint
 from kajitori.app.certificates.inventory import certificates_of
 from kajitori.app.certificates.machine_identity import write_identity
 from kajitori.app.certificates.node_certificates import CLIENT, SERVING, signed_pair
 from kajitori.app.certificates.node_renewal import Identity, _present, renew_identity, renew_node
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
-from kajitori.app.supervisor.certificate_upkeep import LOOKED_AT_S
+from kajitori.app.supervisor.renewal_schedule import LOOKED_AT_S
 from kajitori.cli.interface import CommandError
 from kajitori.client.interface import Client
 from kajitori.kit.clock import VirtualClock

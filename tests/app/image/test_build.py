@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from kajitori.app.image.build import build_image
-from kajitori.app.image.definition import read_definition
 from kajitori.app.image.mirrors import sources_from
 from kajitori.app.image.oci import canonical_name
+from kajitori.app.image.spec import read_definition
 from kajitori.cli.interface import CommandError
 
 

@@ -11,7 +11,7 @@ from kajitori.api.errors import StatusError, Unauthorized
 from kajitori.apiserver.authn.pki import Pair, names_of
 from kajitori.apiserver.authn.pki_files import read_pair
 from kajitori.apiserver.bootstrap.joining import AUTHORITIES, CLUSTER
-from kajitori.app.certificates.authority_followers import FOLLOWED, annotate, fingerprint_of, wanted_of
+from kajitori.app.certificates.ca_followers import FOLLOWED, annotate, fingerprint_of, wanted_of
 from kajitori.app.certificates.inventory import is_from, node_renewal_s
 from kajitori.app.certificates.machine_identity import Identity, write_identity
 from kajitori.app.certificates.node_certificates import CLIENT, SERVING, Purpose, signed_pair

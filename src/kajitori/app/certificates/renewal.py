@@ -69,7 +69,7 @@ def _renew_files(layout: Layout, record: ClusterRecord, now_s: float) -> bool:
 
         asyncio.run(renew_node(layout, record, SystemClock()))
     elif record.store == ETCD:
-        from kajitori.app.certificates.authority_transfer import follow
+        from kajitori.app.certificates.ca_transfer import follow
 
         return follow(layout, record, lambda: prepare(layout, record, now_s))
     else:

@@ -35,7 +35,7 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
     if purge and not keep_volumes:
         _confirm_loss_of_volumes(layout, yes=yes)
     if purge and record.store == ETCD and record.control_plane:
-        from kajitori.app.etcd.departure import leave
+        from kajitori.app.etcd.member_removal import leave
 
         leave(layout, record, force=force)
     leaves = purge and bool(record.joined_as)

@@ -9,11 +9,11 @@ from typing import Any, cast
 from kajitori.api.core import NODE
 from kajitori.api.meta import Object, condition_of
 from kajitori.api.times import parse_timestamp
-from kajitori.app.certificates.authority_followers import follow_servers
+from kajitori.app.certificates.ca_followers import follow_servers
 from kajitori.app.components.isolation import Parts
 from kajitori.app.components.network_condition import NetworkCondition
 from kajitori.app.host.readiness import notify_ready
-from kajitori.app.image.spread import take_over_images
+from kajitori.app.image.distribution import take_over_images
 from kajitori.app.nodes.configurations import gateway_config, ingress_config, kubelet_config, pod_network_config
 from kajitori.app.nodes.dismissal import Dismissed, leave, watch_for_dismissal
 from kajitori.app.nodes.namesakes import refuse_namesake

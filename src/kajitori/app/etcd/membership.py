@@ -7,7 +7,6 @@ from urllib.parse import urlsplit
 
 import click
 
-from kajitori.app.etcd.brief import brief_member
 from kajitori.app.etcd.cluster import cluster_at
 from kajitori.app.etcd.member import (
     known_members,
@@ -17,6 +16,7 @@ from kajitori.app.etcd.member import (
     permit_birth,
     remember_members,
 )
+from kajitori.app.etcd.temporary_member import brief_member
 from kajitori.app.etcd.versions import installed_version, refuse_incompatible
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord

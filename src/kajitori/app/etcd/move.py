@@ -14,8 +14,8 @@ import click
 
 from kajitori.api.coordination import LEASE
 from kajitori.apiserver.store.documents import prefix_of
-from kajitori.app.etcd.brief import brief_member, running_store
 from kajitori.app.etcd.member import member_address, member_name, peer_url, permit_birth
+from kajitori.app.etcd.temporary_member import brief_member, running_store
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import lock_data_dir
 from kajitori.app.state.record import ETCD, ClusterRecord, write_record

@@ -13,10 +13,10 @@ from pathlib import Path
 import click
 
 from kajitori.app.image.cache import cache_folder, mark_used, trim
-from kajitori.app.image.definition import ImageDefinition, read_definition
 from kajitori.app.image.files import write_files_layer
 from kajitori.app.image.mirrors import host_sources, keyring_options
 from kajitori.app.image.oci import Layer, write_archive
+from kajitori.app.image.spec import ImageDefinition, read_definition
 from kajitori.cli.interface import CommandError
 
 # Files that no container reads, and leftovers of the build.

@@ -26,8 +26,8 @@ from kajitori.app.host.processes import (
 from kajitori.app.state.failure import last_words, one_line
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
-from kajitori.app.supervisor.certificate_upkeep import CertificateUpkeep, renew_in_process
 from kajitori.app.supervisor.progress import Event, Reporter
+from kajitori.app.supervisor.renewal_schedule import CertificateUpkeep, renew_in_process
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import SystemClock
 

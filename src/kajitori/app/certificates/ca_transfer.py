@@ -23,7 +23,7 @@ from kajitori.apiserver.authn.pki import Pair
 from kajitori.apiserver.authn.pki_files import write_pair, write_secret
 from kajitori.apiserver.authn.rotation import AUTHORITIES, SHARED_FILES, STORE_AUTHORITY, Rotation
 from kajitori.apiserver.authn.token_keys import TokenKeys
-from kajitori.app.certificates.authority_followers import FOLLOWED, annotate, fingerprints, wanted_of
+from kajitori.app.certificates.ca_followers import FOLLOWED, annotate, fingerprints, wanted_of
 from kajitori.app.etcd.trust import until_trusted
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord

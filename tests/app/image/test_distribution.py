@@ -1,6 +1,6 @@
 """The images that are copied to a node that is added later."""
 
-from kajitori.app.image.spread import loaded
+from kajitori.app.image.distribution import loaded
 
 IMAGES = """\
 REF                            TYPE                                       DIGEST      SIZE    PLATFORMS   LABELS

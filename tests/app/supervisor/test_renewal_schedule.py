@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from kajitori.app.supervisor.certificate_upkeep import LOOKED_AT_S, CertificateUpkeep
+from kajitori.app.supervisor.renewal_schedule import LOOKED_AT_S, CertificateUpkeep
 from kajitori.kit.clock import VirtualClock
 
 DAY_S = 86_400.0

@@ -10,8 +10,8 @@ from kajitori.api.core import SECRET
 from kajitori.apiserver.authn import pki_files
 from kajitori.apiserver.authn.rotation import AUTHORITIES, Rotation
 from kajitori.apiserver.authn.token_keys import TokenKeys
-from kajitori.app.certificates.authority_followers import WANTED, annotate, fingerprint, lead
-from kajitori.app.certificates.authority_transfer import _take_over, install, publish, seal, withdraw
+from kajitori.app.certificates.ca_followers import WANTED, annotate, fingerprint, lead
+from kajitori.app.certificates.ca_transfer import _take_over, install, publish, seal, withdraw
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
@@ -72,7 +72,7 @@ def test_a_server_that_was_interrupted_has_not_followed(tmp_path: Path, monkeypa
             raise OSError("no space left")
         path.write_bytes(content)
 
-    monkeypatch.setattr("kajitori.app.certificates.authority_transfer.write_secret", full)
+    monkeypatch.setattr("kajitori.app.certificates.ca_transfer.write_secret", full)
     with pytest.raises(OSError, match="no space"):
         install(second, seal(first))
     assert {name for name, content in _shared(first).items() if content != _shared(second)[name]} == {"ca.crt"}

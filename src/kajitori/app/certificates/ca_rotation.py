@@ -18,9 +18,9 @@ import click
 from kajitori.api.errors import StatusError
 from kajitori.apiserver.authn.rotation import Step, rotations
 from kajitori.apiserver.authn.token_keys import TokenKeys
-from kajitori.app.certificates.authority_followers import Followers, lead
-from kajitori.app.certificates.authority_transfer import publish, withdraw
-from kajitori.app.certificates.rotation_turn import alone
+from kajitori.app.certificates.ca_followers import Followers, lead
+from kajitori.app.certificates.ca_transfer import publish, withdraw
+from kajitori.app.certificates.rotation_lock import alone
 from kajitori.app.etcd.cluster import member_names
 from kajitori.app.etcd.trust import until_trusted
 from kajitori.app.host.processes import RENEW_NOW, handles

@@ -9,7 +9,7 @@ import pytest
 from kajitori.api.core import NODE
 from kajitori.api.meta import Object
 from kajitori.apiserver.authn import pki_files
-from kajitori.app.certificates.authority_followers import (
+from kajitori.app.certificates.ca_followers import (
     FOLLOWED,
     POLL_S,
     WANTED,
@@ -18,7 +18,7 @@ from kajitori.app.certificates.authority_followers import (
     fingerprints,
     wanted_of,
 )
-from kajitori.app.certificates.authority_rotation import AuthorityRotation, rotate_authority
+from kajitori.app.certificates.ca_rotation import AuthorityRotation, rotate_authority
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
 from kajitori.cli.interface import CommandError
@@ -137,8 +137,8 @@ def test_a_supervisor_of_an_older_version_is_not_ended_by_it(tmp_path: Path, mon
     write_record(Layout(tmp_path), ClusterRecord())
     old = subprocess.Popen(["sleep", "60"])
     try:
-        monkeypatch.setattr("kajitori.app.certificates.authority_rotation.is_running", lambda _: True)
-        monkeypatch.setattr("kajitori.app.certificates.authority_rotation.supervisor_of", lambda _: old.pid)
+        monkeypatch.setattr("kajitori.app.certificates.ca_rotation.is_running", lambda _: True)
+        monkeypatch.setattr("kajitori.app.certificates.ca_rotation.supervisor_of", lambda _: old.pid)
         with pytest.raises(CommandError, match="kajitori restart"):
             rotate_authority(tmp_path, ())
         assert old.poll() is None

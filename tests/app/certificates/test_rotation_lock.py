@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from kajitori.api.coordination import LEASE
-from kajitori.app.certificates.rotation_turn import LEASE_NAME, TIMING, alone
+from kajitori.app.certificates.rotation_lock import LEASE_NAME, TIMING, alone
 from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.cluster import ControlPlane

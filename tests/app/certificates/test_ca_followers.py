@@ -10,7 +10,7 @@ import pytest
 
 from kajitori.api.meta import Object
 from kajitori.app.certificates import authority_followers
-from kajitori.app.certificates.authority_followers import FOLLOWED, WANTED, follow_servers
+from kajitori.app.certificates.ca_followers import FOLLOWED, WANTED, follow_servers
 from kajitori.app.host.processes import RENEW_NOW
 from kajitori.app.state.layout import Layout
 from kajitori.client.cache import Cache
