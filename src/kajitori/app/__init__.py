@@ -1,6 +1,5 @@
-"""Composition root: configuration, wiring, supervised processes.
+"""The composition root: commands, configuration and supervised processes.
 
-`main` hands the commands their implementations, such as `up`, `down`, `status` and `doctor`. `supervisor/` keeps the
-processes running; each is one of the parts `apiserver`, `controllers`, `node`, `simulator`, `etcd` and `switch`.
-`record` remembers the options of a cluster, `layout` names the files of its data directory.
+`main` connects the command line to `commands/`. `supervisor/` keeps the processes in `components/` running, and
+`wiring/` connects them. `state/` describes the data directory, and `host/` the machine.
 """

@@ -63,12 +63,12 @@ class Kajitori:
         restore(data_dir, archive, force=force, yes=yes)
 
     def node_add(self, data_dir: Path) -> None:
-        from kajitori.app.nodes.changes import add_node
+        from kajitori.app.commands.nodes import add_node
 
         add_node(data_dir)
 
     def node_remove(self, data_dir: Path, name: str, *, force: bool) -> None:
-        from kajitori.app.nodes.changes import remove_node
+        from kajitori.app.commands.nodes import remove_node
 
         remove_node(data_dir, name, force=force)
 

@@ -18,7 +18,7 @@ NOW_S = 1_800_000_000.0
 
 @pytest.fixture(autouse=True)
 def lan(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in ("addresses", "prepare"):
+    for module in ("state.addresses", "wiring.prepare"):
         monkeypatch.setattr(f"kajitori.app.{module}.outside_addresses", lambda: ("192.0.2.7",))
 
 

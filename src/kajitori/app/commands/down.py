@@ -40,7 +40,7 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
         leave(layout, record, force=force)
     leaves = purge and bool(record.joined_as)
     if leaves and is_running(layout):
-        from kajitori.app.nodes.leaving import drain_itself
+        from kajitori.app.nodes.self_removal import drain_itself
 
         drain_itself(layout, record)
     stop_supervisor(layout, record)
@@ -52,7 +52,7 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
         # A failure on the host must not leave keys on the disk. The record is kept for another attempt.
         failure = _stop_nodes(layout, record, nodes, purge=purge) if nodes else ""
         if leaves:
-            from kajitori.app.nodes.leaving import delete_itself
+            from kajitori.app.nodes.self_removal import delete_itself
 
             delete_itself(layout, record)
         left = data_dir.remove(layout, keep_record=bool(failure), keep_volumes=keep_volumes) if purge else []
@@ -119,7 +119,7 @@ def stop_supervisor(layout: Layout, record: ClusterRecord) -> None:
 def _stop_nodes(layout: Layout, record: ClusterRecord, nodes: list[str], *, purge: bool) -> str:
     """Stop all nodes, even if one fails. Returns the errors in one line, empty when all are stopped."""
     # Imported here, because a control plane without nodes needs nothing of this.
-    from kajitori.app.nodes.removal import remove_network, stop_node
+    from kajitori.app.nodes.teardown import remove_network, stop_node
     from kajitori.network.netns_mounts import tidy_netns_mounts
 
     async def stop() -> list[BaseException]:

@@ -43,7 +43,7 @@ def up(options: UpOptions) -> None:
 
         record = at_present_address(layout, record)
     if before is not None and is_running(layout) and record.node_numbers != before.node_numbers:
-        from kajitori.app.nodes.changes import change_nodes
+        from kajitori.app.commands.nodes import change_nodes
 
         change_nodes(layout, before, record)
         return
@@ -249,7 +249,7 @@ def refuse_unfit_host(layout: Layout, record: ClusterRecord) -> None:
 def _halt_dropped(layout: Layout, record: ClusterRecord) -> None:
     """Stop the containers that a killed cluster left on nodes that are no longer wanted. Their data is kept."""
     if dropped := sorted(set(layout.node_folders()) - set(record.node_names)):
-        from kajitori.app.nodes.removal import stop_node
+        from kajitori.app.nodes.teardown import stop_node
 
         async def stop() -> None:
             await asyncio.gather(*(stop_node(layout, record, name, purge=False) for name in dropped))

@@ -13,7 +13,7 @@ from kajitori.app.components.controllers_configz import GROUP, in_force
 from kajitori.app.components.role_label import label_own_node
 from kajitori.app.components.scheduling import Scheduling
 from kajitori.app.host.readiness import notify_ready
-from kajitori.app.nodes.departed import forget_departed
+from kajitori.app.nodes.deregistration import forget_departed
 from kajitori.app.settings.component import tell_what_has_no_effect
 from kajitori.app.settings.controllers import ControllersSettings, read_settings
 from kajitori.app.state.cluster_network import cluster_network

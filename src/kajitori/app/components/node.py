@@ -15,9 +15,9 @@ from kajitori.app.components.network_condition import NetworkCondition
 from kajitori.app.host.readiness import notify_ready
 from kajitori.app.image.distribution import take_over_images
 from kajitori.app.nodes.configurations import gateway_config, ingress_config, kubelet_config, pod_network_config
-from kajitori.app.nodes.dismissal import Dismissed, leave, watch_for_dismissal
-from kajitori.app.nodes.namesakes import refuse_namesake
+from kajitori.app.nodes.name_conflict import refuse_namesake
 from kajitori.app.nodes.proxy_ports import serve_figures, serve_health
+from kajitori.app.nodes.removal_request import Dismissed, leave, watch_for_dismissal
 from kajitori.app.settings.kubelet import read_settings
 from kajitori.app.settings.proxy import read_settings as read_proxy_settings
 from kajitori.app.settings.secure_defaults import kubelet_settings_file

@@ -7,7 +7,7 @@ from kajitori.api.errors import NotFound
 from kajitori.api.machines import AGREED, ASKED, MACHINE_IP, REMOVED
 from kajitori.api.meta import Object, annotations_of, condition_is, name_of
 from kajitori.app.etcd.member_removal import forget
-from kajitori.app.nodes.departed import forget_server, let_go
+from kajitori.app.nodes.deregistration import forget_server, let_go
 from kajitori.app.nodes.drain import drain_node
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord

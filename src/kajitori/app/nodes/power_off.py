@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 from kajitori.app.nodes.configurations import kubelet_config
-from kajitori.app.nodes.removal import stop_node
+from kajitori.app.nodes.teardown import stop_node
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import require_record
 from kajitori.kit.clock import SystemClock

@@ -19,10 +19,25 @@ from kajitori.app.state.record import require_record, write_record
 from kajitori.app.wiring.prepare import NODE_PARTS, forget_authorities
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, WatchEventType
+from kajitori.kit.clock import Clock
+
+RESPONSE_LIMIT_S, POLL_S = 15.0, 0.2
 
 
 class Dismissed(Exception):
     """The node has been removed from its cluster."""
+
+
+async def request_removal(client: Client, name: str, clock: Clock) -> bool:
+    """Ask the machine of a node to leave; returns whether it has agreed in time."""
+    node: Object = await client.patch(NODE, name, {"metadata": {"annotations": {REMOVED: ASKED}}})
+    until_s = clock.monotonic() + RESPONSE_LIMIT_S
+    while annotations_of(node).get(REMOVED) != AGREED:
+        if clock.monotonic() >= until_s:
+            return False
+        await clock.sleep(POLL_S)
+        node = await client.get(NODE, name)
+    return True
 
 
 async def watch_for_dismissal(cache: Cache, node: str) -> None:

@@ -6,7 +6,7 @@ from kajitori.api.coordination import LEASE
 from kajitori.api.core import NODE, POD
 from kajitori.api.machines import MACHINE_IP
 from kajitori.api.meta import name_of
-from kajitori.app.nodes.departed import departed, forget_departed, forget_server
+from kajitori.app.nodes.deregistration import departed, forget_departed, forget_server
 from kajitori.app.state.record import ClusterRecord
 from kajitori.client.servers import IDENTITY, IDENTITY_LABEL, SELECTOR, SERVER
 from kajitori.testing.cluster import ControlPlane

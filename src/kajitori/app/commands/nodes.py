@@ -11,17 +11,24 @@ from pathlib import Path
 
 import click
 
+from kajitori.api.core import NODE
+from kajitori.api.errors import NotFound
+from kajitori.api.machines import MACHINE_IP
+from kajitori.api.meta import annotations_of, condition_is, name_of
 from kajitori.app.commands.status import ask_api
+from kajitori.app.etcd.member_removal import forget
 from kajitori.app.host.doctor import refuse_missing
 from kajitori.app.host.processes import READ_AGAIN, handles, read_state
-from kajitori.app.nodes.departed import let_go
+from kajitori.app.nodes.deregistration import forget_server, let_go
 from kajitori.app.nodes.drain import drain_node
-from kajitori.app.nodes.removal import remove_node_traces, stop_node
+from kajitori.app.nodes.removal_request import RESPONSE_LIMIT_S, request_removal
+from kajitori.app.nodes.teardown import remove_node_traces, stop_node
 from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.failure import last_words, one_line
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running, supervisor_of
 from kajitori.app.state.record import ClusterRecord, require_record, write_record
+from kajitori.app.wiring.administrator import ask
 from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
@@ -30,6 +37,7 @@ from kajitori.kit.clock import SystemClock, within
 from kajitori.kubelet.runtime.containerd import process_exit
 from kajitori.network.errors import NetworkError
 from kajitori.network.host import prepare_host
+from kajitori.sim.node import NAME_PREFIX
 
 READY_LIMIT_S, READY_LOOK_S = 120.0, 0.2
 STOP_LIMIT_S = 30.0
@@ -48,9 +56,7 @@ def remove_node(data_dir: Path, name: str, *, force: bool) -> None:
     if name == record.joined_as:
         raise CommandError(f"{name} is this machine itself: it leaves its cluster with `kajitori down --purge`")
     if name not in record.node_names:
-        from kajitori.app.nodes.far_nodes import remove_far_node
-
-        remove_far_node(layout, record, name, force=force)
+        _remove_remote(layout, record, name, force=force)
         return
     change_nodes(layout, record, record.without_node(name), force=force)
 
@@ -167,3 +173,37 @@ async def _end(layout: Layout, record: ClusterRecord, name: str, pid: int | None
         await let_go(client, name)
     finally:
         await client.close()
+
+
+def _remove_remote(layout: Layout, record: ClusterRecord, name: str, *, force: bool) -> None:
+    """Remove a node that is not of this machine. Raises CommandError."""
+    if not record.control_plane:
+        raise CommandError("this machine is no server of its cluster: run this on one that is")
+    if name.startswith(NAME_PREFIX):
+        raise CommandError(f"{name} is simulated: change the number of such nodes with `kajitori up --simulated-nodes`")
+    try:
+        node = ask(layout, lambda client: client.get(NODE, name))
+    except NotFound as error:
+        if forget(layout, record, name, force=force):
+            return
+        nodes = ask(layout, lambda client: client.list(NODE)).items
+        raise CommandError(f"there is no node {name}: there are {', '.join(map(name_of, nodes)) or 'none'}") from error
+    is_alive = condition_is(node, "Ready")
+    if is_alive and not force:
+        is_alive = drain_node(layout, name)
+    was_server = forget(layout, record, name, force=force)
+    leaves = is_alive and MACHINE_IP in annotations_of(node)
+    if leaves:
+        click.echo(f"asking the machine of {name} to stop (up to {RESPONSE_LIMIT_S:.0f} s)", err=True)
+    agreed = leaves and ask(layout, lambda client: request_removal(client, name, SystemClock()))
+    ask(layout, lambda client: let_go(client, name))
+    if not agreed and (was_server or not is_alive):
+        ask(layout, lambda client: forget_server(client, node))
+    click.echo(f"{name} removed", err=True)
+    if MACHINE_IP not in annotations_of(node):
+        click.echo("its agent is another kubelet: end that on its machine, or it is a node again", err=True)
+    elif not agreed:
+        click.echo(
+            "its machine did not answer: should it come back, run `kajitori down --purge` there, or it is a node again",
+            err=True,
+        )

@@ -10,8 +10,8 @@ from kajitori.api.core import NODE, POD
 from kajitori.api.errors import NotFound, StatusError, TooManyRequests
 from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, namespace_of
 from kajitori.api.pods import MIRROR, is_terminal
-from kajitori.app.nodes.departed import let_go
-from kajitori.app.nodes.namesakes import is_elsewhere
+from kajitori.app.nodes.deregistration import let_go
+from kajitori.app.nodes.name_conflict import is_elsewhere
 from kajitori.app.state.known_servers import CERTIFIED, read_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
