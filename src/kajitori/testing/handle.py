@@ -149,8 +149,8 @@ class Cluster:
         return [_event_line(event) for event in found]
 
     def disturb(self, *rules: Mapping[str, Any], seed: int = 0) -> Fault:
-        """Replace the fault rules for clients (`app/test_cluster/fault_rules.py`); without any, the faults end. The result
-        says how often they have fired."""
+        """Replace the fault rules for clients (`app/test_cluster/fault_rules.py`); without any, the faults end.
+        The result says how often they have fired."""
         ids = self.client.request("PUT", "/kajitori/faults", {"rules": rules, "seed": seed})["ids"]
         self.faults.append(Fault(self.client, rules, ids))
         return self.faults[-1]

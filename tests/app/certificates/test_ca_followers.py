@@ -9,7 +9,7 @@ from typing import cast
 import pytest
 
 from kajitori.api.meta import Object
-from kajitori.app.certificates import authority_followers
+from kajitori.app.certificates import ca_followers
 from kajitori.app.certificates.ca_followers import FOLLOWED, WANTED, follow_servers
 from kajitori.app.host.processes import RENEW_NOW
 from kajitori.app.state.layout import Layout
@@ -38,8 +38,8 @@ def test_the_supervisor_is_told_until_this_machine_has_said_that_it_follows(
 ) -> None:
     """Also if it has the wanted authorities already: it may have led an attempt that was interrupted."""
     told: list[tuple[int, int]] = []
-    monkeypatch.setattr(authority_followers, "supervisor_of", lambda _: 7)
-    monkeypatch.setattr(authority_followers, "handles", lambda *_: True)
+    monkeypatch.setattr(ca_followers, "supervisor_of", lambda _: 7)
+    monkeypatch.setattr(ca_followers, "handles", lambda *_: True)
     monkeypatch.setattr(os, "kill", lambda *call: told.append(call))
     node = OneNode()
 

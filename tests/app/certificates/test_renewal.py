@@ -7,7 +7,7 @@ import pytest
 from cryptography import x509
 
 from kajitori.apiserver.authn.rotation import Rotation
-from kajitori.app.certificates import authority_transfer
+from kajitori.app.certificates import ca_transfer
 from kajitori.app.certificates.inventory import Certificate, certificates_of
 from kajitori.app.certificates.renewal import renew
 from kajitori.app.state.known_servers import write_servers
@@ -25,7 +25,7 @@ DAY_S = 86_400.0
 @pytest.fixture(autouse=True)
 def alone(monkeypatch: pytest.MonkeyPatch) -> None:
     """No API server runs that could be asked for the authorities of others."""
-    monkeypatch.setattr(authority_transfer, "_asked", lambda layout, ask: False)
+    monkeypatch.setattr(ca_transfer, "_asked", lambda layout, ask: False)
 
 
 @pytest.mark.parametrize("record", [ClusterRecord(nodes=2), ClusterRecord(nodes=0, store=ETCD, administrators="x")])
@@ -89,7 +89,7 @@ def test_a_machine_that_moved_starts_its_parts_again_though_its_first_renewal_fa
         raise CommandError("the cluster cannot be asked")
 
     with monkeypatch.context() as offline, pytest.raises(CommandError):
-        offline.setattr(authority_transfer, "follow", fail)
+        offline.setattr(ca_transfer, "follow", fail)
         renew(layout, require_record(layout), NOW_S)
     assert renew(layout, require_record(layout), NOW_S).restart == ("etcd", "apiserver", "second")
     assert require_record(layout).machine_ip == "127.0.0.1"
@@ -105,7 +105,7 @@ def test_parts_take_up_new_files_of_a_renewal_that_failed(tmp_path: Path, monkey
         renew_files()
         raise CommandError("etcd has not started again")
 
-    monkeypatch.setattr(authority_transfer, "follow", fail)
+    monkeypatch.setattr(ca_transfer, "follow", fail)
     found = renew(layout, record, NOW_S)
     assert (found.restart, found.due_s) == (("controllers",), NOW_S)
     with pytest.raises(CommandError, match="etcd has not started again"):
@@ -116,7 +116,7 @@ def test_a_server_that_could_not_ask_the_others_looks_again_soon(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Another one may wait for it to follow a change of the authorities."""
-    monkeypatch.setattr(authority_transfer, "_asked", lambda *_: None)
+    monkeypatch.setattr(ca_transfer, "_asked", lambda *_: None)
     layout, record = Layout(tmp_path), ClusterRecord(nodes=1, store=ETCD)
     prepare(layout, record, NOW_S)
     assert renew(layout, record, NOW_S).due_s == NOW_S

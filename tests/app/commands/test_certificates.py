@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app.certificates import report
+from kajitori.app.commands import certificates as report
 from kajitori.app.commands.certificates import show_certificates
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record

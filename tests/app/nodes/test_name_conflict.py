@@ -15,7 +15,7 @@ from kajitori.api.meta import Object
 from kajitori.api.times import micro_timestamp
 from kajitori.app.etcd import cluster
 from kajitori.app.etcd.membership import Namesake, _remove_dead, leaving_member
-from kajitori.app.nodes import leaving, namesakes
+from kajitori.app.nodes import name_conflict, self_removal
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
@@ -30,7 +30,7 @@ RECORD = ClusterRecord(joined_as="web-2", machine_ip="192.0.2.7")
 @pytest.fixture(autouse=True)
 def here(monkeypatch: pytest.MonkeyPatch) -> None:
     """This machine's ids."""
-    monkeypatch.setattr(namesakes, "read_machine", lambda _: SimpleNamespace(machine_id="m", system_uuid="board"))
+    monkeypatch.setattr(name_conflict, "read_machine", lambda _: SimpleNamespace(machine_id="m", system_uuid="board"))
 
 
 def _node(machine: str, board: str) -> Object:
@@ -45,16 +45,16 @@ def _lease(renewed_s: float) -> Object:
 
 
 def test_a_clone_is_another_machine() -> None:
-    assert not namesakes.is_elsewhere(_node("m", "board"), "192.0.2.7")
-    assert not namesakes.is_elsewhere({"metadata": {"name": "web-2"}}, "192.0.2.7")
-    assert namesakes.is_elsewhere(_node("m", "the clone's"), "192.0.2.7")
+    assert not name_conflict.is_elsewhere(_node("m", "board"), "192.0.2.7")
+    assert not name_conflict.is_elsewhere({"metadata": {"name": "web-2"}}, "192.0.2.7")
+    assert name_conflict.is_elsewhere(_node("m", "the clone's"), "192.0.2.7")
 
 
 def test_a_clone_on_a_board_without_an_id_has_another_address() -> None:
     original = _node("m", "board")
     original["metadata"]["annotations"] = {MACHINE_IP: "192.0.2.7,2001:db8::7"}
-    assert not namesakes.is_elsewhere(original, "192.0.2.7")
-    assert namesakes.is_elsewhere(original, "192.0.2.8")
+    assert not name_conflict.is_elsewhere(original, "192.0.2.7")
+    assert name_conflict.is_elsewhere(original, "192.0.2.8")
 
 
 def test_a_node_does_not_start_while_another_living_machine_is_it() -> None:
@@ -63,7 +63,9 @@ def test_a_node_does_not_start_while_another_living_machine_is_it() -> None:
         async with ControlPlane(clock) as plane:
 
             async def started(*, renews: bool) -> None:
-                starting = asyncio.ensure_future(namesakes.refuse_namesake(plane.client, "web-2", "192.0.2.7", clock))
+                starting = asyncio.ensure_future(
+                    name_conflict.refuse_namesake(plane.client, "web-2", "192.0.2.7", clock)
+                )
                 await clock.advance(10)
                 if renews:
                     spec = {"renewTime": micro_timestamp(clock.now())}
@@ -93,10 +95,10 @@ def test_a_purge_deletes_only_the_node_of_this_machine(
             assert bool((await plane.client.list(NODE)).items) is stays
         return ""
 
-    monkeypatch.setattr(leaving, "_at_a_server", at_a_server)
+    monkeypatch.setattr(self_removal, "_at_a_server", at_a_server)
     layout = Layout(tmp_path)
     layout.kubeconfig.write_text("")
-    leaving.delete_itself(layout, RECORD)
+    self_removal.delete_itself(layout, RECORD)
 
 
 def _member(name: str, host: str) -> Member:

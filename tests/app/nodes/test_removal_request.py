@@ -7,7 +7,7 @@ import pytest
 
 from kajitori.api.core import NODE
 from kajitori.api.machines import AGREED, REMOVED
-from kajitori.app.nodes import dismissal
+from kajitori.app.nodes import removal_request
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, require_record, write_record
 from kajitori.app.wiring.prepare import prepare
@@ -20,12 +20,12 @@ def test_a_removed_server_does_not_come_back_by_itself(tmp_path: Path, monkeypat
     layout = Layout(tmp_path)
     write_record(layout, ClusterRecord(joined_as="second", machine_ip="192.0.2.7", store="etcd"))
     prepare(layout, require_record(layout), 1_800_000_000.0)
-    monkeypatch.setattr(dismissal, "_stop_everything", lambda _: None)
+    monkeypatch.setattr(removal_request, "_stop_everything", lambda _: None)
 
     async def main() -> None:
         async with ControlPlane() as plane:
             await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "second"}})
-            await dismissal.leave(layout, plane.client, "second")
+            await removal_request.leave(layout, plane.client, "second")
             node = await plane.client.get(NODE, "second")
             assert node["metadata"]["annotations"][REMOVED] == AGREED
 

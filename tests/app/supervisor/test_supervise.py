@@ -13,7 +13,7 @@ import pytest
 from kajitori.app.host.processes import Part, parts_of
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
-from kajitori.app.supervisor import certificate_upkeep, supervise
+from kajitori.app.supervisor import renewal_schedule, supervise
 from kajitori.app.supervisor.progress import PipeReporter
 from kajitori.app.supervisor.supervise import Patience, Supervisor
 from kajitori.kit.backoff import Backoff
@@ -120,7 +120,7 @@ signal.pause()
 def test_a_part_with_new_certificates_starts_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario() -> None:
         harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": READY})
-        monkeypatch.setattr(certificate_upkeep, "renewal_command", lambda layout: [sys.executable, "-c", RENEWS_B])
+        monkeypatch.setattr(renewal_schedule, "renewal_command", lambda layout: [sys.executable, "-c", RENEWS_B])
         monkeypatch.setattr(supervise, "BETWEEN_PARTS_S", 0.0)
         running = asyncio.ensure_future(harness.supervisor.run())
         await harness.reports("done")

@@ -1,7 +1,7 @@
 """`kajitori certificates rotate-authority` replaces the cluster's authorities and the key of service account tokens.
 
 Each step (`apiserver/authn/rotation.py`) changes files of this machine, which its parts take up. All other machines
-follow (`authority_followers.py`), and the next step waits for them. After an interruption the command goes on where it
+follow (`ca_followers.py`), and the next step waits for them. After an interruption the command goes on where it
 was.
 """
 

@@ -1,4 +1,4 @@
-"""`python -m kajitori.app.test_cluster FOLDER` is the nursery (`nursery.py`)."""
+"""`python -m kajitori.app.test_cluster FOLDER` is the nursery (`fork_server.py`)."""
 
 import gc
 

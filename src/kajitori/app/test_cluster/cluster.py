@@ -17,8 +17,8 @@ from kajitori.apiserver.authn.pki_files import Pki, ensure
 from kajitori.apiserver.http.tls import KeyPair, ServingTls, TlsSettings
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.server import ApiServer
-from kajitori.app.record import MASTERS
 from kajitori.app.settings.apiserver import read_settings
+from kajitori.app.state.record import MASTERS
 from kajitori.app.test_cluster.faults import Faults
 from kajitori.app.test_cluster.kubelets import SimulatedKubelets
 from kajitori.app.test_cluster.requests import UNDISTURBED_KUBECONFIG

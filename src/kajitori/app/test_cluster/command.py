@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from kajitori.app.readiness import end_with_parent
+from kajitori.app.host.readiness import end_with_parent
 from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
 from kajitori.app.test_cluster.environment import KUBECONFIG, environment_for
 from kajitori.app.test_cluster.server_flags import for_test_cluster

@@ -25,8 +25,8 @@ from typing import Any
 
 import uvloop
 
-from kajitori.app.failure import one_line
-from kajitori.app.readiness import end_with_parent
+from kajitori.app.host.readiness import end_with_parent
+from kajitori.app.state.failure import one_line
 from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
 from kajitori.app.test_cluster.environment import KUBECONFIG
 from kajitori.kit import log

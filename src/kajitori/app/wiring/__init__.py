@@ -1,1 +1,1 @@
-"""What connects the components of a cluster: credentials, API clients, ports, leader election and version checks."""
+"""Connects the components of a cluster: credentials, API clients, ports, leader election and version checks."""
