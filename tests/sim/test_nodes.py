@@ -9,9 +9,11 @@ import pytest
 
 from kajitori.api.coordination import LEASE
 from kajitori.api.core import CONFIG_MAP, EVENT, NODE, POD, SERVICE_ACCOUNT
+from kajitori.api.dynamic_resources import RESOURCE_CLAIM
 from kajitori.api.errors import Forbidden, NotFound
 from kajitori.api.meta import Object, condition_is, condition_of, name_of
 from kajitori.api.resource import Resource
+from kajitori.api.resource_claims import as_consumer
 from kajitori.api.times import parse_timestamp
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
@@ -244,5 +246,23 @@ def test_a_readiness_gate_keeps_a_pod_unready_until_somebody_opens_it() -> None:
             await plane.settle()
             ready = condition_of(await plane.client.get(POD, "web", "default"), "Ready")
             assert ready is not None and ready["status"] == "True" and "reason" not in ready
+
+    asyncio.run(scenario())
+
+
+def test_a_pod_starts_only_when_its_claim_is_allocated_and_reserved() -> None:
+    async def scenario() -> None:
+        async with ControlPlane() as plane, simulated(plane, 1):
+            claims = [{"name": "gpu", "resourceClaimName": "gpu"}]
+            pod = await plane.client.create(POD, bound_pod("p", "simulated-1", resourceClaims=claims))
+            await plane.virtual.advance(20)
+            assert await phase_of(plane, "p") == "Pending"
+            await plane.client.create(RESOURCE_CLAIM, {"metadata": {"name": "gpu"}, "spec": {}}, "default")
+            await plane.virtual.advance(20)
+            assert await phase_of(plane, "p") == "Pending"
+            status = {"allocation": {"devices": {}}, "reservedFor": [as_consumer(pod)]}
+            await plane.client.patch(RESOURCE_CLAIM, "gpu", {"status": status}, "default", subresource="status")
+            await plane.virtual.advance(20)
+            assert await phase_of(plane, "p") == "Running"
 
     asyncio.run(scenario())

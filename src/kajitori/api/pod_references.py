@@ -56,6 +56,8 @@ def targets_of_pod(pod: Object) -> Iterator[Target]:
     for field in ("initContainers", "containers", "ephemeralContainers"):
         for container in spec.get(field) or ():
             yield from _targets_of_container(container, namespace)
+    if extended := (pod.get("status") or {}).get("extendedResourceClaimStatus"):
+        yield "resourceclaims", namespace, extended["resourceClaimName"]
     made = {status["name"]: status.get("resourceClaimName") for status in _claim_statuses(pod)}
     for claim in spec.get("resourceClaims") or ():
         if name := claim.get("resourceClaimName") or made.get(claim["name"]):

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from kajitori.api.meta import Object, condition_of, is_deleting
 from kajitori.api.pods import TERMINAL, ContainerKind, is_sidecar, is_terminal
+from kajitori.api.resource_claims import FAILED_PREPARE
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.client.events import NORMAL, WARNING
 from kajitori.sim.behaviour import DEFAULT, Behaviour
@@ -116,9 +117,11 @@ def _advance(
 ) -> None:
     """Volumes come first, then the init containers in their order, then all others."""
     has_begun = any(each.status.get("containerID") or "running" in each.state for each in (*inits, *mains))
-    may_start = has_begun or (turn.is_due(began_s + turn.behaviour.starts_s) and not turn.missing.volume)
+    may_start = has_begun or (turn.is_due(began_s + turn.behaviour.starts_s) and not turn.missing.blocks_sandbox)
     if not has_begun and turn.missing.volume:
         turn.events.append(Event(WARNING, "FailedMount", turn.missing.volume))
+    elif not has_begun and turn.missing.devices:
+        turn.events.append(Event(WARNING, FAILED_PREPARE, turn.missing.devices))
     is_initialized = any(each.status.get("containerID") for each in mains)
     for each in (*inits, *mains, *extras):
         if may_start:
@@ -156,7 +159,7 @@ def _conditions(
     if containers is true and (gate := closed_gate(pod)):
         message = f'corresponding condition of pod readiness gate "{gate}" does not exist.'
         ready = (False, "ReadinessGatesNotReady", message)
-    has_sandbox = phase == "Running" or (phase == "Pending" and not around.missing.volume)
+    has_sandbox = phase == "Running" or (phase == "Pending" and not around.missing.blocks_sandbox)
     found = {
         "PodReadyToStartContainers": (has_sandbox, "", ""),
         "Initialized": initialized,

@@ -27,6 +27,12 @@ class Missing(NamedTuple):
 
     volume: str = ""
     environment: Mapping[str, str] = {}
+    devices: str = ""
+    """Why the pod's ResourceClaims cannot be prepared."""
+
+    @property
+    def blocks_sandbox(self) -> bool:
+        return bool(self.volume or self.devices)
 
 
 NOTHING = Missing()

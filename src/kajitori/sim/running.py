@@ -6,10 +6,12 @@ from kajitori.api.core import CONFIG_MAP, NODE, POD, SECRET
 from kajitori.api.errors import NotFound
 from kajitori.api.meta import Object, ObjectKey, condition_is, is_deleting, key_of, name_of, namespace_of, uid_of
 from kajitori.api.pods import TERMINAL, is_ready, is_terminal, node_name, phase
+from kajitori.api.resource_claims import ClaimProblem, failed_prepare_message
 from kajitori.api.times import timestamp
 from kajitori.client.cache import Cache
 from kajitori.client.events import NORMAL
 from kajitori.client.interface import Client, PatchType, WatchEventType
+from kajitori.client.resource_claims import fetch_claims
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.kit.workqueue import WorkQueue
@@ -141,7 +143,13 @@ class SimulatedPods:
         for each in references.references_of(pod):
             if (each.kind, each.name) not in found:
                 found[each.kind, each.name] = await self._get(each, namespace_of(pod))
-        return references.missing(pod, found) if found else references.NOTHING
+        missing = references.missing(pod, found) if found else references.NOTHING
+        try:
+            if phase(pod) != "Running":
+                await fetch_claims(self._client, pod)
+        except ClaimProblem as problem:
+            return missing._replace(devices=failed_prepare_message(problem))
+        return missing
 
     async def _get(self, reference: references.Reference, namespace: str) -> Object | None:
         try:

@@ -12,7 +12,15 @@ from kajitori.api.errors import Conflict, NotFound, StatusError
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.node import RUNTIME_CLASS
 from kajitori.api.quantity import value
+from kajitori.api.resource_claims import (
+    FAILED_PREPARE,
+    ClaimProblem,
+    allocated_devices,
+    allocation_of,
+    failed_prepare_message,
+)
 from kajitori.client.interface import Disconnected
+from kajitori.client.resource_claims import fetch_claims
 from kajitori.kit.clock import within
 from kajitori.kit.mounts import remove_tree
 from kajitori.kubelet.cgroups.driver import end_cgroup, set_cgroup
@@ -168,6 +176,7 @@ class PodActions:
         context = self._context
         for old in self._state.sandboxes[:1]:
             await context.runtime.stop_sandbox(old.id)
+        await self._prepare_devices()
         make_pod_logs(context.config, self._state.pod, idle=True)
         handler, pod, host_dns = await self._runtime_handler(), self._state.pod, context.host_dns()
         try:
@@ -188,6 +197,15 @@ class PodActions:
             context.figures.started_pod_errors.add()
             context.figures.sandbox_errors.add(handler)
             self._tell("Warning", "FailedCreatePodSandBox", f"Failed to create pod sandbox: {error}")
+            raise ActionFailed from None
+
+    async def _prepare_devices(self) -> None:
+        try:
+            for claim in await fetch_claims(self._context.client, self._state.pod):
+                for device in allocated_devices(allocation_of(claim)):
+                    raise ClaimProblem(f"DRA driver {device['driver']} is not registered")
+        except ClaimProblem as problem:
+            self._tell("Warning", FAILED_PREPARE, failed_prepare_message(problem))
             raise ActionFailed from None
 
     async def _user_range(self, handler: str) -> UserRange | None:
