@@ -26,7 +26,7 @@ from kajitori.scheduler.framework import (
     Reserve,
     Unschedulable,
 )
-from kajitori.scheduler.judging import availability
+from kajitori.scheduler.filtering import availability
 from kajitori.scheduler.pod_view import PodView
 
 logger = logging.getLogger("kajitori.scheduler")

@@ -27,11 +27,11 @@ from kajitori.scheduler.framework import (
     Score,
     Scores,
 )
-from kajitori.scheduler.judging import Judge, Refused, Verdict, availability, explain
+from kajitori.scheduler.filtering import Judge, Refused, Verdict, availability, explain
 from kajitori.scheduler.node_table import Mask
 from kajitori.scheduler.plugins import PLUGINS
 from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.room import Room
+from kajitori.scheduler.resource_fit import Room
 
 P = TypeVar("P", bound=Plugin)
 Told = Callable[[str, Scores], None]

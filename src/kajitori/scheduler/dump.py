@@ -6,7 +6,7 @@ from kajitori.api.meta import name_of, uid_of
 from kajitori.scheduler.framework import Cluster
 from kajitori.scheduler.node_table import BASIC_RESOURCES, Column
 from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.view import ClusterView
+from kajitori.scheduler.watches import ClusterView
 
 _LISTED_MAX = 100
 """Entries listed of each mismatch; there should be none at all."""

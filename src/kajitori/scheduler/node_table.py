@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 
 from kajitori.api.meta import Object, ObjectKey, labels_of, name_of
 from kajitori.api.pods import HostPort, amounts
-from kajitori.scheduler.changes import Answer, Answers, ChangeLog, Rows
+from kajitori.scheduler.row_cache import Answer, Answers, ChangeLog, Rows
 from kajitori.scheduler.pod_view import SMALL_CONTAINER, PodView
 
 Mask = NDArray[np.bool_]

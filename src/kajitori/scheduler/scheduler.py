@@ -21,13 +21,13 @@ from kajitori.scheduler.binding import WRITES_AT_ONCE, Binder, Binding, NotPermi
 from kajitori.scheduler.decide import Decision, Profile, Told
 from kajitori.scheduler.dump import dump
 from kajitori.scheduler.extender import Extender, ExtenderSettings, Opinions, consult, review
-from kajitori.scheduler.figures import SchedulerFigures
+from kajitori.scheduler.metrics import SchedulerMetrics
 from kajitori.scheduler.framework import Change, Event, Handle, Remedy, Scores
-from kajitori.scheduler.outcome import SCHEDULER_ERROR, UNSCHEDULABLE, Outcome
+from kajitori.scheduler.reporting import SCHEDULER_ERROR, UNSCHEDULABLE, Outcome
 from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.preemption import less_important_on, proposals
 from kajitori.scheduler.queue import BACKOFF
-from kajitori.scheduler.view import NAME, ClusterView
+from kajitori.scheduler.watches import NAME, ClusterView
 
 logger = logging.getLogger("kajitori.scheduler")
 scores_log = logging.getLogger("kajitori.scheduler.scores")
@@ -68,7 +68,7 @@ class Scheduler:
             for each in self._profiles
         }
         self._bindings: dict[str, Binding] = {}
-        self._figures = SchedulerFigures(clock, self._queue, self._cluster, lambda: len(self._bindings))
+        self._figures = SchedulerMetrics(clock, self._queue, self._cluster, lambda: len(self._bindings))
         self._clock = clock
         self._effort = 0
         """Effort since other tasks on the loop could run."""

@@ -17,7 +17,7 @@ from kajitori.client.interface import Client
 from kajitori.client.leader import LeaderElection, LeadershipLost, LeaseTiming
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Figures
-from kajitori.scheduler.view import NAME
+from kajitori.scheduler.watches import NAME
 
 log = logging.getLogger("kajitori.app")
 

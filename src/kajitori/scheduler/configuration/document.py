@@ -31,7 +31,7 @@ from kajitori.scheduler.plugins import PLUGINS
 from kajitori.scheduler.plugins.binder import DefaultBinder
 from kajitori.scheduler.plugins.sorting import PrioritySort
 from kajitori.scheduler.queue import BACKOFF
-from kajitori.scheduler.view import NAME
+from kajitori.scheduler.watches import NAME
 
 _TOP = (
     "parallelism",

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from kajitori.scheduler.changes import Rows
+from kajitori.scheduler.row_cache import Rows
 from kajitori.scheduler.framework import SCORE_MAX, Cluster, Score, Scores
 from kajitori.scheduler.node_table import BASIC_RESOURCES, Column, Mask, NodeTable
 from kajitori.scheduler.plugins.strategies import (
@@ -17,10 +17,10 @@ from kajitori.scheduler.plugins.strategies import (
     Strategy,
 )
 from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.room import Amounts, RoomFilter
+from kajitori.scheduler.resource_fit import Amounts, ResourceFilter
 
 
-class ResourcesFit(RoomFilter, Score):
+class ResourcesFit(ResourceFilter, Score):
     """Every requested resource must be free; the strategy gives the score.
 
     `ignored` are extended resources, or their domains, that others manage.

@@ -6,7 +6,7 @@ import numpy as np
 
 from kajitori.api.meta import Object, ObjectKey, key_of, labels_of, name_of
 from kajitori.scheduler import claims
-from kajitori.scheduler.changes import Rows
+from kajitori.scheduler.row_cache import Rows
 from kajitori.scheduler.csi import driver_of, handle_of
 from kajitori.scheduler.disks import clash
 from kajitori.scheduler.framework import Change, Cluster, Event, Filter, Unschedulable, first_reasons

@@ -9,7 +9,7 @@ from collections.abc import Hashable, Iterable, Sequence
 
 import numpy as np
 
-from kajitori.scheduler.changes import Rows
+from kajitori.scheduler.row_cache import Rows
 from kajitori.scheduler.framework import Change, Cluster, Event, Filter, passes_now
 from kajitori.scheduler.node_table import Mask, NodeTable
 from kajitori.scheduler.pod_view import PodView
@@ -26,7 +26,7 @@ def _shortage(resource: str) -> str:
     return "Too many pods" if resource == "pods" else f"Insufficient {resource}"
 
 
-class RoomFilter(Filter):
+class ResourceFilter(Filter):
     """Accepts nodes where requested + asked <= allocatable."""
 
     wakes_on = Change.NODE | Change.POD_LEFT
@@ -80,7 +80,7 @@ class RoomFilter(Filter):
 class Room:
     """The free resources for one pod on each node. `allowed` are the nodes that all other filters accept."""
 
-    def __init__(self, filter_: RoomFilter, pod: PodView, allowed: Mask, nodes: NodeTable) -> None:
+    def __init__(self, filter_: ResourceFilter, pod: PodView, allowed: Mask, nodes: NodeTable) -> None:
         self.filter = filter_
         self.allowed = allowed
         self._alone = not pod.claims

@@ -17,7 +17,7 @@ def _doubling(first: float, count: int) -> tuple[float, ...]:
     return tuple(first * 2**exponent for exponent in range(count))
 
 
-class SchedulerFigures:
+class SchedulerMetrics:
     def __init__(self, clock: Clock, queue: SchedulingQueue, cluster: Cluster, binding: Callable[[], int]) -> None:
         """`binding` returns how many pods are on their way to their node."""
         self._clock = clock
