@@ -1,6 +1,6 @@
 """How long a client's writes stand still when the API server that it uses dies.
 
-Three servers and a worker stand in a laboratory of their own on this machine (`tests/e2e/machines.py`). The client
+Three servers and a worker stand in a laboratory of their own on this machine (`harness/machines.py`). The client
 writes on the worker, through the switch there.
 """
 
@@ -17,10 +17,11 @@ from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from bench.cluster import Figure
-from bench.machines import ROOT, SERVERS, several_servers
+from bench.machines import SERVERS, several_servers
+from harness.cluster import ROOT
 
 if TYPE_CHECKING:
-    from machines import Laboratory, Machine
+    from harness.machines import Laboratory, Machine
 
 WATCHED_S, SETTLED_S = 12.0, 4.0
 READY_S = 120
@@ -107,7 +108,7 @@ def _used(worker: "Machine") -> str:
 
 def _settle(lab: "Laboratory") -> None:
     """Wait until all servers are ready, and the clients have had time to settle."""
-    from real_cluster import eventually
+    from harness.cluster import eventually
 
     def ready(name: str) -> bool:
         ask = ("--server", "https://127.0.0.1:6443", "get", "--raw", "/readyz")

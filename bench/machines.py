@@ -1,26 +1,19 @@
 """A cluster whose API server runs on several machines. All of them stand on this one, in a laboratory of their own
-(`tests/e2e/machines.py`)."""
+(`harness/machines.py`)."""
 
-import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from machines import Laboratory
+from harness.machines import Laboratory, laboratory
 
-ROOT = Path(__file__).parents[1]
 SERVERS = ("a1", "a2", "a3")
 
 
 @contextmanager
-def several_servers(workers: int = 0) -> Iterator["Laboratory"]:
+def several_servers(workers: int = 0) -> Iterator[Laboratory]:
     """The laboratory. Its machines a1, a2 and a3 are servers, and those that follow are workers."""
-    sys.path.append(str(ROOT / "tests" / "e2e"))
-    from machines import laboratory
-
     count = len(SERVERS) + workers
     with tempfile.TemporaryDirectory(prefix="kajitori-bench-") as folder, laboratory(Path(folder), a=count) as lab:
         first, *others = lab.machines.values()

@@ -19,11 +19,12 @@ from typing import TYPE_CHECKING
 
 from bench.cluster import administrator_token
 from bench.control_planes import STARTED_MAX_S, TOKEN, server_options
-from bench.machines import ROOT, several_servers
+from bench.machines import several_servers
 from bench.servers_client import Side
+from harness.cluster import ROOT
 
 if TYPE_CHECKING:
-    from machines import Machine
+    from harness.machines import Machine
 
 UPSTREAM_PORT = 6500
 _PKI = "/var/lib/kajitori/pki"
@@ -103,7 +104,7 @@ def _options(machine: "Machine", folder: Path, rights: Mapping[str, object]) -> 
 
 
 def _wait_until_ready(machine: "Machine", process: "subprocess.Popen[bytes]", folder: Path) -> None:
-    from real_cluster import eventually
+    from harness.cluster import eventually
 
     def ready() -> bool:
         if process.poll() is not None:

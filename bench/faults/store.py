@@ -14,17 +14,14 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-ROOT = Path(__file__).parents[2]
-sys.path.insert(0, str(ROOT / "tests" / "e2e"))
-
-from machines import Laboratory, Machine  # noqa: E402
-
-from bench.faults.history import Outcome, Read, Seen, Write, faults  # noqa: E402
-from kajitori.app.etcd.process import SETTINGS  # noqa: E402
-from kajitori.kit.clock import SystemClock  # noqa: E402
-from kajitori.storage.etcd import EtcdStorage  # noqa: E402
-from kajitori.storage.etcd_channel import EtcdAddress  # noqa: E402
-from kajitori.storage.interface import (  # noqa: E402
+from bench.faults.history import Outcome, Read, Seen, Write, faults
+from harness.cluster import ROOT
+from harness.machines import Laboratory, Machine
+from kajitori.app.etcd.process import SETTINGS
+from kajitori.kit.clock import SystemClock
+from kajitori.storage.etcd import EtcdStorage
+from kajitori.storage.etcd_channel import EtcdAddress
+from kajitori.storage.interface import (
     ABSENT,
     Change,
     Conflict,

@@ -6,9 +6,9 @@ from typing import Any
 
 import orjson
 import pytest
-from world import World, within
 
 from kajitori.apiserver.rest.copies import Copies
+from tests.support.apiserver.world import World, within
 
 _HOME = "/api/v1/namespaces/other"
 _PODS = f"{_HOME}/pods"

@@ -7,11 +7,11 @@ from typing import Any, cast
 
 import orjson
 import pytest
-from world import World, within
 
 from kajitori.apiserver.admission.plugin import Chain
 from kajitori.apiserver.requests.types import Response
 from kajitori.apiserver.rest.copies import Copies
+from tests.support.apiserver.world import World, within
 
 Body = dict[str, Any]
 Change = Callable[[World], Awaitable[None]]

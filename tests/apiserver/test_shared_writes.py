@@ -5,11 +5,11 @@ from typing import Any
 
 import orjson
 import pytest
-from world import World, within
 
 from kajitori.api import core
 from kajitori.apiserver.watch_cache.entry import Entry
 from kajitori.storage.interface import Put
+from tests.support.apiserver.world import World, within
 
 _PODS = "/api/v1/namespaces/other/pods"
 _POD = {

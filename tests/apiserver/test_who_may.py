@@ -14,14 +14,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-import new_objects
 import orjson
 import pytest
-from world import DAY_S, World, binding, within, world
 
 from kajitori.api import core
 from kajitori.apiserver.authn.service_accounts import LEEWAY_S
 from kajitori.apiserver.requests.types import Query, Request, Response
+from tests.support.apiserver import new_objects
+from tests.support.apiserver.world import DAY_S, World, binding, within, world
 
 TABLE = Path(__file__).with_name("who_may.txt")
 

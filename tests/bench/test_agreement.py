@@ -1,6 +1,7 @@
 """The table of agreement, from the output of the comparing program to the page."""
 
 import pytest
+
 from bench.agreement import Agreement, table, with_table
 
 PRINTED = """   | 3 | Pod: x | object | 201 | object

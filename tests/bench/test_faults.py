@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+
 from bench.faults.laws import REQUESTS_PER_MINUTE_MAX, Laws
 from bench.faults.users import PLAY
-
 from kajitori.api.batch import JOB
 from kajitori.testing.cluster import ControlPlane
 from kajitori.testing.faults import Asked

@@ -6,12 +6,12 @@ import random
 import time
 
 import pytest
+
 from bench.fuzz.__main__ import fuzz, resident_mb
 from bench.fuzz.asking import Asked, Asker
 from bench.fuzz.documents import MARK
 from bench.fuzz.judging import Judge
 from bench.fuzz.served import Answer
-
 from kajitori.api.registry import Registry
 
 ASKED = Asked(b"GET /api/v1/pods HTTP/1.1\r\n\r\n", "stranger", "GET", "/api/v1/pods", False)

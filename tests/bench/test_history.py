@@ -1,6 +1,7 @@
 """The check of histories finds what a store must not do."""
 
 import pytest
+
 from bench.faults.history import Outcome, Read, Seen, Write, faults
 
 DONE, REFUSED, UNSURE = Outcome.DONE, Outcome.REFUSED, Outcome.UNSURE

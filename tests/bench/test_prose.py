@@ -1,6 +1,7 @@
 """The check for sentences that lack a subject."""
 
 import pytest
+
 from checks.prose import faults_in, texts_of
 
 

@@ -2,7 +2,7 @@
 
 import asyncio
 import ssl
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
 
@@ -17,51 +17,7 @@ from kajitori.client.interface import Disconnected, PatchType, WatchEventType
 from kajitori.client.kubeconfig import ClusterAccess, Impersonation
 from kajitori.client.transport import TransportSettings
 from kajitori.kit.clock import SystemClock, VirtualClock
-
-Handler = Callable[["Request", asyncio.StreamWriter], Awaitable[None]]
-
-
-class Request:
-    def __init__(self, line: str, headers: dict[str, str], body: bytes, connection: int) -> None:
-        self.method, self.target, _ = line.split(" ")
-        self.headers = headers
-        self.body = body
-        self.connection = connection
-
-
-class Server:
-    """Answers with the bytes that `handler` writes; records every request and the connection it came on."""
-
-    def __init__(self, handler: Handler) -> None:
-        self.handler = handler
-        self.requests: list[Request] = []
-        self.connections = 0
-        self.writers: list[asyncio.StreamWriter] = []
-
-    async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self.connections += 1
-        number = self.connections
-        self.writers.append(writer)
-        try:
-            while head := await reader.readuntil(b"\r\n\r\n"):
-                line, *rest = head.decode().strip().split("\r\n")
-                headers: dict[str, str] = {}
-                for name, value in (part.split(": ", 1) for part in rest):
-                    headers[name.lower()] = "\n".join(filter(None, (headers.get(name.lower()), value)))
-                body = await reader.readexactly(int(headers.get("content-length", 0)))
-                request = Request(line, headers, body, number)
-                self.requests.append(request)
-                await self.handler(request, writer)
-                await writer.drain()
-        except (asyncio.IncompleteReadError, ConnectionError):
-            pass
-        finally:
-            writer.close()
-
-
-def answer(document: object, status: str = "200 OK") -> bytes:
-    body = orjson.dumps(document)
-    return f"HTTP/1.1 {status}\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body
+from tests.support.client.scripted_server import Handler, Request, Server, answer, replying
 
 
 def chunk(data: bytes) -> bytes:
@@ -69,15 +25,6 @@ def chunk(data: bytes) -> bytes:
 
 
 STREAM = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
-
-
-def replying(*answers: bytes) -> Handler:
-    left = list(answers)
-
-    async def handle(request: Request, writer: asyncio.StreamWriter) -> None:
-        writer.write(left.pop(0) if len(left) > 1 else left[0])
-
-    return handle
 
 
 @asynccontextmanager

@@ -3,7 +3,6 @@
 import asyncio
 
 import pytest
-from tests.client.test_http import Server, answer, replying
 
 from kajitori.api.core import POD
 from kajitori.client.connection import Address
@@ -11,6 +10,7 @@ from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.transport import Transport, TransportSettings
 from kajitori.kit.clock import SystemClock
+from tests.support.client.scripted_server import Server, answer, replying
 
 
 @pytest.mark.parametrize("listens", [True, False])

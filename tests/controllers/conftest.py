@@ -7,7 +7,6 @@ from typing import Any
 
 import orjson
 import pytest
-from rights import Judged
 
 from kajitori.api.core import POD
 from kajitori.api.errors import AlreadyExists, Conflict, NotFound
@@ -20,6 +19,7 @@ from kajitori.controllers.daemonset.placement import node_of
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
 from kajitori.kit.clock import VirtualClock
+from tests.support.controllers.permissions import Judged
 
 GRACEFUL = {"pods"}
 

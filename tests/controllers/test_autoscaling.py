@@ -3,7 +3,6 @@
 from typing import Any
 
 import pytest
-from autoscaled import NOW_S, Adapters, be_the_replicaset, condition, make_autoscaler, make_pod, run, size, start
 
 from kajitori.api.apps import DEPLOYMENT
 from kajitori.api.autoscaling import HORIZONTAL_POD_AUTOSCALER
@@ -19,6 +18,17 @@ from kajitori.controllers.autoscaling.replicas import (
     by_utilization,
     by_value,
     by_value_per_pod,
+)
+from tests.support.controllers.autoscaled import (
+    NOW_S,
+    Adapters,
+    be_the_replicaset,
+    condition,
+    make_autoscaler,
+    make_pod,
+    run,
+    size,
+    start,
 )
 
 

@@ -3,7 +3,8 @@
 from typing import Any
 
 import pytest
-from autoscaled import Adapters, be_the_replicaset, make_autoscaler, run, size, start
+
+from tests.support.controllers.autoscaled import Adapters, be_the_replicaset, make_autoscaler, run, size, start
 
 PER_POD_M = 50
 """A pod's usage at which the autoscaler keeps the size."""

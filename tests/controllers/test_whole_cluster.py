@@ -6,7 +6,6 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 import pytest
-from rights import Judged
 
 from kajitori.api.apps import CONTROLLER_REVISION, DAEMON_SET, DEPLOYMENT, REPLICA_SET, STATEFUL_SET
 from kajitori.api.batch import CRON_JOB, JOB
@@ -29,6 +28,7 @@ from kajitori.controllers.daemonset.placement import node_of
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
 from kajitori.testing.cluster import ControlPlane
+from tests.support.controllers.permissions import Judged
 
 TEMPLATE = {
     "metadata": {"labels": {"app": "web"}},

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import pytest
-from real_cluster import NOTES, Cluster
-from three_machines import Web, three_machines
 
+from harness.cluster import NOTES, Cluster
 from kajitori.app.state.locks import HOST_LOCK
+from tests.support.cluster.three_machines import Web, three_machines
 
 
 @pytest.fixture(scope="session")

@@ -11,10 +11,11 @@ from itertools import product
 from typing import Any
 
 import pytest
-from machines import Machine, laboratory
-from one_node import IMAGE, busybox_archive
-from own_namespace import obj
-from real_cluster import TIMEOUT, eventually
+
+from harness.cluster import TIMEOUT, eventually
+from harness.machines import Machine, laboratory
+from tests.support.cluster.one_node import IMAGE, busybox_archive
+from tests.support.cluster.own_namespace import obj
 
 pytestmark = [
     pytest.mark.e2e,

@@ -12,8 +12,9 @@ from pathlib import Path
 from urllib.parse import urlencode
 
 import pytest
-from own_namespace import Space, container, namespace, pod, state_of
-from real_cluster import LIMIT_S, Cluster, eventually
+
+from harness.cluster import LIMIT_S, Cluster, eventually
+from tests.support.cluster.own_namespace import Space, container, namespace, pod, state_of
 
 pytestmark = pytest.mark.e2e
 

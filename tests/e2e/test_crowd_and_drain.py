@@ -11,13 +11,13 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from real_cluster import LIMIT_S, Wait
-from store_load import ApiProcess
 
+from harness.cluster import LIMIT_S, Wait
 from kajitori.api import core
 from kajitori.client.credentials import tls_context
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import read_kubeconfig
+from tests.support.cluster.store_load import ApiProcess
 
 pytestmark = pytest.mark.e2e
 

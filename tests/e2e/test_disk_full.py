@@ -5,7 +5,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from real_cluster import LIMIT_S
+
+from harness.cluster import LIMIT_S
 
 # This runs in its own mount namespace, so that the mount ends with the process.
 SCENARIO = """

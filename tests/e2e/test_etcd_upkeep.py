@@ -8,10 +8,8 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
-from etcd_cluster import EtcdCluster
-from one_node import in_own_namespaces
-from real_cluster import Wait
 
+from harness.cluster import Wait
 from kajitori.app.etcd import upkeep
 from kajitori.app.etcd.upkeep import Upkeep
 from kajitori.app.state.layout import Layout
@@ -20,6 +18,8 @@ from kajitori.storage import etcd_cluster
 from kajitori.storage.etcd import EtcdStorage
 from kajitori.storage.factory import open_storage
 from kajitori.storage.interface import Conflict, Delete, Full, Put, StorageError
+from tests.support.cluster.etcd_cluster import EtcdCluster
+from tests.support.cluster.one_node import in_own_namespaces
 
 pytestmark = [
     pytest.mark.e2e,

@@ -1,7 +1,8 @@
 """The fixture that `kajitori.testing` provides, as users use it."""
 
 import pytest
-from real_cluster import ROOT, TIMEOUT
+
+from harness.cluster import ROOT, TIMEOUT
 
 pytest_plugins = ["pytester"]
 pytestmark = pytest.mark.e2e

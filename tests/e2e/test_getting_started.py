@@ -4,7 +4,8 @@ import re
 from pathlib import Path
 
 import pytest
-from real_cluster import ROOT, Cluster
+
+from harness.cluster import ROOT, Cluster
 
 pytestmark = pytest.mark.e2e
 

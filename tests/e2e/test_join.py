@@ -9,8 +9,9 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
-from machines import Laboratory, laboratory
-from real_cluster import TIMEOUT, eventually
+
+from harness.cluster import TIMEOUT, eventually
+from harness.machines import Laboratory, laboratory
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 

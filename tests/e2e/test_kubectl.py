@@ -7,7 +7,8 @@ import urllib.request
 from pathlib import Path
 
 import pytest
-from real_cluster import ANSWER_S, Cluster, eventually
+
+from harness.cluster import ANSWER_S, Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 

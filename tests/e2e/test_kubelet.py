@@ -9,12 +9,12 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from one_node import IMAGE, in_own_namespaces, one_node, pod_object
-from real_cluster import ANSWER_S, LIMIT_S
 
+from harness.cluster import ANSWER_S, LIMIT_S
 from kajitori.api.core import CONFIG_MAP, POD
 from kajitori.api.meta import condition_is
 from kajitori.kubelet.node.purge import halt_node, unmount_below
+from tests.support.cluster.one_node import IMAGE, in_own_namespaces, one_node, pod_object
 
 pytestmark = [
     pytest.mark.e2e,

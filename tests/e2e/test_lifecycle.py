@@ -9,8 +9,9 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from leftovers import NOTHING, traces
-from real_cluster import LIMIT_S, NOTES, Cluster, eventually
+
+from harness.cluster import LIMIT_S, NOTES, Cluster, eventually
+from tests.support.cluster.leftovers import NOTHING, traces
 
 pytestmark = pytest.mark.e2e
 

@@ -6,11 +6,11 @@ import subprocess
 from collections.abc import Callable
 
 import pytest
-from own_namespace import obj
-from real_cluster import eventually
-from three_machines import LARGE_BYTES, NODES, Web
 
+from harness.cluster import eventually
 from kajitori.network.pod_routes import PROTOCOL
+from tests.support.cluster.own_namespace import obj
+from tests.support.cluster.three_machines import LARGE_BYTES, NODES, Web
 
 pytestmark = [
     pytest.mark.e2e,

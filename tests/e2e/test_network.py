@@ -13,10 +13,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from fixed_api import FixedApi, eventually, sh
-from one_node import in_own_namespaces
-from real_cluster import LIMIT_S
 
+from harness.cluster import LIMIT_S
 from kajitori.api.core import NODE, SERVICE
 from kajitori.api.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import Object
@@ -33,6 +31,8 @@ from kajitori.network.proxy.rules import RuleConfig, compile_rules, compile_serv
 from kajitori.network.removal import remove_all
 from kajitori.network.tables.ruleset import Ruleset
 from kajitori.network.upkeep import LinkKeeper
+from tests.support.cluster.fixed_api import FixedApi, eventually, sh
+from tests.support.cluster.one_node import in_own_namespaces
 
 CNI_BIN = Path("/usr/lib/cni")
 

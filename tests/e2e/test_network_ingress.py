@@ -10,17 +10,17 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from fixed_api import FixedApi, eventually, sh
-from one_node import in_own_namespaces
-from real_cluster import ANSWER_S, LIMIT_S
-from real_cluster import eventually as until
 
+from harness.cluster import ANSWER_S, LIMIT_S
+from harness.cluster import eventually as until
 from kajitori.api.core import EVENT, SECRET, SERVICE
 from kajitori.api.discovery import ENDPOINT_SLICE
 from kajitori.api.networking import INGRESS, INGRESS_CLASS
-from kajitori.client.cache import Cache
 from kajitori.kit.clock import SystemClock
-from kajitori.network.ingress.controller import IngressConfig, IngressController
+from kajitori.network.ingress.controller import IngressConfig
+from tests.support.cluster.fixed_api import FixedApi, eventually, sh
+from tests.support.cluster.ingress_controller import cancel, start_controller, until_ready
+from tests.support.cluster.one_node import in_own_namespaces
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
@@ -205,31 +205,6 @@ def test_ingress_serves_through_every_change_without_losing_a_request(
                 backends.stop(address)
 
     in_own_namespaces(main)
-
-
-def start_controller(
-    config: IngressConfig, api: FixedApi, clock: SystemClock
-) -> tuple[IngressController, list[asyncio.Task[None]]]:
-    cache = Cache(api, clock)  # type: ignore[arg-type]
-    controller = IngressController(config, api, cache, clock)  # type: ignore[arg-type]
-    return controller, [asyncio.create_task(part.run()) for part in (cache, controller)]
-
-
-async def until_ready(controller: IngressController, tasks: list[asyncio.Task[None]]) -> None:
-    """Wait until the controller is ready, or has failed."""
-    waiting = asyncio.create_task(controller.ready.wait())
-    await asyncio.wait([waiting, *tasks], timeout=LIMIT_S, return_when=asyncio.FIRST_COMPLETED)
-    waiting.cancel()
-    for task in tasks:
-        if task.done():
-            task.result()
-    assert controller.ready.is_set(), f"not ready; Envoy says: {controller.envoy.log_tail()}"
-
-
-async def cancel(tasks: list[asyncio.Task[None]]) -> None:
-    for task in tasks:
-        task.cancel()
-    await asyncio.gather(*tasks, return_exceptions=True)
 
 
 def fetch(url: str, *options: str) -> str:

@@ -3,8 +3,9 @@
 from collections.abc import Iterator
 
 import pytest
-from own_namespace import Space, container, http_server, namespace, obj, pod, state_of
-from real_cluster import Cluster, eventually
+
+from harness.cluster import Cluster, eventually
+from tests.support.cluster.own_namespace import Space, container, http_server, namespace, obj, pod, state_of
 
 pytestmark = pytest.mark.e2e
 

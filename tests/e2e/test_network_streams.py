@@ -8,15 +8,15 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from fixed_api import FixedApi, eventually
-from one_node import in_own_namespaces
-from real_cluster import ANSWER_S, LIMIT_S, Wait
-from test_network_ingress import cancel, start_controller, until_ready
 
+from harness.cluster import ANSWER_S, LIMIT_S, Wait
 from kajitori.api.core import CONFIG_MAP, EVENT, SERVICE
 from kajitori.api.discovery import ENDPOINT_SLICE
 from kajitori.kit.clock import SystemClock
 from kajitori.network.ingress.controller import IngressConfig
+from tests.support.cluster.fixed_api import FixedApi, eventually
+from tests.support.cluster.ingress_controller import cancel, start_controller, until_ready
+from tests.support.cluster.one_node import in_own_namespaces
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 

@@ -1,8 +1,9 @@
 """The authority of a cluster of several machines is replaced while an application runs and people use the API."""
 
 import pytest
-from machines import Machine
-from three_machines import NODES, Web
+
+from harness.machines import Machine
+from tests.support.cluster.three_machines import NODES, Web
 
 pytestmark = pytest.mark.e2e
 

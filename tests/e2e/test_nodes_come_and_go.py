@@ -4,9 +4,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from leftovers import NOTHING, traces
-from one_node import IMAGE, busybox_archive
-from real_cluster import Cluster, eventually
+
+from harness.cluster import Cluster, eventually
+from tests.support.cluster.leftovers import NOTHING, traces
+from tests.support.cluster.one_node import IMAGE, busybox_archive
 
 pytestmark = pytest.mark.e2e
 

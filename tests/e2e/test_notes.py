@@ -11,7 +11,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from real_cluster import TIMEOUT, Cluster, Load, eventually, serves
+
+from harness.cluster import TIMEOUT, Cluster, Load, eventually, serves
 
 pytestmark = pytest.mark.e2e
 

@@ -11,7 +11,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from real_cluster import NOTES, Cluster, eventually
+
+from harness.cluster import NOTES, Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -10,7 +10,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_cluster import LIMIT_S, TIMEOUT, Cluster, eventually
+
+from harness.cluster import LIMIT_S, ROOT, TIMEOUT, Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 
@@ -160,9 +161,9 @@ def test_a_broken_file_is_named_and_purge_still_works(plane: ControlPlane, file:
 
 
 def test_a_full_disk_is_named_and_nothing_acknowledged_is_lost(tmp_path: Path) -> None:
-    scenario = Path(__file__).with_name("disk_full_cluster.py")
-    command = ["unshare", "--mount", sys.executable, str(scenario), str(tmp_path), str(free_port())]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=LIMIT_S, check=False)
+    scenario = "tests.support.cluster.disk_full_cluster"
+    command = ["unshare", "--mount", sys.executable, "-m", scenario, str(tmp_path), str(free_port())]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=LIMIT_S, check=False)
     assert (done.returncode, done.stdout) == (0, "kept\n"), done.stderr
 
 

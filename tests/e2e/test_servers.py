@@ -11,14 +11,16 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from machines import Laboratory, Machine, laboratory
-from one_node import IMAGE, busybox_archive
-from own_namespace import obj
-from real_cluster import TIMEOUT, eventually
+
+from harness.cluster import TIMEOUT, eventually
+from harness.machines import Laboratory, Machine, laboratory
+from tests.support.cluster import steady_writer
+from tests.support.cluster.one_node import IMAGE, busybox_archive
+from tests.support.cluster.own_namespace import obj
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="machines need root")]
 
-WRITER = Path(__file__).with_name("steady_writer.py")
+WRITER = Path(steady_writer.__file__)
 KUBECONFIG = "/var/lib/kajitori/kubeconfig"
 LEAN = ("--disable", "dns,ingress")
 

@@ -7,11 +7,12 @@ import sys
 from pathlib import Path
 
 import pytest
-from machines import Machine, laboratory
-from real_cluster import eventually
 
+from harness.cluster import eventually
+from harness.machines import Machine, laboratory
 from kajitori.app.host.service_unit import USUAL, unit_text
 from kajitori.app.state.layout import Layout
+from tests.support.cluster import notified
 
 pytestmark = pytest.mark.e2e
 
@@ -23,9 +24,7 @@ def _start(machine: Machine) -> str:
     unit.read_string(unit_text(Layout(USUAL)))
     service = unit["Service"]
     command = shlex.split(service["ExecStart"])
-    return machine.run(
-        sys.executable, f"{Path(__file__).parent}/notified.py", service["Environment"], "--", *command
-    ).stdout
+    return machine.run(sys.executable, notified.__file__, service["Environment"], "--", *command).stdout
 
 
 def test_a_cluster_as_a_service_leaves_its_containers_alone_when_it_starts_again(tmp_path: Path) -> None:

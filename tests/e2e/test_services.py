@@ -12,8 +12,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from own_namespace import Space, container, http_server, namespace, obj, pod, template
-from real_cluster import ANSWER_S, TIMEOUT, Cluster, eventually
+
+from harness.cluster import ANSWER_S, TIMEOUT, Cluster, eventually
+from tests.support.cluster.own_namespace import Space, container, http_server, namespace, obj, pod, template
 
 pytestmark = pytest.mark.e2e
 

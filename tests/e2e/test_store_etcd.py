@@ -8,12 +8,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from etcd_cluster import EtcdCluster
-from store_load import ApiProcess, Ledger, Onlooker, present, write
 
 from kajitori.api import core, networking
 from kajitori.api.errors import Conflict, Forbidden, Invalid, StatusError
 from kajitori.client.http import HttpClient
+from tests.support.cluster.etcd_cluster import EtcdCluster
+from tests.support.cluster.store_load import ApiProcess, Ledger, Onlooker, present, write
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(not shutil.which("etcd"), reason="etcd is not installed")]
 

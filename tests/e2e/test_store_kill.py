@@ -12,11 +12,11 @@ import time
 from pathlib import Path
 
 import pytest
-from real_cluster import LIMIT_S
-from store_load import ApiProcess, Ledger, Onlooker, present, write
 
+from harness.cluster import LIMIT_S
 from kajitori.api import core
 from kajitori.client.http import HttpClient
+from tests.support.cluster.store_load import ApiProcess, Ledger, Onlooker, present, write
 
 pytestmark = pytest.mark.e2e
 

@@ -7,9 +7,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from etcd_cluster import EtcdCluster
-from real_cluster import LIMIT_S
-from store_load import ApiProcess
+
+from harness.cluster import LIMIT_S
+from tests.support.cluster.etcd_cluster import EtcdCluster
+from tests.support.cluster.store_load import ApiProcess
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(not shutil.which("etcd"), reason="etcd is not installed")]
 

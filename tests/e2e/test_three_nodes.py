@@ -7,9 +7,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 import pytest
-from leftovers import NOTHING, traces
-from own_namespace import Space, condition, container, http_server, namespace, obj, template
-from real_cluster import NOTES, TIMEOUT, Cluster, eventually
+
+from harness.cluster import NOTES, TIMEOUT, Cluster, eventually
+from tests.support.cluster.leftovers import NOTHING, traces
+from tests.support.cluster.own_namespace import Space, condition, container, http_server, namespace, obj, template
 
 pytestmark = pytest.mark.e2e
 

@@ -8,12 +8,12 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from one_node import Node, in_own_namespaces, one_node
 
 from kajitori.apiserver.authz.union import PrivilegedGroup
 from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.streams.kubelets import Kubelets
 from kajitori.apiserver.streams.pods import PodStreams
+from tests.support.cluster.one_node import Node, in_own_namespaces, one_node
 
 pytestmark = pytest.mark.e2e
 KUBECTL = str(Path(sys.executable).parent / "kubectl")

@@ -4,11 +4,11 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from real_cluster import LIMIT_S, eventually
-from releases import Release, containers, versions
-from three_machines import Web
 
+from harness.cluster import LIMIT_S, eventually
 from kajitori import __version__
+from tests.support.cluster.releases import Release, containers, versions
+from tests.support.cluster.three_machines import Web
 
 pytestmark = pytest.mark.e2e
 

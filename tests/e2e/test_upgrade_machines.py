@@ -13,15 +13,16 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from machines import Laboratory, Machine, laboratory
-from real_cluster import HOST, NOTES, TIMEOUT, eventually, took
-from releases import Release, containers, versions
 
+from harness.cluster import HOST, NOTES, TIMEOUT, eventually, took
+from harness.machines import Laboratory, Machine, laboratory
 from kajitori import __version__
+from tests.support.cluster import steady_reader
+from tests.support.cluster.releases import Release, containers, versions
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="machines need root")]
 
-READER = Path(__file__).with_name("steady_reader.py")
+READER = Path(steady_reader.__file__)
 SERVERS, WORKERS = ("a1", "a2", "b1"), ("a3", "b2")
 
 

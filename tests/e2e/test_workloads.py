@@ -4,8 +4,9 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from own_namespace import Space, condition, container, http_server, namespace, obj, pod, template
-from real_cluster import TIMEOUT, Cluster, eventually
+
+from harness.cluster import TIMEOUT, Cluster, eventually
+from tests.support.cluster.own_namespace import Space, condition, container, http_server, namespace, obj, pod, template
 
 pytestmark = pytest.mark.e2e
 

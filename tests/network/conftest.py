@@ -3,9 +3,10 @@
 from collections.abc import Iterator
 
 import pytest
+
 from bench.compare.echo import echo_server
 from bench.compare.envoy import local_envoy
-from tests.network.ingress.served import Served
+from tests.support.network.served import Served
 
 
 @pytest.fixture(scope="module")

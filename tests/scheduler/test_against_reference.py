@@ -1,18 +1,11 @@
 """For any cluster and pods, the arrays give the same decisions and messages as the plain reference."""
 
-from importlib.util import module_from_spec, spec_from_file_location
-from pathlib import Path
-
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kajitori.scheduler.decide import availability
 from kajitori.scheduler.pod_view import PodView
-
-_spec = spec_from_file_location("reference", Path(__file__).with_name("reference.py"))
-_module = module_from_spec(_spec)
-_spec.loader.exec_module(_module)
-Reference, ZONE, HOSTNAME = _module.Reference, _module.ZONE, _module.HOSTNAME
+from tests.support.scheduler.reference import HOSTNAME, ZONE, Reference
 
 KEYS = st.sampled_from([ZONE, HOSTNAME, "rack"])
 APPS = st.sampled_from(["x", "y"])

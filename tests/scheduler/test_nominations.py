@@ -2,11 +2,10 @@
 
 from collections import Counter
 
-from tests.scheduler.live import BOUND, STORAGE_CLASS, claim, node, pod, running, scenario, volume, with_claim
-
 from kajitori.api import core
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import PreBind
+from tests.support.scheduler.live import BOUND, STORAGE_CLASS, claim, node, pod, running, scenario, volume, with_claim
 
 LOW, MEDIUM, HIGH = 1, 50, 100
 

@@ -6,13 +6,13 @@ import weakref
 from collections import Counter
 
 import pytest
-from tests.scheduler.live import node, pod, running, scenario
 
 from kajitori.api import core
 from kajitori.api.errors import Conflict, ServiceUnavailable
 from kajitori.api.meta import condition_of
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import Filter, QueueSort, Unschedulable
+from tests.support.scheduler.live import node, pod, running, scenario
 
 
 class Failing:

@@ -5,7 +5,6 @@ from typing import ClassVar
 
 import orjson
 import pytest
-from tests.scheduler.live import node, pod, running, scenario
 
 from kajitori.api import core
 from kajitori.api.meta import condition_of
@@ -26,6 +25,7 @@ from kajitori.scheduler.framework import (
     Reserve,
     Unschedulable,
 )
+from tests.support.scheduler.live import node, pod, running, scenario
 
 
 class Licences(PreEnqueue, Reserve, PostBind):

@@ -1,11 +1,10 @@
 """Pods whose volumes are found or created once they have a node."""
 
-from tests.scheduler.live import BINDING, STORAGE_CLASS, claim, node, pod, running, scenario, volume, with_claim
-
 from kajitori.api import core, storage
 from kajitori.api.meta import condition_of
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.plugins.volumes import VolumeBinding
+from tests.support.scheduler.live import BINDING, STORAGE_CLASS, claim, node, pod, running, scenario, volume, with_claim
 
 STATIC = {**STORAGE_CLASS, "provisioner": "kubernetes.io/no-provisioner"}
 

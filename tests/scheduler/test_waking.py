@@ -5,11 +5,11 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 import pytest
-from tests.scheduler.live import BOUND, STORAGE_CLASS, claim, node, pod, running, volume, with_claim
 
 from kajitori.api import core, storage
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import Change, Filter, passes_now
+from tests.support.scheduler.live import BOUND, STORAGE_CLASS, claim, node, pod, running, volume, with_claim
 
 WEB, ZONE, HOST = {"app": "web"}, "topology.kubernetes.io/zone", "kubernetes.io/hostname"
 TAINT = {"key": "k", "value": "v", "effect": "NoSchedule"}

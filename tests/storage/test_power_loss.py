@@ -13,12 +13,12 @@ from pathlib import Path
 
 import apsw
 import pytest
-from crash_disk import CrashDisk, CrashVfs
 
 from kajitori.storage.interface import FIRST, Delete, Put, Unanswered
 from kajitori.storage.sqlite import SqliteStorage
 from kajitori.storage.sqlite_file import open_writer, unavailable
 from kajitori.storage.sqlite_writer import Commit, Compact, Stop, Writer
+from tests.support.storage.crash_disk import CrashDisk, CrashVfs
 
 # A connection that is closed after the power failed complains that it cannot tidy up.
 pytestmark = pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")

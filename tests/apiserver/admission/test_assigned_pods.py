@@ -1,10 +1,10 @@
 """Admission rules that depend on the node to which a pod is assigned."""
 
 import pytest
-from admission_world import World, pod
 
 from kajitori.api import core
 from kajitori.api.errors import Forbidden
+from tests.support.apiserver.admission_world import World, pod
 
 ZONE = {"topology.kubernetes.io/zone": "a", "topology.kubernetes.io/region": "r"}
 

@@ -4,9 +4,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from world import World, binding, within
 
 from kajitori.apiserver.admission import machine_addresses
+from tests.support.apiserver.world import World, binding, within
 
 ADDRESS = "kajitori.io/machine-ip"
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices"

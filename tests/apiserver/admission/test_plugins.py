@@ -4,12 +4,12 @@ import copy
 from typing import Any
 
 import pytest
-from admission_world import World, pod
 
 from kajitori.api import certificates, core, dynamic_resources, local_path, networking, scheduling, storage
 from kajitori.api.errors import Forbidden, NotFound
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation, User
 from kajitori.testing.requests import ADMIN
+from tests.support.apiserver.admission_world import World, pod
 
 NODE = User("system:node:n1", ("system:nodes", "system:authenticated"))
 

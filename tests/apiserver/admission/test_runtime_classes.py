@@ -2,11 +2,11 @@
 
 import orjson
 import pytest
-from admission_world import World, pod
-from world import within
 
 from kajitori.api import core, node
 from kajitori.api.errors import Forbidden
+from tests.support.apiserver.admission_world import World, pod
+from tests.support.apiserver.world import within
 
 
 def world_with(**runtime_class):

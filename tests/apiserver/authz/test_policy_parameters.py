@@ -2,7 +2,8 @@
 
 import orjson
 import pytest
-from world import Identity, within
+
+from tests.support.apiserver.world import Identity, within
 
 GROUP, RBAC = "/apis/admissionregistration.k8s.io/v1", "/apis/rbac.authorization.k8s.io/v1"
 PARAMETERS = {"apiVersion": "v1", "kind": "Secret"}

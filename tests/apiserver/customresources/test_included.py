@@ -2,9 +2,7 @@
 
 import asyncio
 import copy
-import random
-from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 import pytest
@@ -16,29 +14,10 @@ from kajitori.api.gateway.definitions import definitions
 from kajitori.api.meta import Object, condition_is
 from kajitori.apiserver.authz.ingress import IngressAuthorizer
 from kajitori.apiserver.customresources.definitions import CustomResourceDefinitions
-from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict
 from kajitori.client.interface import PatchType
 from kajitori.testing.cluster import ControlPlane
-
-
-async def no_webhook(*_: Any) -> Any:
-    raise AssertionError
-
-
-@asynccontextmanager
-async def world() -> AsyncIterator[tuple[ControlPlane, CustomResourceDefinitions]]:
-    async with ControlPlane() as plane:
-        custom = CustomResourceDefinitions(
-            plane.server.objects, plane.registry, plane.clock, no_webhook, random.Random(0)
-        )
-        plane.server.install(Extension(hooks={(CRD.group, CRD.plural): [custom]}))
-        running = asyncio.ensure_future(custom.run())
-        await custom.include(definitions())
-        await plane.virtual.advance(1)
-        yield plane, custom
-        running.cancel()
-        custom.stop()
+from tests.support.apiserver.included_crds import world
 
 
 def during(scenario: Callable[[ControlPlane, CustomResourceDefinitions], Awaitable[None]]) -> None:

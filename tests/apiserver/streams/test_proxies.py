@@ -4,12 +4,12 @@ import asyncio
 from pathlib import Path
 
 import pytest
-from fake_node import World, answering, body_of
 
 from kajitori.api import core, discovery
 from kajitori.api.errors import BadRequest, NotFound, ServiceUnavailable, StatusError
 from kajitori.apiserver.requests.types import Response
 from kajitori.apiserver.streams.proxies import is_global_unicast, parse_proxy_name
+from tests.support.apiserver.fake_node import World, answering, body_of
 
 
 def test_a_service_is_proxied_to_a_ready_endpoint(tmp_path: Path) -> None:

@@ -6,7 +6,6 @@ from typing import Any
 
 import orjson
 import pytest
-from fake_node import POD, WEBSOCKET, World, answering, body_of, upgrade_to
 
 from kajitori.api import core
 from kajitori.api.errors import BadRequest, Forbidden, StatusError
@@ -18,6 +17,7 @@ from kajitori.apiserver.streams.resource_metrics import ResourceMetrics
 from kajitori.apiserver.streams.spdy import SpdySession
 from kajitori.kit.clock import SystemClock
 from kajitori.testing.requests import ADMIN
+from tests.support.apiserver.fake_node import POD, WEBSOCKET, World, answering, body_of, upgrade_to
 
 
 def test_logs_stream_from_the_kubelet(tmp_path: Path) -> None:

@@ -2,12 +2,11 @@
 
 from dataclasses import replace
 
-from scenarios import scenario
-
 from kajitori.api.coordination import LEASE
 from kajitori.api.core import NODE
 from kajitori.api.meta import condition_is, condition_of
 from kajitori.client.interface import PatchType
+from tests.support.kubelet.scenarios import scenario
 
 
 def test_the_node_registers_and_keeps_its_lease():

@@ -2,12 +2,11 @@
 
 from dataclasses import replace
 
-from scenarios import scenario
-
 from kajitori.api.core import POD
 from kajitori.api.meta import condition_is, condition_of
 from kajitori.kubelet.pods.state import PodEnd
 from kajitori.testing.node import pod_object
+from tests.support.kubelet.scenarios import scenario
 
 
 def test_deletion_stops_removes_and_tells_the_api():

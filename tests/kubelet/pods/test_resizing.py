@@ -3,7 +3,6 @@
 import json
 
 import pytest
-from scenarios import scenario
 
 from kajitori.api.core import EVENT, POD
 from kajitori.api.meta import condition_is, condition_of
@@ -11,6 +10,7 @@ from kajitori.client.interface import PatchType
 from kajitori.kubelet.pods.resize_message import resize_message
 from kajitori.kubelet.runtime.interface import ContainerUsage
 from kajitori.testing.node import pod_object
+from tests.support.kubelet.scenarios import scenario
 
 ONE = {"cpu": "100m"}
 

@@ -4,7 +4,6 @@ import itertools
 from dataclasses import replace
 
 import pytest
-from scenarios import scenario
 
 from kajitori.api.core import POD, SERVICE
 from kajitori.api.meta import condition_is, condition_of
@@ -12,6 +11,7 @@ from kajitori.client.interface import PatchType
 from kajitori.kubelet.runtime.interface import ContainerState
 from kajitori.kubelet.runtime.labels import POD_UID
 from kajitori.testing.node import pod_object
+from tests.support.kubelet.scenarios import scenario
 
 
 def test_a_crashing_container_waits_ever_longer():

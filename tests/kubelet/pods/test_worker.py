@@ -3,7 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from scenarios import scenario
 
 from kajitori.api.core import CONFIG_MAP, EVENT, NODE, POD
 from kajitori.api.meta import condition_is, condition_of
@@ -12,6 +11,7 @@ from kajitori.kit.exposition import exposition
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.interface import ContainerState
 from kajitori.testing.node import pod_object
+from tests.support.kubelet.scenarios import scenario
 
 
 def test_a_pod_becomes_ready():

@@ -1,11 +1,11 @@
 """Probes that run a command, and what people read of them."""
 
 import pytest
-from scenarios import scenario
 
 from kajitori.api.core import EVENT
 from kajitori.kubelet.runtime.interface import RuntimeDeadline, RuntimeFailure
 from kajitori.testing.node import pod_object
+from tests.support.kubelet.scenarios import scenario
 
 
 @pytest.mark.parametrize(

@@ -10,8 +10,8 @@ import dns.flags
 import dns.message
 import dns.rcode
 import pytest
-from bench.compare.dns_resolvers import ADDRESS, TLS_NAME, Resolver, resolver
 
+from bench.compare.dns_resolvers import ADDRESS, TLS_NAME, Resolver, resolver
 from kajitori.api.meta import ObjectKey
 from kajitori.kit.clock import VirtualClock
 from kajitori.network.dns.customs import Problem

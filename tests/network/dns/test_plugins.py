@@ -4,9 +4,9 @@ from pathlib import Path
 from random import Random
 
 import pytest
+
 from bench.compare.dns_cases import generate
 from bench.compare.dns_resolvers import Resolver
-
 from kajitori.apiserver.authn.pki import create_authority
 from kajitori.configuration.support import Support, markdown
 from kajitori.network.dns.customs_sources import read_customs

@@ -4,7 +4,13 @@ from ipaddress import IPv6Network
 from typing import Any
 
 from cryptography.hazmat.primitives.asymmetric import ec
-from tests.network.gateway.worlds import (
+
+from kajitori.api.gateway.gateways import GATEWAY
+from kajitori.api.meta import Object, key_of
+from kajitori.network.gateway.addresses import Pool, give
+from kajitori.network.gateway.compiler import compile_gateways
+from kajitori.network.gateway.statuses import Places, statuses
+from tests.support.network.gateways import (
     NOW,
     POOL,
     compiled,
@@ -16,13 +22,7 @@ from tests.network.gateway.worlds import (
     told,
     world,
 )
-from tests.network.ingress.worlds import key_pair
-
-from kajitori.api.gateway.gateways import GATEWAY
-from kajitori.api.meta import Object, key_of
-from kajitori.network.gateway.addresses import Pool, give
-from kajitori.network.gateway.compiler import compile_gateways
-from kajitori.network.gateway.statuses import Places, statuses
+from tests.support.network.ingresses import key_pair
 
 HTTP = listener("http", "HTTP", 80)
 

@@ -2,13 +2,12 @@
 
 from typing import Any
 
-from tests.network.gateway.worlds import compiled, gateway, listener, route, world
-from tests.network.ingress.worlds import compiled as ingresses
-from tests.network.ingress.worlds import ingress, of_rules
-
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.network.gateway.machine import Shared, share_ports
 from kajitori.network.ingress.listeners import ListenConfig
+from tests.support.network.gateways import compiled, gateway, listener, route, world
+from tests.support.network.ingresses import compiled as ingresses
+from tests.support.network.ingresses import ingress, of_rules
 
 HTTP, HTTPS = listener("http", "HTTP", 80), listener("https", "HTTPS", 443)
 

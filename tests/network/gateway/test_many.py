@@ -1,12 +1,12 @@
 """Thousands of bad routes do not slow down the others: only a route that changes is compiled."""
 
 import pytest
-from tests.network.gateway.worlds import POOL, gateway, listener, match, route, world
 
 from kajitori.api.meta import Object
 from kajitori.network.gateway import compiler, route_compiler
 from kajitori.network.gateway.addresses import give
 from kajitori.network.gateway.compiler import Compiler
+from tests.support.network.gateways import POOL, gateway, listener, match, route, world
 
 COUNT = 10_000
 

@@ -8,10 +8,6 @@ from typing import cast
 
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
-from tests.apiserver.customresources.test_included import world
-from tests.network.gateway.worlds import POOL, conditions, gateway, grant, listener, of_route, route
-from tests.network.ingress.still_envoy import StillEnvoy, held, hosts, put_in_place
-from tests.network.ingress.worlds import compiled, key_pair, tls_secret
 
 from kajitori.api.core import EVENT, NAMESPACE, SECRET
 from kajitori.api.errors import Invalid, StatusError
@@ -32,6 +28,10 @@ from kajitori.network.ingress.controller import IngressConfig, IngressController
 from kajitori.network.ingress.xds.conversation import CERTIFICATES, LISTENERS
 from kajitori.network.single_objects import SingleObjects
 from kajitori.testing.cluster import ControlPlane
+from tests.support.apiserver.included_crds import world
+from tests.support.network.gateways import POOL, conditions, gateway, grant, listener, of_route, route
+from tests.support.network.ingresses import compiled, key_pair, tls_secret
+from tests.support.network.still_envoy import StillEnvoy, held, hosts, put_in_place
 
 HTTP = listener("http", "HTTP", 80)
 BACKEND = {"service": {"name": "web", "port": {"number": 80}}}

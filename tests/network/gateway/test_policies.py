@@ -4,11 +4,11 @@ from dataclasses import replace
 from typing import Any
 
 from cryptography.hazmat.primitives.asymmetric import ec
-from tests.network.gateway.worlds import compiled, conditions, gateway, listener, route, told, world
-from tests.network.ingress.worlds import key_pair
 
 from kajitori.api.gateway.references import POLICY_STATUS
 from kajitori.api.meta import Object
+from tests.support.network.gateways import compiled, conditions, gateway, listener, route, told, world
+from tests.support.network.ingresses import key_pair
 
 AUTHORITY = {"group": "", "kind": "ConfigMap", "name": "authority"}
 

@@ -2,7 +2,9 @@
 
 from typing import Any
 
-from tests.network.gateway.worlds import (
+from kajitori.api.meta import Object
+from kajitori.network.gateway.model import World
+from tests.support.network.gateways import (
     TO_WEB,
     compiled,
     gateway,
@@ -14,10 +16,7 @@ from tests.network.gateway.worlds import (
     told,
     world,
 )
-from tests.network.ingress.worlds import of_rules
-
-from kajitori.api.meta import Object
-from kajitori.network.gateway.model import World
+from tests.support.network.ingresses import of_rules
 
 HTTP = listener("http", "HTTP", 80)
 

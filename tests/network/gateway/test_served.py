@@ -3,13 +3,13 @@
 from dataclasses import replace
 
 import pytest
-from tests.network.gateway.worlds import TO_WEB, compiled, gateway, listener, match, route, world
-from tests.network.ingress.served import Served
 
 from kajitori.api.meta import Object
 from kajitori.network.gateway.ignored_fields import IgnoredFields
 from kajitori.network.gateway.machine import share_ports
 from kajitori.network.ingress.compiler import compile_ingress
+from tests.support.network.gateways import TO_WEB, compiled, gateway, listener, match, route, world
+from tests.support.network.served import Served
 
 TO_OTHER = [{"name": "other", "port": 80, "weight": 1}]
 EXTERNAL_AUTH = {"type": "ExternalAuth", "externalAuth": {"protocol": "HTTP"}}

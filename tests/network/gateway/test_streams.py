@@ -3,10 +3,9 @@
 from dataclasses import replace
 from typing import Any
 
-from tests.network.gateway.worlds import TO_WEB, compiled, gateway, listener, route, world
-
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.network.ingress.clusters import Upstream, endpoints_of
+from tests.support.network.gateways import TO_WEB, compiled, gateway, listener, route, world
 
 PASSING: Object = {"tls": {"mode": "Passthrough"}}
 MISSING = {"name": "missing", "port": 80, "weight": 1}

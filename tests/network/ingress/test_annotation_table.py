@@ -3,7 +3,6 @@
 from pathlib import Path
 
 import pytest
-from tests.network.ingress.worlds import WEB, WEB_SLICE, compiled, ingress, routes_of
 
 from kajitori.api.ingresses import named_by
 from kajitori.network.ingress import annotation_table as table
@@ -14,6 +13,7 @@ from kajitori.network.ingress.compiler import Compiler
 from kajitori.network.ingress.config import Lookup
 from kajitori.network.ingress.listeners import ListenConfig
 from kajitori.network.ingress.settings import Settings
+from tests.support.network.ingresses import WEB, WEB_SLICE, compiled, ingress, routes_of
 
 DOCUMENTED = """
 affinity affinity-canary-behavior affinity-mode allowlist-source-range app-root auth-always-set-cookie

@@ -4,13 +4,13 @@ import random
 from typing import Any
 
 import pytest
-from tests.network.ingress.worlds import WEB, WEB_SLICE, RandomWorld, ingress
 
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.network.ingress import compiler
 from kajitori.network.ingress.compiler import Compiler, compile_ingress
 from kajitori.network.ingress.config import Lookup
 from kajitori.network.ingress.listeners import ListenConfig
+from tests.support.network.ingresses import WEB, WEB_SLICE, RandomWorld, ingress
 
 
 @pytest.mark.parametrize("seed", range(5))

@@ -7,13 +7,13 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed448, rsa
 from cryptography.x509.oid import NameOID
-from tests.network.ingress.worlds import of_rules
 
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.network.ingress.certificates import certificate_name, read_pair, self_signed
 from kajitori.network.ingress.compiler import compile_ingress
 from kajitori.network.ingress.config import EnvoyResources, Lookup
 from kajitori.network.ingress.listeners import FALLBACK_CERTIFICATE, ListenConfig
+from tests.support.network.ingresses import of_rules
 
 CHAIN, KEY = self_signed(1_800_000_000.0)
 

@@ -8,7 +8,6 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 import pytest
-from tests.network.ingress.worlds import WEB, WEB_SLICE, ingress
 
 from kajitori.kit.clock import SystemClock
 from kajitori.network.errors import NetworkError
@@ -22,6 +21,7 @@ from kajitori.network.ingress.listeners import ListenConfig
 from kajitori.network.ingress.processes import read_record
 from kajitori.network.ingress.xds.feed import Feed
 from kajitori.network.ingress.xds.server import serving
+from tests.support.network.ingresses import WEB, WEB_SLICE, ingress
 
 
 def during(directory: Path, scenario: Callable[[Envoy, Envoy, int], Awaitable[None]], pod: int = 1) -> None:

@@ -4,7 +4,6 @@ import asyncio
 from pathlib import Path
 
 import pytest
-from tests.network.ingress.worlds import RandomWorld
 
 from kajitori.network.ingress.certificates import certificate_resource, self_signed
 from kajitori.network.ingress.compiler import compile_ingress
@@ -12,6 +11,7 @@ from kajitori.network.ingress.config import Lookup
 from kajitori.network.ingress.envoy import find_envoy
 from kajitori.network.ingress.listeners import FALLBACK_CERTIFICATE, ListenConfig
 from kajitori.network.ingress.trial import refusal, static_bootstrap
+from tests.support.network.ingresses import RandomWorld
 
 
 @pytest.mark.parametrize("seed", range(6))

@@ -5,7 +5,6 @@ import socket
 from dataclasses import replace
 
 import pytest
-from tests.network.ingress.worlds import ingress
 
 from kajitori.api.meta import Object
 from kajitori.kit.clock import VirtualClock
@@ -13,6 +12,7 @@ from kajitori.network.ingress.compiler import compile_ingress
 from kajitori.network.ingress.config import EnvoyResources, Lookup
 from kajitori.network.ingress.listeners import ListenConfig
 from kajitori.network.ingress.resolver import REFRESH_S, Resolver, system_lookup
+from tests.support.network.ingresses import ingress
 
 
 def compiled(resolver: Resolver, name: str = "box.example") -> EnvoyResources:

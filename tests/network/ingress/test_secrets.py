@@ -3,7 +3,6 @@
 import asyncio
 
 import pytest
-from tests.network.ingress.worlds import WEB, WEB_SLICE, ingress
 
 from kajitori.api.meta import ObjectKey
 from kajitori.client.cache import Cache
@@ -12,6 +11,7 @@ from kajitori.network.ingress.config import Lookup
 from kajitori.network.ingress.listeners import ListenConfig
 from kajitori.network.ingress.secrets import Secrets
 from kajitori.testing.cluster import ControlPlane
+from tests.support.network.ingresses import WEB, WEB_SLICE, ingress
 
 
 def test_the_owner_of_a_certificate_too_many_is_told_so(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -4,8 +4,9 @@ import json
 
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
-from tests.network.ingress.served import Served, any_server, at_host, secret, site
-from tests.network.ingress.worlds import key_pair
+
+from tests.support.network.ingresses import key_pair
+from tests.support.network.served import Served, any_server, at_host, secret, site
 
 
 @pytest.mark.parametrize(

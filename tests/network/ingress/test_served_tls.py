@@ -8,12 +8,13 @@ from pathlib import Path
 from urllib.parse import unquote
 
 import pytest
-from bench.compare.echo import echo_server
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
-from tests.network.ingress.served import Served, any_server, at_host, secret, site
+
+from bench.compare.echo import echo_server
+from tests.support.network.served import Served, any_server, at_host, secret, site
 
 START, END = (datetime.datetime(year, 1, 1, tzinfo=datetime.UTC) for year in (2020, 2120))
 

@@ -1,10 +1,9 @@
 """Annotations of ingress-nginx, as their authors expect them to work."""
 
-from tests.network.ingress.worlds import WEB, compiled, ingress, routes_of
-
 from kajitori.api.meta import Object
 from kajitori.network.ingress.annotations import PREFIX, read_settings
 from kajitori.network.ingress.settings import BasicAuth, Settings, Stickiness
+from tests.support.network.ingresses import WEB, compiled, ingress, routes_of
 
 
 def read(**annotations: str) -> tuple[Settings, list[str]]:

@@ -3,12 +3,12 @@
 import asyncio
 
 import pytest
-from tests.network.ingress.worlds import ingress
 
 from kajitori.api.networking import INGRESS
 from kajitori.client.cache import Cache
 from kajitori.network.ingress.status_keeper import StatusKeeper
 from kajitori.testing.cluster import ControlPlane
+from tests.support.network.ingresses import ingress
 
 OWN = ("10.89.0.1", "fd00:10:89::1")
 

@@ -5,7 +5,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from tests.network.ingress.test_controller import Bench, during
 
 from kajitori.api.core import CONFIG_MAP, EVENT
 from kajitori.api.meta import Object, ObjectKey
@@ -14,6 +13,7 @@ from kajitori.network.family import family_of
 from kajitori.network.ingress.clusters import Backend
 from kajitori.network.ingress.stream_ports import reason_against
 from kajitori.network.ingress.streams import PORTS_MAX, Stream, Streams, compile_streams, read_stream
+from tests.support.network.ingress_controller import Bench, during
 
 PORTS = [{"name": "sql", "port": 5432, "targetPort": 15432}, {"name": "names", "port": 53, "protocol": "UDP"}]
 SERVICES: dict[ObjectKey, Object] = {

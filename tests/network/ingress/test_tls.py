@@ -1,11 +1,11 @@
 """Each host is served with the right certificate."""
 
 from cryptography.hazmat.primitives.asymmetric import ec
-from tests.network.ingress.worlds import compiled, ingress, key_pair, tls_secret
 
 from kajitori.api.meta import Object
 from kajitori.network.ingress.certificates import certificate_name
 from kajitori.network.ingress.config import EnvoyResources
+from tests.support.network.ingresses import compiled, ingress, key_pair, tls_secret
 
 KEY = ec.generate_private_key(ec.SECP256R1())
 FIRST, SECOND = (tls_secret(name, *key_pair(KEY, f"{name}.test")) for name in ("first", "second"))

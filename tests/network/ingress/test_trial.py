@@ -1,9 +1,9 @@
 import json
 
 from cryptography.hazmat.primitives.asymmetric import ec
-from tests.network.ingress.worlds import compiled, ingress, key_pair, tls_secret
 
 from kajitori.network.ingress.trial import static_bootstrap
+from tests.support.network.ingresses import compiled, ingress, key_pair, tls_secret
 
 
 def test_a_trial_has_all_routes_once_whatever_the_number_of_certificates() -> None:

@@ -8,8 +8,6 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from tests.network.ingress.worlds import RandomWorld
-
 from kajitori.kit.clock import Clock, SystemClock, VirtualClock
 from kajitori.network.ingress.certificates import self_signed
 from kajitori.network.ingress.compiler import compile_ingress
@@ -21,6 +19,7 @@ from kajitori.network.ingress.xds.conversation import CLUSTERS, ENDPOINTS, KINDS
 from kajitori.network.ingress.xds.encoding import decode, encode
 from kajitori.network.ingress.xds.feed import Feed
 from kajitori.network.ingress.xds.server import serving
+from tests.support.network.ingresses import RandomWorld
 
 CLUSTER = {"@type": CLUSTERS, "type": "EDS"}
 ASSIGNMENT = {"@type": ENDPOINTS}

@@ -4,8 +4,16 @@ import random
 from dataclasses import replace
 
 import pytest
-from tests.network.mirrored import mirrored, mirrored_object
-from tests.network.policy.worlds import (
+
+from kajitori.api.meta import Object, ObjectKey
+from kajitori.network.family import IPV4, IPV6, IPFamily
+from kajitori.network.policy.documents import read_policy
+from kajitori.network.policy.rules import PolicyRules
+from kajitori.network.policy.selections import Pod
+from kajitori.network.tables.kernel_table import Applied
+from kajitori.network.tables.ruleset import Ruleset
+from tests.support.network.mirrored import mirrored, mirrored_object
+from tests.support.network.policies import (
     NAMESPACES,
     PORTS,
     PROTOCOLS,
@@ -17,14 +25,6 @@ from tests.network.policy.worlds import (
     some_pod,
     some_policy,
 )
-
-from kajitori.api.meta import Object, ObjectKey
-from kajitori.network.family import IPV4, IPV6, IPFamily
-from kajitori.network.policy.documents import read_policy
-from kajitori.network.policy.rules import PolicyRules
-from kajitori.network.policy.selections import Pod
-from kajitori.network.tables.kernel_table import Applied
-from kajitori.network.tables.ruleset import Ruleset
 
 
 def change(rng: random.Random, world: World, rules: PolicyRules, family: IPFamily = IPV4) -> None:

@@ -6,10 +6,9 @@ code of each pair is the first user's.
 
 from typing import Any
 
-from every_kind import DOCUMENTS, NAMES, WIDGETS
-from world import Identity, World
-
 from kajitori.api.resource import Resource
+from tests.support.apiserver.every_kind import DOCUMENTS, NAMES, WIDGETS
+from tests.support.apiserver.world import Identity, World
 
 VERBS = {
     "get": ("GET", ""),

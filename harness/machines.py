@@ -6,10 +6,10 @@ A laboratory has a router and the links behind it; machines stand on these links
 
 Tests use `laboratory(folder, a=3, b=2)`. By hand, as root:
 
-    python tests/e2e/machines.py up lab a=3 b=2         # machines a1, a2, a3, b1, b2
-    python tests/e2e/machines.py run lab a1 kajitori up --detach --wait
-    python tests/e2e/machines.py run lab a1 kill|unplug|plug|freeze|thaw|boot|mute|unmute
-    python tests/e2e/machines.py down lab
+    python harness/machines.py up lab a=3 b=2         # machines a1, a2, a3, b1, b2
+    python harness/machines.py run lab a1 kajitori up --detach --wait
+    python harness/machines.py run lab a1 kill|unplug|plug|freeze|thaw|boot|mute|unmute
+    python harness/machines.py down lab
 """
 
 import contextlib
@@ -22,7 +22,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from uuid import NAMESPACE_DNS, uuid5
 
-from real_cluster import LIMIT_S, eventually
+from harness.cluster import LIMIT_S, eventually
 
 LINKS = {"a": "192.168.10", "b": "192.168.20", "c": "192.168.30"}
 CGROUPS = Path("/sys/fs/cgroup")

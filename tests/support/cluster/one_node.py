@@ -18,8 +18,8 @@ from pathlib import Path
 from typing import Any
 
 import uvloop
-from real_cluster import LIMIT_S, Late, Wait, eventually
 
+from harness.cluster import LIMIT_S, Late, Wait, eventually
 from kajitori.api.authorization import SUBJECT_ACCESS_REVIEW
 from kajitori.api.core import NODE, POD
 from kajitori.api.errors import NotFound

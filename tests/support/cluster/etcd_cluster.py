@@ -5,11 +5,10 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
-from real_cluster import Wait
-from store_load import free_port
-
+from harness.cluster import Wait
 from kajitori.storage.factory import open_storage
 from kajitori.storage.interface import Unavailable
+from tests.support.cluster.store_load import free_port
 
 
 class EtcdCluster:

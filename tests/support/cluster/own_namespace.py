@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from real_cluster import TIMEOUT, Cluster, Wait, eventually
+from harness.cluster import TIMEOUT, Cluster, Wait, eventually
 
 IMAGE = "notes-web:1"
 """Debian with node, perl, script and the core tools; it runs as user 1000."""

@@ -3,7 +3,7 @@
 import subprocess
 from pathlib import Path
 
-from machines import CGROUPS, GROUP, OWN, SHARED
+from harness.machines import CGROUPS, GROUP, OWN, SHARED
 
 NOTHING = {"processes": [], "mounts": [], "links": [], "tables": [], "namespaces": [], "cgroups": []}
 

@@ -6,8 +6,7 @@ import subprocess
 from collections.abc import AsyncIterator, Callable
 from typing import Any
 
-from real_cluster import Wait
-
+from harness.cluster import Wait
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.client.interface import ObjectList, WatchEvent, WatchEventType

@@ -13,8 +13,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from real_cluster import Wait
-
+from harness.cluster import Wait
 from kajitori.api import core
 from kajitori.api.errors import AlreadyExists, Conflict, Expired, StatusError
 from kajitori.app.state.layout import Layout
@@ -26,7 +25,7 @@ from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.client.transport import TransportSettings
 from kajitori.kit.clock import SystemClock
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 NAMESPACE = "default"
 OWN = {"made-by": "load"}
 

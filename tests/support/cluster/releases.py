@@ -5,9 +5,8 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from machines import Machine
-from real_cluster import ROOT
-
+from harness.cluster import ROOT
+from harness.machines import Machine
 from kajitori import __version__
 
 

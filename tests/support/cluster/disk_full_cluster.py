@@ -1,4 +1,4 @@
-"""A control plane whose disk fills up. Run it in its own mount namespace: `python disk_full_cluster.py FOLDER PORT`.
+"""A control plane whose disk fills up. Run it in its own mount namespace, with the arguments FOLDER PORT.
 
 It prints "kept" if the API named the full disk, continued to serve reads, and had every acknowledged write when there
 was room again.
@@ -8,7 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from real_cluster import Cluster
+from harness.cluster import Cluster
 
 TEXT = "x" * 20_000
 

@@ -6,11 +6,10 @@ from typing import Any
 
 from bench.compare.echo import LOOPBACK, Response, ask
 from bench.compare.envoy import LocalEnvoy
-from tests.network.ingress.worlds import ingress
-
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.network.ingress.compiler import compile_ingress
 from kajitori.network.ingress.config import Lookup
+from tests.support.network.ingresses import ingress
 
 
 def site(

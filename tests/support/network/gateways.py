@@ -7,7 +7,6 @@ from ipaddress import IPv4Network
 from typing import Any
 
 from cryptography.hazmat.primitives.asymmetric import ec
-from tests.network.ingress.worlds import WEB, WEB_SLICE, key_pair, tls_secret
 
 from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey, key_of
@@ -16,6 +15,7 @@ from kajitori.network.gateway.compiler import Compiled, compile_gateways
 from kajitori.network.gateway.model import World
 from kajitori.network.gateway.statuses import Places, statuses
 from kajitori.network.ingress.xds.encoding import encode_any
+from tests.support.network.ingresses import WEB, WEB_SLICE, key_pair, tls_secret
 
 POOL = Pool(IPv4Network("10.89.0.0/24"))
 TO_WEB = [{"name": "web", "port": 80, "weight": 1}]

@@ -1,0 +1,32 @@
+"""An API server with the CRDs that Kajitori includes."""
+
+import asyncio
+import random
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from typing import Any
+
+from kajitori.api.apiextensions import CUSTOM_RESOURCE_DEFINITION as CRD
+from kajitori.api.gateway.definitions import definitions
+from kajitori.apiserver.customresources.definitions import CustomResourceDefinitions
+from kajitori.apiserver.extension import Extension
+from kajitori.testing.cluster import ControlPlane
+
+
+async def no_webhook(*_: Any) -> Any:
+    raise AssertionError
+
+
+@asynccontextmanager
+async def world() -> AsyncIterator[tuple[ControlPlane, CustomResourceDefinitions]]:
+    async with ControlPlane() as plane:
+        custom = CustomResourceDefinitions(
+            plane.server.objects, plane.registry, plane.clock, no_webhook, random.Random(0)
+        )
+        plane.server.install(Extension(hooks={(CRD.group, CRD.plural): [custom]}))
+        running = asyncio.ensure_future(custom.run())
+        await custom.include(definitions())
+        await plane.virtual.advance(1)
+        yield plane, custom
+        running.cancel()
+        custom.stop()

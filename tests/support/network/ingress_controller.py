@@ -1,0 +1,67 @@
+"""An Ingress controller in virtual time, with a fake Envoy."""
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Awaitable, Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from kajitori.api.core import EVENT
+from kajitori.client.cache import Cache
+from kajitori.network.ingress.controller import IngressConfig, IngressController
+from kajitori.testing.cluster import ControlPlane
+from tests.support.network.ingresses import ingress
+from tests.support.network.still_envoy import put_in_place
+
+
+class Bench:
+    def __init__(self, plane: ControlPlane, directory: Path) -> None:
+        self.plane = plane
+        self.directory = directory
+        self.start()
+
+    def start(self, **settings: Any) -> None:
+        cache = Cache(self.plane.client, self.plane.clock)
+        config = IngressConfig(self.directory, status_addresses=("192.0.2.1",), **settings)
+        self.controller = IngressController(config, self.plane.client, cache, self.plane.clock)
+        self.envoy: Any = self.controller.envoy
+        self.tasks = [asyncio.ensure_future(part.run()) for part in (cache, self.controller)]
+
+    async def stop(self) -> None:
+        for task in self.tasks:
+            task.cancel()
+        await asyncio.gather(*self.tasks, return_exceptions=True)
+
+    async def add(self, name: str, path: str = "/", **more: Any) -> None:
+        document = ingress(name, path, host=f"{name}.test", ingressClassName="kajitori", **more)
+        document["metadata"]["namespace"] = "default"
+        await self.plane.add({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", **document})
+
+    async def reasons(self, name: str) -> list[str]:
+        events = (await self.plane.client.list(EVENT)).items
+        return [event["reason"] for event in events if event["involvedObject"]["name"] == name]
+
+
+def during(directory: Path, monkeypatch: pytest.MonkeyPatch, scenario: Callable[[Bench], Awaitable[None]]) -> None:
+    put_in_place(monkeypatch)
+
+    @contextlib.asynccontextmanager
+    async def bench() -> AsyncIterator[Bench]:
+        async with ControlPlane() as plane:
+            spec = {"controller": "kajitori.io/ingress"}
+            meta = {"name": "kajitori"}
+            await plane.add(
+                {"apiVersion": "networking.k8s.io/v1", "kind": "IngressClass", "metadata": meta, "spec": spec}
+            )
+            made = Bench(plane, directory)
+            await plane.virtual.advance(1)
+            yield made
+            await made.stop()
+
+    async def main() -> None:
+        async with bench() as made:
+            await scenario(made)
+
+    asyncio.run(main())
