@@ -17,14 +17,15 @@ from pathlib import Path
 
 import uvloop
 
-from bench import flat_cost, workloads
-from bench.cluster import running
-from bench.connection import Target
-from bench.failover import measure_failover
-from bench.links import measure_links
-from bench.load import Load
-from bench.node import measure_idle, measure_pods, measure_start
-from bench.servers import measure_servers
+from bench.apiserver import flat_cost
+from bench.apiserver.failover import measure_failover
+from bench.apiserver.load import Load
+from bench.apiserver.servers import measure_servers
+from bench.controlplane import workloads
+from bench.lib.cluster import running
+from bench.lib.connection import Target
+from bench.network.links import measure_links
+from bench.node.latency import measure_idle, measure_pods, measure_start
 
 SINGLE = (
     "beside",

@@ -8,7 +8,7 @@ import time
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 
-from bench.cluster import cpu_s
+from bench.lib.cluster import cpu_s
 
 LOOK_EVERY_S = 0.25
 SETTLED_WITHIN_S = 2.0

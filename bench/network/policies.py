@@ -13,7 +13,7 @@ import subprocess
 import sys
 import time
 
-from bench.pods import ADDRESSES, CLIENT, NODE, SERVER, pods, run, within
+from bench.network.pod_pair import ADDRESSES, CLIENT, NODE, SERVER, pods, run, within
 from kajitori.api.meta import ObjectKey
 from kajitori.kit.clock import SystemClock
 from kajitori.network.family import IPV4

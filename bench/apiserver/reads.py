@@ -16,7 +16,7 @@ from typing import Any
 import orjson
 import uvloop
 
-from bench.writes import NAMESPACE, ROUNDS, USER, Stages, at_once, running
+from bench.apiserver.writes import NAMESPACE, ROUNDS, USER, Stages, at_once, running
 from kajitori.api import core
 from kajitori.apiserver.http import encoding
 from kajitori.apiserver.http.head_cache import RepeatedHeads

@@ -15,9 +15,9 @@ from pathlib import Path
 
 import uvloop
 
-from bench import control_planes
-from bench.work import Meter, Outcome, until
-from bench.workloads import CLIENTS, PODS_PER_NODE, create, deployment, each, end
+from bench.controlplane.workloads import CLIENTS, PODS_PER_NODE, create, deployment, each, end
+from bench.lib import control_planes
+from bench.lib.work import Meter, Outcome, until
 from kajitori.api.apps import DEPLOYMENT
 from kajitori.api.batch import JOB
 from kajitori.api.core import CONFIG_MAP, NAMESPACE

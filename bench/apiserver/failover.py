@@ -16,8 +16,8 @@ from functools import partial
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
-from bench.cluster import Figure
-from bench.machines import SERVERS, several_servers
+from bench.lib.cluster import Figure
+from bench.lib.ha_cluster import SERVERS, several_servers
 from harness.cluster import ROOT
 
 if TYPE_CHECKING:
@@ -78,7 +78,9 @@ def measure(lab: "Laboratory", rounds: int) -> Iterator[Figure]:
     """Figures of a laboratory whose machines a1, a2 and a3 are servers, and a4 is a worker."""
     worker = lab["a4"]
     worker.run("tee", _KUBECONFIG, stdin=lab["a1"].run("cat", f"{_DATA}/kubeconfig").stdout)
-    command = worker.command("env", f"PYTHONPATH={ROOT}", "python", "-m", "bench.failover_client", _KUBECONFIG)
+    command = worker.command(
+        "env", f"PYTHONPATH={ROOT}", "python", "-m", "bench.apiserver.failover_client", _KUBECONFIG
+    )
     answers, pause = Answers(), threading.Event()
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as client:
         threading.Thread(target=answers.follow, args=(client,), daemon=True).start()

@@ -1,4 +1,4 @@
-"""The client of `bench.servers`: the same load on one kind of servers after the other. Reads its task as JSON."""
+"""The client of `bench.apiserver.servers`: the same load on one kind of servers after the other. Reads its task as JSON."""
 
 import asyncio
 import json
@@ -11,9 +11,9 @@ from typing import Any
 import orjson
 import uvloop
 
-from bench.cluster import cpu_s
-from bench.connection import Clients, Target
-from bench.load import NAMESPACE, configmap, fetch
+from bench.apiserver.load import NAMESPACE, configmap, fetch
+from bench.lib.cluster import cpu_s
+from bench.lib.connection import Clients, Target
 
 _MAPS = f"{NAMESPACE}/configmaps"
 

@@ -17,8 +17,8 @@ from pathlib import Path
 
 import uvloop
 
-from bench.reads import token_of_user
-from bench.writes import NAMESPACE, running
+from bench.apiserver.reads import token_of_user
+from bench.apiserver.writes import NAMESPACE, running
 from kajitori.api import core
 from kajitori.api.meta import Object, name_of
 from kajitori.apiserver.customresources.definitions import CRD

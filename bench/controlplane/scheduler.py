@@ -1,5 +1,5 @@
 """Measures how many pods per second the scheduler decides, in this process and without a server: `python -m
-bench.scheduler`.
+bench.controlplane.scheduler`.
 
 Each pod is parsed, decided and put on its node, as in a real cluster. Upstream's own scheduler_perf figures are shown
 for comparison of the order of magnitude: they include its API server, ours do not.

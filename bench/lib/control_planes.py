@@ -12,9 +12,9 @@ from pathlib import Path
 import orjson
 import uvloop
 
-from bench.cluster import free_port, running
-from bench.connection import Target
-from bench.load import fetch
+from bench.apiserver.load import fetch
+from bench.lib.cluster import free_port, running
+from bench.lib.connection import Target
 from kajitori.apiserver.authn.pki import create_signing_key
 
 PROGRAMS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")

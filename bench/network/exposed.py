@@ -14,7 +14,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from bench.cluster import cpu_s, resident_mb
+from bench.lib.cluster import cpu_s, resident_mb
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.kit.clock import SystemClock
 from kajitori.network.ingress.certificates import self_signed
@@ -126,7 +126,7 @@ def main() -> None:
     parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     if not arguments.inside:
-        own = ("unshare", "--net", sys.executable, "-m", "bench.exposed", "--inside", *sys.argv[1:])
+        own = ("unshare", "--net", sys.executable, "-m", "bench.network.exposed", "--inside", *sys.argv[1:])
         os.execvp(own[0], own)
     subprocess.run(("ip", "link", "set", "lo", "up"), check=True)
     print("| exposed | change | CPU: Envoy | agent | in force within |\n|--:|---|--:|--:|--:|", flush=True)

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from bench.connection import Target
+from bench.lib.connection import Target
 
 TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 

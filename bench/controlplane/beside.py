@@ -13,9 +13,10 @@ from statistics import median
 
 import uvloop
 
-from bench import chores, control_planes, deployments
-from bench.control_planes import PROGRAMS, ControlPlane
-from bench.work import Outcome
+from bench.controlplane import chores, deployments
+from bench.lib import control_planes
+from bench.lib.control_planes import PROGRAMS, ControlPlane
+from bench.lib.work import Outcome
 
 GOAL = 3.0
 """How many times as fast as upstream's the control loops are meant to be."""

@@ -21,8 +21,8 @@ from pathlib import Path
 
 import uvloop
 
-from bench.cluster import cpu_s
-from bench.workloads import end
+from bench.controlplane.workloads import end
+from bench.lib.cluster import cpu_s
 from kajitori.client.cache import Cache
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
@@ -185,7 +185,7 @@ def main() -> None:
     parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     if not arguments.inside:
-        own = ("unshare", "--net", sys.executable, "-m", "bench.ingress", "--inside", *sys.argv[1:])
+        own = ("unshare", "--net", sys.executable, "-m", "bench.network.ingress", "--inside", *sys.argv[1:])
         os.execvp(own[0], own)
     for command in ("link set lo up", f"address add {ADDRESS}/32 dev lo"):
         subprocess.run(("ip", *command.split()), check=True)

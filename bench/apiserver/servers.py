@@ -17,10 +17,10 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.cluster import administrator_token
-from bench.control_planes import STARTED_MAX_S, TOKEN, server_options
-from bench.machines import several_servers
-from bench.servers_client import Side
+from bench.apiserver.servers_client import Side
+from bench.lib.cluster import administrator_token
+from bench.lib.control_planes import STARTED_MAX_S, TOKEN, server_options
+from bench.lib.ha_cluster import several_servers
 from harness.cluster import ROOT
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ def measure_servers(upstream: Path | None, rounds: int, connections: int, second
             "connections": connections,
             "seconds": seconds,
         }
-        client = ("nsenter", f"--net=/proc/{lab.router}/ns/net", sys.executable, "-m", "bench.servers_client")
+        client = ("nsenter", f"--net=/proc/{lab.router}/ns/net", sys.executable, "-m", "bench.apiserver.servers_client")
         with subprocess.Popen(client, cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
             assert process.stdin is not None and process.stdout is not None
             process.stdin.write(json.dumps(task))

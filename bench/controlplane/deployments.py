@@ -13,11 +13,11 @@ from collections.abc import Mapping, Sequence
 import orjson
 import uvloop
 
-from bench import control_planes
-from bench.connection import Clients, Target
-from bench.load import size_of
-from bench.work import Meter, Outcome, until
-from bench.workloads import deployment
+from bench.apiserver.load import size_of
+from bench.controlplane.workloads import deployment
+from bench.lib import control_planes
+from bench.lib.connection import Clients, Target
+from bench.lib.work import Meter, Outcome, until
 from kajitori.api.meta import Object
 from kajitori.client.http import HttpClient
 from kajitori.kit.clock import SystemClock

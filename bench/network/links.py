@@ -16,7 +16,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from bench.cluster import Figure
+from bench.lib.cluster import Figure
 from kajitori.api.machines import MACHINE_IP
 from kajitori.client.cache import Cache
 from kajitori.kit.clock import SystemClock
@@ -92,11 +92,11 @@ def machines(folder: Path) -> Iterator[None]:
         for machine in MACHINES:
             home = folder / machine.name
             home.mkdir()
-            processes.append(start(machine.netns, "bench.links", machine.name, str(home)))
+            processes.append(start(machine.netns, "bench.network.links", machine.name, str(home)))
         for machine in MACHINES:
             add_pod(machine, folder / machine.name)
             processes += [
-                start(netns, "bench.traffic", "serve", cpu=str((os.cpu_count() or 1) - 1))
+                start(netns, "bench.network.traffic", "serve", cpu=str((os.cpu_count() or 1) - 1))
                 for netns in (machine.netns, machine.pod_netns)
             ]
         yield
@@ -173,7 +173,19 @@ async def run_agent(name: str, home: Path) -> None:
 
 
 def ask(netns: str, *question: str) -> float:
-    command = ("taskset", "-c", "0", "ip", "netns", "exec", netns, sys.executable, "-m", "bench.traffic", *question)
+    command = (
+        "taskset",
+        "-c",
+        "0",
+        "ip",
+        "netns",
+        "exec",
+        netns,
+        sys.executable,
+        "-m",
+        "bench.network.traffic",
+        *question,
+    )
     return float(subprocess.run(command, check=True, capture_output=True, text=True).stdout)
 
 

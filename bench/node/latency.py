@@ -6,7 +6,7 @@ import sys
 import threading
 import time
 
-from bench.cluster import Cluster, Figure, cpu_s, resident_mb, running
+from bench.lib.cluster import Cluster, Figure, cpu_s, resident_mb, running
 
 IDLE_S = 30.0
 

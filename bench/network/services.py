@@ -19,9 +19,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
-from bench.cluster import TICKS_PER_S, resident_mb
-from bench.connections import PORT
-from bench.pods import ADDRESSES, CLIENT, NODE, POD_RANGE, SERVER, pods, run, within
+from bench.lib.cluster import TICKS_PER_S, resident_mb
+from bench.network.connections import PORT
+from bench.network.pod_pair import ADDRESSES, CLIENT, NODE, POD_RANGE, SERVER, pods, run, within
 from kajitori.client.cache import Cache
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
@@ -93,7 +93,7 @@ async def own_proxy(kubeconfig: Path) -> None:
 @contextmanager
 def proxying(kubeconfig: Path, kube_proxy: str) -> Iterator[int]:
     """The pid of a proxy; upstream's if its program is given."""
-    ours = (sys.executable, "-m", "bench.services", "--as-proxy", str(kubeconfig))
+    ours = (sys.executable, "-m", "bench.network.services", "--as-proxy", str(kubeconfig))
     theirs = (
         *(kube_proxy, f"--kubeconfig={kubeconfig}", "--proxy-mode=nftables", f"--hostname-override={NODE}"),
         *(f"--cluster-cidr={POD_RANGE}", "--conntrack-max-per-core=0", "--conntrack-tcp-timeout-established=0"),
@@ -118,7 +118,7 @@ def cpu_s(pid: int) -> float:
 def wait_for(addresses: list[str], pid: int) -> None:
     until_s = time.monotonic() + READY_S
     for address in addresses:
-        command = within(CLIENT, sys.executable, "-m", "bench.connections", "ask", address, "1")
+        command = within(CLIENT, sys.executable, "-m", "bench.network.connections", "ask", address, "1")
         while subprocess.run(command, capture_output=True, check=False).returncode:
             if time.monotonic() > until_s or not Path(f"/proc/{pid}/exe").exists():
                 sys.exit(f"bench: no answer from {address}; the proxy has ended, or takes over {READY_S:.0f} s")
@@ -129,7 +129,7 @@ def measure_change(cluster: Cluster, addresses: list[str], pid: int) -> tuple[fl
     """Milliseconds from the request until a client meets the new endpoint, the median, and milliseconds of CPU for one
     change."""
     numbers, took = random.Random(0).sample(range(len(addresses)), min(CHANGES, len(addresses))), []
-    command = within(CLIENT, sys.executable, "-m", "bench.connections", "watch")
+    command = within(CLIENT, sys.executable, "-m", "bench.network.connections", "watch")
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as watcher:
         assert watcher.stdin is not None
         assert watcher.stdout is not None
@@ -162,7 +162,13 @@ def measure(counts: list[int], programs: dict[str, str], rounds: int) -> None:
                 with proxying(cluster.kubeconfig, program) as pid:
                     wait_for([addresses[0], addresses[-1]], pid)
                     command = within(
-                        CLIENT, sys.executable, "-m", "bench.connections", "ask", addresses[-1], str(CONNECTIONS)
+                        CLIENT,
+                        sys.executable,
+                        "-m",
+                        "bench.network.connections",
+                        "ask",
+                        addresses[-1],
+                        str(CONNECTIONS),
                     )
                     connection_us = min(float(run(*command)) for _ in range(rounds))
                     change_ms, cpu_ms = measure_change(cluster, addresses, pid)
@@ -191,11 +197,12 @@ def main() -> None:
     else:
         with pods():
             run("ip", "-n", SERVER, "address", "add", f"{OTHER}/24", "dev", "eth0")
-            serve = within(SERVER, sys.executable, "-m", "bench.connections", "serve")
+            serve = within(SERVER, sys.executable, "-m", "bench.network.connections", "serve")
             with subprocess.Popen(serve, stdout=subprocess.DEVNULL) as server:
                 try:
                     subprocess.run(
-                        within(NODE, sys.executable, "-m", "bench.services", "--in-node", *sys.argv[1:]), check=True
+                        within(NODE, sys.executable, "-m", "bench.network.services", "--in-node", *sys.argv[1:]),
+                        check=True,
                     )
                 finally:
                     server.kill()

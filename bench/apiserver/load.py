@@ -14,8 +14,8 @@ from typing import Any, Self
 
 import orjson
 
-from bench.cluster import cpu_s, resident_mb
-from bench.connection import Clients, Connection, Target
+from bench.lib.cluster import cpu_s, resident_mb
+from bench.lib.connection import Clients, Connection, Target
 
 NAMESPACE = "/api/v1/namespaces/default"
 PODS = 11_000

@@ -1,6 +1,6 @@
 """Writes through the switch of a joined machine without a pause, and prints the time of each answer.
 
-python -m bench.failover_client KUBECONFIG
+python -m bench.apiserver.failover_client KUBECONFIG
 """
 
 import asyncio

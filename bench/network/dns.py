@@ -21,7 +21,7 @@ import dns.message
 import dns.query
 import uvloop
 
-from bench.cluster import cpu_s
+from bench.lib.cluster import cpu_s
 from kajitori.client.cache import Cache
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
@@ -62,7 +62,7 @@ def command_of(name: str, program: str, port: int, kubeconfig: Path, addresses: 
         own += "  use-syslog: no\n  pidfile: ''\n  directory: ''\n  local-zone: cluster.local. static\n"
         settings.write_text(f"server:\n{own}" + "\n".join(lines) + "\nremote-control:\n  control-enable: no\n")
         return program, "-d", "-c", str(settings)
-    return sys.executable, "-m", "bench.names", "--as-server", str(kubeconfig), str(port)
+    return sys.executable, "-m", "bench.network.dns", "--as-server", str(kubeconfig), str(port)
 
 
 @contextmanager

@@ -17,7 +17,7 @@ from pathlib import Path
 import orjson
 import uvloop
 
-from bench.curve import draw
+from bench.lib.curve import draw
 from kajitori.api.meta import Object
 from kajitori.api.registry import Registry
 from kajitori.apiserver.extension import ADMIN

@@ -1,0 +1,1 @@
+"""Clusters, clients and plots that the benchmarks share."""

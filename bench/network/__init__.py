@@ -1,0 +1,1 @@
+"""Throughput and latency of Services, DNS, Ingress, NetworkPolicies and the pod network."""

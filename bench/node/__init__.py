@@ -1,0 +1,1 @@
+"""Start-up latency and idle cost of a node."""
