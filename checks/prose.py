@@ -14,7 +14,7 @@ import tokenize
 from collections.abc import Iterator
 from pathlib import Path
 
-PLACES = ("src/kajitori", "bench", "checks", "harness", "tests", "examples")
+PLACES = ("src/kajitori", "bench", "checks", "harness", "verify", "tests", "examples")
 _GENERATED = ("_pb2.py", "kms_api", "etcd_api")
 _CLAUSE = re.compile(r"(?:^|[.:;] )((?:Who|What|Whoever) [a-z][^.?]*)(?=[.?]|$)")
 _HEADLESS = re.compile(r"^(?:Of|By|As) [a-z]")

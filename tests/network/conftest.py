@@ -4,9 +4,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from bench.compare.echo import echo_server
-from bench.compare.envoy import local_envoy
 from tests.support.network.served import Served
+from verify.differential.echo import echo_server
+from verify.differential.envoy import local_envoy
 
 
 @pytest.fixture(scope="module")

@@ -5,12 +5,12 @@ from random import Random
 
 import pytest
 
-from bench.compare.dns_cases import generate
-from bench.compare.dns_resolvers import Resolver
 from kajitori.apiserver.authn.pki import create_authority
 from kajitori.configuration.support import Support, markdown
 from kajitori.network.dns.customs_sources import read_customs
 from kajitori.network.dns.plugins import PLUGINS
+from verify.differential.dns_cases import generate
+from verify.differential.dns_resolvers import Resolver
 
 COREDNS = {
     "": "acl any auto autopath azure bind bufsize cache cancel chaos clouddns debug dns64 dnssec dnstap erratic errors "

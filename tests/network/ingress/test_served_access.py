@@ -7,10 +7,10 @@ import socket
 
 import pytest
 
-from bench.compare.echo import LOOPBACK
 from kajitori.api.meta import Object
 from kajitori.network.ingress.annotations import PREFIX
 from tests.support.network.served import Served, at_host, secret, site
+from verify.differential.echo import LOOPBACK
 
 OFFICE = {"allowlist_source_range": "127.0.0.2/32"}
 CHECK = "http://other.shop.svc.cluster.local/check"

@@ -4,12 +4,12 @@ import base64
 import ssl
 from typing import Any
 
-from bench.compare.echo import LOOPBACK, Response, ask
-from bench.compare.envoy import LocalEnvoy
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.network.ingress.compiler import compile_ingress
 from kajitori.network.ingress.config import Lookup
 from tests.support.network.ingresses import ingress
+from verify.differential.echo import LOOPBACK, Response, ask
+from verify.differential.envoy import LocalEnvoy
 
 
 def site(

@@ -1,0 +1,1 @@
+"""Turns the results of conformance runs and recorded upstream responses into the tables of the manual."""
