@@ -1,137 +1,30 @@
-"""Prints one table of measurements: how long a user of one machine waits, and how many requests the API server answers.
-
-    ./run bench                              everything, on clusters of this machine's own (needs root)
-    ./run bench --server URL --token T       only the API server's part, of any Kubernetes; TLS is not verified
-    ./run bench NAME [--help]                a further measurement: {names}
-
-Each figure is shown beside its goal. Nothing here fails: tests check behaviour, this reports speed.
+"""./run bench                          the main figures, on clusters on this machine (needs root)
+./run bench --server URL --token T   the API server load test against any cluster; TLS is not verified
+./run bench NAME [--help]            one benchmark:
 """
 
-import argparse
-import os
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
-from importlib import import_module
-from pathlib import Path
 
-import uvloop
-
-from bench.apiserver import flat_cost
-from bench.apiserver.failover import measure_failover
-from bench.apiserver.load import Load
-from bench.apiserver.servers import measure_servers
-from bench.controlplane import workloads
-from bench.lib.cluster import running
-from bench.lib.connection import Target
-from bench.network.links import measure_links
-from bench.node.latency import measure_idle, measure_pods, measure_start
-
-SINGLE = (
-    "beside",
-    "chores",
-    "deployments",
-    "exposed",
-    "flat_cost",
-    "ingress",
-    "names",
-    "pauses",
-    "policies",
-    "reads",
-    "scheduler",
-    "scratch",
-    "services",
-    "workloads",
-    "writes",
-)
-"""Modules beside this one with options of their own."""
-PARTS = ("node", "links", "api", "loops", "failover", "servers")
+from bench import overview
+from bench.catalog import ALIASES, BENCHMARKS
 
 
-async def _load(target: Target, pid: int | None, arguments: argparse.Namespace) -> None:
-    load = Load(target, pid, arguments.connections, arguments.seconds)
-    async for rate in load.all():
-        print(rate.row(), flush=True)
-    if (resident_mb := load.resident_mb()) is not None:
-        print(f"resident memory afterwards: {resident_mb:.0f} MB")
-
-
-@contextmanager
-def _own_server() -> Iterator[tuple[Target, int]]:
-    """A control plane without controllers, so that only the API server is measured."""
-    with running(("--nodes", "0", "--disable", "scheduler,controllers")) as (cluster, _):
-        cluster.kubectl("create", "serviceaccount", "default")  # a controller would have created it
-        yield cluster.target(), cluster.pid_of("apiserver")
-
-
-def _measure_node(arguments: argparse.Namespace) -> None:
-    for figure in measure_start(arguments.rounds):
-        print(figure.row(), flush=True)
-    with running(()) as (cluster, _):
-        for figure in measure_idle(cluster):
-            print(figure.row(), flush=True)
-        for figure in measure_pods(cluster, arguments.pods):
-            print(figure.row(), flush=True)
+def usage() -> str:
+    return "\n".join([__doc__, *(f"  {name:16}{benchmark.summary}" for name, benchmark in BENCHMARKS.items())])
 
 
 def main() -> None:
-    if sys.argv[1:2] and sys.argv[1] in SINGLE:
-        name = sys.argv.pop(1)
-        sys.argv[0] = f"run bench {name}"
-        import_module(f"bench.{name}").main()
-        return
-    about = (__doc__ or "").format(names=", ".join(SINGLE))
-    parser = argparse.ArgumentParser(
-        prog="./run bench", description=about, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
-    parser.add_argument("--server", help="measure this API server instead of one of our own")
-    token = os.environ.get("KAJITORI_BENCH_TOKEN")
-    parser.add_argument(
-        "--token", default=token, help="bearer token of an administrator there; KAJITORI_BENCH_TOKEN hides it from ps"
-    )
-    parser.add_argument("--pid", type=int, help="the pid of its process if it runs here: shows CPU and memory")
-    parser.add_argument("--only", choices=PARTS, help="one part of the table")
-    parser.add_argument(
-        "--upstream", type=Path, metavar="FOLDER", help="with --only servers: measure its kube-apiserver beside ours"
-    )
-    parser.add_argument("--rounds", type=int, default=3, help="starts, failures or loads to measure (default 3)")
-    parser.add_argument("--pods", type=int, default=10, help="pods to time (default 10)")
-    parser.add_argument("--connections", type=int, default=32, help="clients at a time (default 32)")
-    parser.add_argument("--seconds", type=float, default=5.0, help="how long each kind of load lasts (default 5)")
-    arguments = parser.parse_args()
-    if arguments.server:
-        if not arguments.token:
-            parser.error("--server needs --token: a bearer token of an administrator of that cluster")
-        uvloop.run(_load(Target(arguments.server, arguments.token), arguments.pid, arguments))
-        return
-    if arguments.upstream and not (arguments.upstream / "kube-apiserver").is_file():
-        parser.error(f"--upstream {arguments.upstream}: there is no kube-apiserver in this folder")
-    parts = (arguments.only,) if arguments.only else ("node", "links", "api", "loops")
-    if "node" in parts:
-        if os.geteuid() != 0:
-            sys.exit("bench: real nodes need root; without them: --only api, --only loops")
-        _measure_node(arguments)
-    if "links" in parts:
-        if os.geteuid() != 0:
-            sys.exit("bench: network namespaces need root; without them: --only api, --only loops")
-        for figure in measure_links(arguments.rounds):
-            print(figure.row(), flush=True)
-    if "failover" in parts:  # only when asked for: four machines take minutes to start
-        if os.geteuid() != 0:
-            sys.exit("bench: machines need root")
-        for figure in measure_failover(arguments.rounds):
-            print(figure.row(), flush=True)
-    if "servers" in parts:
-        if os.geteuid() != 0:
-            sys.exit("bench: machines need root")
-        for line in measure_servers(arguments.upstream, arguments.rounds, arguments.connections, arguments.seconds):
-            print(line, flush=True)
-    if "api" in parts:
-        with _own_server() as (target, pid):
-            uvloop.run(_load(target, pid, arguments))
-        flat_cost.show(flat_cost.SHORT_SIZES)
-    if "loops" in parts:
-        workloads.show(workloads.NAMES)
+    first = sys.argv[1] if sys.argv[1:] else ""
+    name = ALIASES.get(first, first)
+    if first in ("-h", "--help"):
+        print(usage())
+    elif not first or first.startswith("-"):
+        overview.main()
+    elif name not in BENCHMARKS:
+        sys.exit(f"bench: there is no benchmark named {first!r}\n\n{usage()}")
+    else:
+        sys.argv[:2] = [f"./run bench {name}", *(("--only", name) if name in overview.PARTS else ())]
+        BENCHMARKS[name].load()()
 
 
 if __name__ == "__main__":

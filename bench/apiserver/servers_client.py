@@ -1,4 +1,4 @@
-"""The client of `bench.apiserver.servers`: the same load on one kind of servers after the other. Reads its task as JSON."""
+"""The client of the `servers` benchmark: the same load on each set of servers in turn. Reads its task as JSON."""
 
 import asyncio
 import json
