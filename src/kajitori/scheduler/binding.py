@@ -14,6 +14,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.scheduler.decide import Decision, Profile
 from kajitori.scheduler.extender import Extender, ExtenderFailed
+from kajitori.scheduler.filtering import availability
 from kajitori.scheduler.framework import (
     Bind,
     Change,
@@ -26,7 +27,6 @@ from kajitori.scheduler.framework import (
     Reserve,
     Unschedulable,
 )
-from kajitori.scheduler.filtering import availability
 from kajitori.scheduler.pod_view import PodView
 
 logger = logging.getLogger("kajitori.scheduler")

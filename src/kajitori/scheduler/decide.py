@@ -9,6 +9,7 @@ from typing import TypeVar
 import numpy as np
 
 from kajitori.scheduler.extender import Opinions
+from kajitori.scheduler.filtering import Judge, Refused, Verdict, availability, explain
 from kajitori.scheduler.framework import (
     SCORE_MAX,
     Bind,
@@ -27,7 +28,6 @@ from kajitori.scheduler.framework import (
     Score,
     Scores,
 )
-from kajitori.scheduler.filtering import Judge, Refused, Verdict, availability, explain
 from kajitori.scheduler.node_table import Mask
 from kajitori.scheduler.plugins import PLUGINS
 from kajitori.scheduler.pod_view import PodView

@@ -11,7 +11,7 @@ from kajitori.scheduler.extender import Opinions
 from kajitori.scheduler.framework import Change, Cluster, Filter, Unschedulable
 from kajitori.scheduler.node_table import Mask, NodeTable
 from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.resource_fit import Room, ResourceFilter
+from kajitori.scheduler.resource_fit import ResourceFilter, Room
 
 
 @dataclass(slots=True)
@@ -123,7 +123,11 @@ class Judge:
         allowed, room_filter = cluster.nodes.alive.copy(), None
         try:
             for plugin in self._filters:
-                if isinstance(plugin, ResourceFilter) and type(plugin).filter is ResourceFilter.filter and not room_filter:
+                if (
+                    isinstance(plugin, ResourceFilter)
+                    and type(plugin).filter is ResourceFilter.filter
+                    and not room_filter
+                ):
                     room_filter = plugin
                 elif (mask := plugin.filter(pod, cluster)) is not None:
                     if plugin.wakes_on & (Change.POD_LEFT | Change.POD_CAME):

@@ -13,8 +13,8 @@ from numpy.typing import NDArray
 
 from kajitori.api.meta import Object, ObjectKey, labels_of, name_of
 from kajitori.api.pods import HostPort, amounts
-from kajitori.scheduler.row_cache import Answer, Answers, ChangeLog, Rows
 from kajitori.scheduler.pod_view import SMALL_CONTAINER, PodView
+from kajitori.scheduler.row_cache import Answer, Answers, ChangeLog, Rows
 
 Mask = NDArray[np.bool_]
 Column = NDArray[np.int64]

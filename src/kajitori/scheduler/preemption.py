@@ -15,8 +15,8 @@ import numpy as np
 
 from kajitori.api.meta import Object, condition_of, namespace_of
 from kajitori.api.selectors import LabelSelector, from_label_selector
-from kajitori.scheduler.framework import Cluster, Remedy
 from kajitori.scheduler.filtering import availability, nominated_before, placed
+from kajitori.scheduler.framework import Cluster, Remedy
 from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.resource_fit import Room
 

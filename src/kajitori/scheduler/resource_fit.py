@@ -9,10 +9,10 @@ from collections.abc import Hashable, Iterable, Sequence
 
 import numpy as np
 
-from kajitori.scheduler.row_cache import Rows
 from kajitori.scheduler.framework import Change, Cluster, Event, Filter, passes_now
 from kajitori.scheduler.node_table import Mask, NodeTable
 from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.row_cache import Rows
 
 Amounts = tuple[tuple[str, int], ...]
 

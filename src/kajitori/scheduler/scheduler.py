@@ -21,12 +21,12 @@ from kajitori.scheduler.binding import WRITES_AT_ONCE, Binder, Binding, NotPermi
 from kajitori.scheduler.decide import Decision, Profile, Told
 from kajitori.scheduler.dump import dump
 from kajitori.scheduler.extender import Extender, ExtenderSettings, Opinions, consult, review
-from kajitori.scheduler.metrics import SchedulerMetrics
 from kajitori.scheduler.framework import Change, Event, Handle, Remedy, Scores
-from kajitori.scheduler.reporting import SCHEDULER_ERROR, UNSCHEDULABLE, Outcome
+from kajitori.scheduler.metrics import SchedulerMetrics
 from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.preemption import less_important_on, proposals
 from kajitori.scheduler.queue import BACKOFF
+from kajitori.scheduler.reporting import SCHEDULER_ERROR, UNSCHEDULABLE, Outcome
 from kajitori.scheduler.watches import NAME, ClusterView
 
 logger = logging.getLogger("kajitori.scheduler")

@@ -13,8 +13,8 @@ from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.scheduler.binding import told_in_the_log
 from kajitori.scheduler.decide import Profile
-from kajitori.scheduler.framework import Change, Cluster, Event, Filter, Nomination, PreEnqueue, QueueSort
 from kajitori.scheduler.default_selectors import Groups
+from kajitori.scheduler.framework import Change, Cluster, Event, Filter, Nomination, PreEnqueue, QueueSort
 from kajitori.scheduler.match_counts import MatchCounts
 from kajitori.scheduler.node_table import NodeTable
 from kajitori.scheduler.plugins.capacity import limit_of

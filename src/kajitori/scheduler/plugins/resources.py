@@ -4,7 +4,6 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from kajitori.scheduler.row_cache import Rows
 from kajitori.scheduler.framework import SCORE_MAX, Cluster, Score, Scores
 from kajitori.scheduler.node_table import BASIC_RESOURCES, Column, Mask, NodeTable
 from kajitori.scheduler.plugins.strategies import (
@@ -18,6 +17,7 @@ from kajitori.scheduler.plugins.strategies import (
 )
 from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.resource_fit import Amounts, ResourceFilter
+from kajitori.scheduler.row_cache import Rows
 
 
 class ResourcesFit(ResourceFilter, Score):
