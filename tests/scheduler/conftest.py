@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from kajitori.scheduler.decide import Decision, Profile
-from kajitori.scheduler.framework import Cluster
+from kajitori.scheduler.decide import Profile
+from kajitori.scheduler.framework import Cluster, Decision
 from kajitori.scheduler.match_counts import MatchCounts
 from kajitori.scheduler.node_table import NodeTable
 from kajitori.scheduler.pod_view import PodView

@@ -3,7 +3,7 @@
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kajitori.scheduler.decide import availability
+from kajitori.scheduler.filtering import availability
 from kajitori.scheduler.pod_view import PodView
 from tests.support.scheduler.reference import HOSTNAME, ZONE, Reference
 

@@ -6,6 +6,7 @@ import pytest
 
 from kajitori.scheduler.framework import Change, Filter, Nomination
 from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.resource_fit import free_resources
 
 ANTI = {"labelSelector": {"matchLabels": {"app": "x"}}, "topologyKey": "kubernetes.io/hostname"}
 SHY = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [ANTI]}}
@@ -51,7 +52,7 @@ def _crowded(world, pod, rng):
 def _outcome(world, pod, seed, *plugins):
     """The decision, and the victims on each node."""
     coming, profile = _crowded(world, pod, random.Random(seed)), world.profile.with_plugins(*plugins)
-    assert (profile.room(coming, world.cluster) is None) is bool(plugins)
+    assert (free_resources(profile.filters, coming, world.cluster) is None) is bool(plugins)
     decision = profile.decide(coming, world.cluster, random.Random(seed))
     if decision.node:
         return decision.node
@@ -66,8 +67,10 @@ def test_sums_decide_as_trying_out_does(new_world, pod, seed):
 
 def test_who_depends_on_others_by_more_than_room_is_tried_out(world, pod):
     world.node("a")
-    assert world.profile.room(world.view(pod(cpu="1")), world.cluster) is not None
-    assert world.profile.room(world.view(pod(cpu="1", affinity=SHY)), world.cluster) is None
+    assert free_resources(world.profile.filters, world.view(pod(cpu="1")), world.cluster) is not None
+    assert free_resources(world.profile.filters, world.view(pod(cpu="1", affinity=SHY)), world.cluster) is None
     world.run(pod("shy", affinity=SHY), "a")
-    assert world.profile.room(world.view(pod(cpu="1", labels={"app": "x"})), world.cluster) is None
-    assert world.profile.room(world.view(pod(cpu="1", labels={"app": "y"})), world.cluster) is not None
+    assert free_resources(world.profile.filters, world.view(pod(cpu="1", labels={"app": "x"})), world.cluster) is None
+    assert (
+        free_resources(world.profile.filters, world.view(pod(cpu="1", labels={"app": "y"})), world.cluster) is not None
+    )

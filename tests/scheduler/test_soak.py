@@ -126,7 +126,7 @@ async def _check(plane, scheduler):
         assert used[name] <= ROOM
         assert nodes.requested["cpu"][nodes.row(name)] == 1000 * used[name]
     assert len(nodes) == len(names)
-    assert not scheduler._view.assumed
+    assert not scheduler.core.placements.assumed
     assert set(scheduler._cluster.nominated) <= waiting
     for pod in pods:
         if pod["metadata"]["uid"] in waiting:

@@ -1,6 +1,6 @@
 """Decides which node each pod runs on: `(cluster, pod, random) -> decision`, for all nodes at once, in arrays.
 
-`scheduler` is the loop: it takes pods from the `queue`, calls the pure function in `decide` with the current `view` of
-the cluster, and hands the outcome to `binding`. Plugins (`framework`, `plugins`) filter and score; `preemption` makes
-room for more important pods.
+`core` is the synchronous scheduling cycle: it takes pods from the `queue`, calls the pure function in `decide`, and
+records the result in `placements` and `records`. `scheduler` connects it to an API server through `watches` and
+`binding`. Plugins (`framework`, `plugins`) filter and score; `preemption` evicts pods of lower priority.
 """

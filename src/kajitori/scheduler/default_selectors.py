@@ -1,37 +1,28 @@
-"""Pods of one Service or one controller. They are spread by default, even if they do not ask for it."""
+"""Selectors for the pods of one Service or controller. These pods are spread even without constraints of their own."""
 
 from typing import Any
 
 from kajitori.api import apps, core
-from kajitori.api.meta import Object, ObjectKey, controller_of
+from kajitori.api.meta import Object, ObjectKey, controller_of, name_of, namespace_of
+from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector, from_label_selector, from_label_set
-from kajitori.client.cache import Cache
-from kajitori.client.informer import Informer
+from kajitori.scheduler.cluster import Cluster, Tracker
 from kajitori.scheduler.pod_view import PodView
 
-_CONTROLLERS = {"ReplicaSet": apps.REPLICA_SET, "StatefulSet": apps.STATEFUL_SET}
+_CONTROLLERS = {kind.kind: kind for kind in (core.REPLICATION_CONTROLLER, apps.REPLICA_SET, apps.STATEFUL_SET)}
 SELECTORS_MAX = 1024
-"""Answers kept; pods with equal labels and owner share one. Beyond this number all are computed anew."""
+"""Cached results; pods with equal labels and owner share one. Beyond this number the cache is cleared."""
 
 
-class Groups:
-    """Reads Services and the controllers of pods. An answer is kept until one of those changes."""
+class DefaultSelectors(Tracker):
+    """A result is cached until the selector of a Service or controller changes."""
 
-    def __init__(self, cache: Cache) -> None:
-        self._services = cache.informer(core.SERVICE)
-        self._replication = cache.informer(core.REPLICATION_CONTROLLER)
-        self._controllers = {kind: cache.informer(resource) for kind, resource in _CONTROLLERS.items()}
+    watches = (core.SERVICE, *_CONTROLLERS.values())
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self._services: dict[str, dict[str, LabelSelector]] = {}
         self._known: dict[tuple[Any, ...], LabelSelector | None] = {}
-        self._ends = [informer.subscribe(self._on_change) for informer in self.informers]
-
-    @property
-    def informers(self) -> list[Informer]:
-        return [self._services, self._replication, *self._controllers.values()]
-
-    def close(self) -> None:
-        """Stop following changes."""
-        for end in self._ends:
-            end()
 
     def selector(self, pod: PodView) -> LabelSelector | None:
         """Selects the pods that share all of this pod's Services and its controller; None if it has neither."""
@@ -44,19 +35,24 @@ class Groups:
         return self._known[key]
 
     def _find(self, pod: PodView, owner: Object) -> LabelSelector | None:
-        selectors = [
-            selector
-            for service in self._services.list(pod.namespace)
-            if (labels := service["spec"].get("selector")) and (selector := from_label_set(labels)).matches(pod.labels)
-        ]
-        key = ObjectKey(pod.namespace, owner.get("name", ""))
-        if owner.get("kind") == "ReplicationController" and (found := self._replication.get(key)):
-            selectors.append(from_label_set(found["spec"].get("selector")))
-        elif (informer := self._controllers.get(owner.get("kind", ""))) and (found := informer.get(key)):
-            selectors.append(from_label_selector(found["spec"].get("selector")))
+        selectors = [each for each in self._services.get(pod.namespace, {}).values() if each.matches(pod.labels)]
+        kind = _CONTROLLERS.get(owner.get("kind", ""))
+        if kind and (found := self.cluster.objects(kind).get(ObjectKey(pod.namespace, owner.get("name", "")))):
+            parse = from_label_set if kind is core.REPLICATION_CONTROLLER else from_label_selector
+            selectors.append(parse(found["spec"].get("selector")))
         requirements = tuple(dict.fromkeys(r for selector in selectors for r in selector.requirements))
         return LabelSelector(requirements) if requirements else None
 
-    def _on_change(self, kind: Any, new: Object, old: Object | None) -> None:
-        if old is None or new is old or old["spec"].get("selector") != new["spec"].get("selector"):
-            self._known.clear()
+    def object_changed(self, resource: Resource, old: Object | None, new: Object | None) -> None:
+        before, now = (each["spec"].get("selector") if each else None for each in (old, new))
+        if before == now:
+            return
+        self._known.clear()
+        if resource is core.SERVICE and (service := new or old):
+            in_namespace = self._services.setdefault(namespace_of(service), {})
+            if now:
+                in_namespace[name_of(service)] = from_label_set(now)
+            else:
+                in_namespace.pop(name_of(service), None)
+            if not in_namespace:
+                del self._services[namespace_of(service)]

@@ -6,32 +6,33 @@ from kajitori.api.meta import name_of, uid_of
 from kajitori.scheduler.framework import Cluster
 from kajitori.scheduler.node_table import BASIC_RESOURCES, Column
 from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.watches import ClusterView
+from kajitori.scheduler.state import SchedulerState
+from kajitori.scheduler.watches import Watches
 
 _LISTED_MAX = 100
 """Entries listed of each mismatch; there should be none at all."""
 
 
-def dump(view: ClusterView) -> Iterator[str]:
+def dump(state: SchedulerState, watches: Watches) -> Iterator[str]:
     """Yields entries of bounded size, so that other tasks can run between them."""
-    yield from _mismatches(view)
-    for row, name in [(row, name) for row, name in enumerate(view.cluster.nodes.names) if name]:
-        yield f"Dump of cached NodeInfo: {_node(row, name, view.cluster)}"
-    count = view.queue.pending()
+    yield from _mismatches(state, watches)
+    for row, name in [(row, name) for row, name in enumerate(state.cluster.nodes.names) if name]:
+        yield f"Dump of cached NodeInfo: {_node(row, name, state.cluster)}"
+    count = state.queue.pending()
     unschedulable = count["unschedulable"] + count["gated"]
     summary = f"activeQ:{count['active']}; backoffQ:{count['backoff']}; unschedulablePods:{unschedulable}"
     yield f"Dump of scheduling queue: {summary}"
-    for pod in view.queue.waiting():
+    for pod in state.queue.waiting():
         yield f"Dump of scheduling queue: {_pod(pod)}"
 
 
-def _mismatches(view: ClusterView) -> Iterator[str]:
+def _mismatches(state: SchedulerState, watches: Watches) -> Iterator[str]:
     """Differences between the objects that the watches brought and those that decisions use."""
-    nodes = view.cluster.nodes
+    nodes = state.cluster.nodes
     known = {name for name in nodes.names if nodes.row(name) is not None}
-    yield from _mismatch("Nodes", {name_of(node) for node in view.nodes.list()}, known)
-    counted = {uid for there in nodes.pods for uid in there} | {pod.uid for pod in view.queue.waiting()}
-    yield from _mismatch("Pods", {uid_of(pod) for pod in view.pods.list() if view.concerns(pod)}, counted)
+    yield from _mismatch("Nodes", {name_of(node) for node in watches.nodes.list()}, known)
+    counted = {uid for there in nodes.pods for uid in there} | {pod.uid for pod in state.queue.waiting()}
+    yield from _mismatch("Pods", {uid_of(pod) for pod in watches.pods.list() if state.concerns(pod)}, counted)
 
 
 def _mismatch(what: str, actual: set[str], known: set[str]) -> Iterator[str]:

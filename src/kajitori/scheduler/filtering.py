@@ -1,6 +1,6 @@
 """Applies every filter to every node, and again with the nominated pods counted on their nodes."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -8,27 +8,30 @@ from dataclasses import dataclass, field
 import numpy as np
 
 from kajitori.scheduler.extender import Opinions
-from kajitori.scheduler.framework import Change, Cluster, Filter, Unschedulable
+from kajitori.scheduler.framework import Change, Cluster, Decision, Filter, NodeFilter, PluginError, Unschedulable
 from kajitori.scheduler.node_table import Mask, NodeTable
 from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.resource_fit import ResourceFilter, Room
+from kajitori.scheduler.records import EXTENDERS, REASONS_MAX, Rejection
+from kajitori.scheduler.resource_fit import free_resources
 
 
 @dataclass(slots=True)
 class Verdict:
-    """The nodes that will do, and for each other node the first filter that refused it."""
+    """The feasible nodes, and for each other node the first filter that rejected it."""
 
     feasible: Mask
     refusals: list[tuple[Filter, Mask]] = field(default_factory=list)
+    searched: list[tuple[Filter, Mask, Counter[str]]] = field(default_factory=list)
+    """Rejections by filters that are called per node, with their reasons."""
     crowded: list[tuple[Filter, Counter[str]]] = field(default_factory=list)
-    """Refusals that are due only to the pods nominated for a node."""
+    """Rejections that are due only to the pods nominated for a node."""
     crowded_rows: list[int] = field(default_factory=list)
     naming: list[Filter] = field(default_factory=list)
-    """The filters that named the nodes worth looking at."""
+    """The filters that named the nodes worth checking."""
     unnamed: int = 0
-    """The number of nodes that were not looked at for that reason."""
+    """The number of nodes that were not checked for that reason."""
     opinions: Opinions | None = None
-    """The answers of extenders, if they refused a node."""
+    """The responses of extenders, if they rejected a node."""
 
     def heed(self, opinions: Opinions, nodes: NodeTable) -> None:
         """Keep only nodes that the extenders accept."""
@@ -36,153 +39,167 @@ class Verdict:
         if (kept != self.feasible).any():
             self.opinions, self.feasible = opinions, kept
 
+    def rejections(self, reasons: Mapping[str, Counter[str]] | None = None) -> tuple[Rejection, ...]:
+        """The number of rejected nodes per plugin, with the `reasons` of each plugin if they are given."""
+        if not (self.refusals or self.searched or self.crowded or self.unnamed or self.opinions):
+            return ()
+        counts: Counter[str] = Counter()
+        if self.unnamed:
+            counts[self.naming[0].name] = self.unnamed
+        for plugin, lost in self.refusals + [each[:2] for each in self.searched]:
+            counts[plugin.name] += int(np.count_nonzero(lost))
+        counts.update(plugin.name for plugin, _ in self.crowded)
+        if self.opinions:
+            counts[EXTENDERS] = len(self.opinions.refused.keys() | self.opinions.hopeless.keys())
+        if reasons is None:
+            return tuple([Rejection(name, count) for name, count in counts.items()])
+        return tuple(Rejection(name, n, dict(reasons[name].most_common(REASONS_MAX))) for name, n in counts.items())
+
 
 class Refused(Exception):
-    """A filter refused the pod whatever the node. `unasked` are the filters that were not asked for that reason."""
+    """A filter rejected the pod for all nodes. `unasked` are the filters that were not called for that reason."""
 
-    def __init__(self, plugins: Sequence[Filter], why: str, unasked: Sequence[Filter] = ()) -> None:
+    def __init__(self, plugin: Filter, why: str, unasked: Sequence[Filter] = ()) -> None:
         super().__init__(why)
-        self.plugins = plugins
+        self.plugin = plugin
         self.why = why
         self.unasked = unasked
 
 
-@dataclass(frozen=True, slots=True)
-class Explanation:
-    """The reasons for a verdict without a feasible node, counted."""
-
-    reasons: Counter[str]
-    plugins: tuple[Filter, ...]
-    wakes_on: Change
-    preemptible: tuple[int, ...]
-    """Rows of nodes that may do once pods have left."""
-
-
-class Judge:
-    """Applies the filters in their order."""
+class Filters:
+    """Applies the masks of all filters in their order, then the filters that are called per node."""
 
     def __init__(self, filters: Sequence[Filter]) -> None:
         self._filters = tuple(filters)
         self._naming = tuple(f for f in filters if type(f).only_nodes is not Filter.only_nodes)
+        self._per_node = tuple(f for f in filters if isinstance(f, NodeFilter))
 
-    def judge(self, pod: PodView, cluster: Cluster) -> Verdict:
-        """Apply all filters to all nodes. Raises Refused."""
-        verdict = self._filter(pod, cluster)
+    def run(self, pod: PodView, cluster: Cluster) -> Verdict:
+        """Apply all filters to all nodes. Raises Refused and PluginError."""
+        verdict = Verdict(cluster.nodes.alive.copy())
+        try:
+            for plugin in self._naming:
+                if (names := plugin.only_nodes(pod)) is not None:
+                    verdict.naming.append(plugin)
+                    verdict.feasible &= cluster.nodes.mask_of(names)
+                    verdict.unnamed = len(cluster.nodes) - int(np.count_nonzero(verdict.feasible))
+            for plugin in self._filters:
+                if (mask := plugin.filter(pod, cluster)) is not None:
+                    _apply(plugin, mask, verdict)
+            for plugin in self._per_node:
+                if plugin.checks(pod, cluster):
+                    _search(plugin, pod, cluster, verdict)
+        except Unschedulable as why:
+            raise Refused(plugin, str(why), self._filters[self._filters.index(plugin) + 1 :]) from None
+        except Exception as error:
+            raise PluginError("Filter", plugin, error) from error
+        if cluster.nominated:
+            self._count_nominated(pod, cluster, verdict)
+        return verdict
+
+    def _count_nominated(self, pod: PodView, cluster: Cluster, verdict: Verdict) -> None:
         promised = [
             (row, node, others)
             for node, others in nominated_before(pod, cluster).items()
             if (row := cluster.nodes.row(node)) is not None and verdict.feasible[row]
         ]
-        room = self.room(pod, cluster) if promised else None
+        free = free_resources(self._filters, pod, cluster) if promised else None
         for row, node, others in promised:
-            if room and room.decides_among(others):
-                short = room.shortages(room.left(row, beside=others))
-                if short:
-                    verdict.feasible[row] = False
-                    verdict.crowded.append((room.filter, short))
-                    verdict.crowded_rows.append(row)
-                continue
-            with placed(others, node, cluster):
-                then = self._filter(pod, cluster)
-                if not then.feasible[row]:
-                    only = np.zeros_like(verdict.feasible)
-                    only[row] = True
-                    verdict.feasible[row] = False
-                    plugin = next(plugin for plugin, lost in then.refusals if lost[row])
-                    verdict.crowded.append((plugin, plugin.reasons(pod, only, cluster)))
-                    verdict.crowded_rows.append(row)
-        return verdict
-
-    def _filter(self, pod: PodView, cluster: Cluster) -> Verdict:
-        verdict = Verdict(cluster.nodes.alive.copy())
-        self._keep_named(pod, cluster, verdict)
-        for number, plugin in enumerate(self._filters):
-            try:
-                mask = plugin.filter(pod, cluster)
-            except Unschedulable as why:
-                raise Refused([plugin], str(why), self._filters[number + 1 :]) from None
-            if mask is not None:
-                feasible = verdict.feasible & mask
-                lost = verdict.feasible & ~mask
-                if lost.any():
-                    verdict.refusals.append((plugin, lost))
-                verdict.feasible = feasible
-        return verdict
-
-    def _keep_named(self, pod: PodView, cluster: Cluster, verdict: Verdict) -> None:
-        for plugin in self._naming:
-            names = plugin.only_nodes(pod)
-            if names is not None:
-                verdict.naming.append(plugin)
-                verdict.feasible &= cluster.nodes.mask_of(names)
-        if verdict.naming:
-            verdict.unnamed = len(cluster.nodes) - int(np.count_nonzero(verdict.feasible))
-
-    def room(self, pod: PodView, cluster: Cluster) -> Room | None:
-        """The room on each node; None when other pods matter to this one by more than the room they take."""
-        allowed, room_filter = cluster.nodes.alive.copy(), None
-        try:
-            for plugin in self._filters:
-                if (
-                    isinstance(plugin, ResourceFilter)
-                    and type(plugin).filter is ResourceFilter.filter
-                    and not room_filter
-                ):
-                    room_filter = plugin
-                elif (mask := plugin.filter(pod, cluster)) is not None:
-                    if plugin.wakes_on & (Change.POD_LEFT | Change.POD_CAME):
-                        return None
-                    allowed &= mask
-        except Unschedulable:
-            return None
-        return Room(room_filter, pod, allowed, cluster.nodes) if room_filter else None
+            found: tuple[Filter, Counter[str]] | None
+            if free and free.decides_among(others):
+                short = free.shortages(free.left(row, beside=others))
+                found = (free.filter, short) if short else None
+            else:
+                with placed(others, node, cluster):
+                    found = next(self.rejecting(pod, row, cluster), None)
+            if found:
+                verdict.feasible[row] = False
+                verdict.crowded.append(found)
+                verdict.crowded_rows.append(row)
 
     def fits(self, pod: PodView, row: int, cluster: Cluster) -> bool:
-        """Whether one node will do, without regard to nominated pods."""
+        """Whether one node is feasible, without regard to nominated pods."""
         try:
-            return all((mask := plugin.filter(pod, cluster)) is None or bool(mask[row]) for plugin in self._filters)
+            return all(
+                (mask := plugin.filter(pod, cluster)) is None or bool(mask[row]) for plugin in self._filters
+            ) and not any(each.checks(pod, cluster) and each.filter_node(pod, row, cluster) for each in self._per_node)
         except Unschedulable:
             return False
 
-    def reasons(self, pod: PodView, row: int, cluster: Cluster) -> Counter[str]:
-        """The reasons why one node will not do."""
+    def rejecting(self, pod: PodView, row: int, cluster: Cluster) -> Iterator[tuple[Filter, Counter[str]]]:
+        """Every filter that rejects one node, in order, with its reasons."""
         only = np.zeros(cluster.nodes.rows, bool)
         only[row] = True
-        for plugin in self._filters:
-            try:
-                mask = plugin.filter(pod, cluster)
-            except Unschedulable as why:
-                return Counter([str(why)])
-            if mask is not None and not mask[row]:
-                return plugin.reasons(pod, only, cluster)
-        return Counter()
+        masked: list[Filter] = []
+        try:
+            for plugin in self._filters:
+                if (mask := plugin.filter(pod, cluster)) is not None and not mask[row]:
+                    masked.append(plugin)
+                    yield plugin, plugin.reasons(pod, only, cluster)
+            for plugin in self._per_node:
+                if plugin not in masked and plugin.checks(pod, cluster):
+                    reason = plugin.filter_node(pod, row, cluster)
+                    yield from [(plugin, Counter([reason]))] if reason else []
+        except Unschedulable as why:
+            yield plugin, Counter([str(why)])
 
 
-def explain(pod: PodView, cluster: Cluster, verdict: Verdict) -> Explanation:
+def _apply(plugin: Filter, mask: Mask, verdict: Verdict) -> None:
+    if getattr(mask, "shape", None) != verdict.feasible.shape or mask.dtype.kind != "b":
+        found = f"{mask.dtype}{list(mask.shape)}" if isinstance(mask, np.ndarray) else type(mask).__name__
+        raise ValueError(f"filter() returned {found}: return a numpy array bool[{len(verdict.feasible)}] or None")
+    lost = verdict.feasible > mask
+    if np.count_nonzero(lost):
+        verdict.refusals.append((plugin, lost))
+        verdict.feasible &= mask
+
+
+def _search(plugin: NodeFilter, pod: PodView, cluster: Cluster, verdict: Verdict) -> None:
+    lost = np.zeros_like(verdict.feasible)
     reasons: Counter[str] = Counter()
+    for row in verdict.feasible.nonzero()[0].tolist():
+        if reason := plugin.filter_node(pod, row, cluster):
+            if not isinstance(reason, str):
+                raise ValueError(f'filter_node() returned {reason!r}: return a reason, or "" if the pod fits')
+            lost[row] = True
+            reasons[reason] += 1
+    if reasons:
+        verdict.searched.append((plugin, lost, reasons))
+        verdict.feasible &= ~lost
+
+
+def unschedulable(pod: PodView, cluster: Cluster, verdict: Verdict) -> Decision:
+    """The decision for a verdict without a feasible node."""
+    reasons: defaultdict[str, Counter[str]] = defaultdict(Counter)
     helped = np.zeros(cluster.nodes.rows, bool)
     helped[verdict.crowded_rows] = True
-    wakes_on = Change(0)
     if verdict.unnamed:
         names = " ".join(sorted(plugin.name for plugin in verdict.naming))
-        reasons[f"node(s) didn't satisfy plugin(s) [{names}]"] = verdict.unnamed
-    for plugin in verdict.naming:
-        wakes_on |= plugin.wakes_on
-    for plugin, lost in verdict.refusals:
-        reasons.update(plugin.reasons(pod, lost, cluster))
+        reasons[verdict.naming[0].name][f"node(s) didn't satisfy plugin(s) [{names}]"] = verdict.unnamed
+    masked = [(plugin, lost, plugin.reasons(pod, lost, cluster)) for plugin, lost in verdict.refusals]
+    for plugin, lost, counted in masked + verdict.searched:
+        reasons[plugin.name].update(counted)
         helped |= plugin.helped_by_preemption(pod, lost, cluster)
+    for plugin, counted in verdict.crowded:
+        reasons[plugin.name].update(counted)
+    rejecting = [*verdict.naming, *(each[0] for each in masked + verdict.searched), *(p for p, _ in verdict.crowded)]
+    plugins = tuple({id(plugin): plugin for plugin in rejecting}.values())
+    wakes_on = Change.POD_CAME | Change.POD_LEFT if verdict.crowded else Change(0)
+    for plugin in plugins:
         wakes_on |= plugin.wakes_on
-    for plugin, crowd in verdict.crowded:
-        reasons.update(crowd)
-        wakes_on |= plugin.wakes_on | Change.POD_CAME | Change.POD_LEFT
     if opinions := verdict.opinions:
         wakes_on = Change.ANY
         refused = {node: why for node, why in opinions.refused.items() if node not in opinions.hopeless}
-        reasons.update((*refused.values(), *opinions.hopeless.values()))
+        reasons[EXTENDERS].update((*refused.values(), *opinions.hopeless.values()))
         helped |= cluster.nodes.mask_of(refused)
-    refusing = [*verdict.naming, *(plugin for plugin, _ in (*verdict.refusals, *verdict.crowded))]
-    once = tuple(plugin for number, plugin in enumerate(refusing) if plugin not in refusing[:number])
-    return Explanation(reasons, once, wakes_on, tuple(np.flatnonzero(helped).tolist()))
+    return Decision(
+        message=availability(len(cluster.nodes), sum(reasons.values(), Counter[str]())),
+        plugins=frozenset(plugin.name for plugin in plugins),
+        wakes_on=wakes_on,
+        preemptible=tuple(np.flatnonzero(helped).tolist()),
+        refused_by=plugins,
+        rejections=verdict.rejections(reasons),
+    )
 
 
 def availability(nodes: int, reasons: Mapping[str, int]) -> str:

@@ -16,97 +16,33 @@ see `configuration.document`.
 """
 
 import asyncio
+import logging
 import random
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from enum import Flag, auto
-from typing import TYPE_CHECKING, ClassVar
+from types import TracebackType
+from typing import ClassVar, Protocol
 
 import numpy as np
 from numpy.typing import NDArray
 
-from kajitori.api.meta import Object, ObjectKey
-from kajitori.api.selectors import LabelSelector
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
-from kajitori.scheduler.match_counts import MatchCounts
-from kajitori.scheduler.node_table import Mask, NodeTable
+from kajitori.scheduler.cluster import Change as Change
+from kajitori.scheduler.cluster import Cluster as Cluster
+from kajitori.scheduler.cluster import Event as Event
+from kajitori.scheduler.cluster import Nomination as Nomination
+from kajitori.scheduler.cluster import Tracker as Tracker
+from kajitori.scheduler.node_table import Mask
 from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.records import Ranking, Rejection
 
-if TYPE_CHECKING:
-    from kajitori.scheduler.decide import Decision, Profile
+logger = logging.getLogger("kajitori.scheduler")
 
 Scores = NDArray[np.float64]
 SCORE_MAX = 100
-
-
-class Change(Flag):
-    """An event in the cluster that may let a refused pod fit."""
-
-    NODE = auto()
-    """A node was added, or its labels, taints, room or cordon changed."""
-    POD_LEFT = auto()
-    """A pod that had a node has ended, was deleted, or asks for less."""
-    POD_CAME = auto()
-    """A pod got a node, or other labels."""
-    STORAGE = auto()
-    """A claim, a volume, a class, or a node's driver changed."""
-    DEVICES = auto()
-    """A ResourceClaim, a DeviceClass or a ResourceSlice changed."""
-    ANY = NODE | POD_LEFT | POD_CAME | STORAGE | DEVICES
-
-
-@dataclass(frozen=True, slots=True)
-class Event:
-    """A change, and where it happened if that is known."""
-
-    change: Change
-    name: str = ""
-    """Name of the event in metrics."""
-    node: str = ""
-    pod: PodView | None = None
-    claim: ObjectKey | None = None
-    before: Object | None = None
-    """The node before the change."""
-
-
-@dataclass(frozen=True, slots=True)
-class Nomination:
-    """A pod for which others were evicted from a node: the room that they leave is reserved for it."""
-
-    pod: PodView
-    node: str
-
-
-@dataclass(slots=True)
-class Cluster:
-    """Everything that a decision may look at. The mappings are caches of other parts: read only."""
-
-    nodes: NodeTable
-    counts: MatchCounts
-    namespaces: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
-    """Labels of each namespace."""
-    claims: Mapping[ObjectKey, Object] = field(default_factory=dict)
-    volumes: Mapping[ObjectKey, Object] = field(default_factory=dict)
-    storage_classes: Mapping[ObjectKey, Object] = field(default_factory=dict)
-    csi_nodes: Mapping[ObjectKey, Object] = field(default_factory=dict)
-    csi_drivers: Mapping[ObjectKey, Object] = field(default_factory=dict)
-    storage_capacities: Mapping[ObjectKey, Object] = field(default_factory=dict)
-    volume_attachments: Mapping[ObjectKey, Object] = field(default_factory=dict)
-    nominated: dict[str, Nomination] = field(default_factory=dict)
-    """Maps the uid of a pod to its nomination."""
-    reserved_volumes: dict[str, ObjectKey] = field(default_factory=dict)
-    """Volumes chosen for a claim, until the claim is bound."""
-    selected_nodes: dict[ObjectKey, str] = field(default_factory=dict)
-    """The node where a volume is being made for a claim, until the claim is bound."""
-    budgets: Mapping[ObjectKey, Object] = field(default_factory=dict)
-    """PodDisruptionBudgets."""
-    resource_claims: Mapping[ObjectKey, Object] = field(default_factory=dict)
-    device_classes: Mapping[ObjectKey, Object] = field(default_factory=dict)
-    default_selector: Callable[[PodView], LabelSelector | None] = lambda _: None
-    """Selects the pods that belong together with this one; None if there are none (see `groups`)."""
 
 
 class Unschedulable(Exception):
@@ -117,6 +53,32 @@ class Plugin:
     """The base of all kinds of plugin."""
 
     name: ClassVar[str] = ""
+    trackers: ClassVar[tuple[type[Tracker], ...]] = ()
+    """The state that the plugin reads with `cluster.tracker(...)`, and with it the kinds that must be watched."""
+
+
+class PluginError(ValueError):
+    """A plugin raised an exception or returned an invalid result. The message names the plugin."""
+
+    def __init__(self, point: str, plugin: Plugin, error: Exception) -> None:
+        super().__init__(f'running {point} plugin "{plugin.name}": {error!r}')
+
+
+class errors_logged:
+    """Logs and suppresses an exception in a call that must not fail the pod or stop the scheduler."""
+
+    def __init__(self, plugin: Plugin, pod: PodView) -> None:
+        self._plugin, self._pod = plugin, pod
+
+    def __enter__(self) -> None:
+        return None
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: TracebackType | None) -> bool:
+        if not isinstance(error, Exception):
+            return False
+        pod = self._pod
+        logger.error("plugin %s failed for pod %s/%s", self._plugin.name, pod.namespace, pod.name, exc_info=error)
+        return True
 
 
 class QueueSort(Plugin):
@@ -125,6 +87,14 @@ class QueueSort(Plugin):
     def rank(self, pod: PodView) -> float:
         """The pod with the smaller rank is decided first; among equals, the one that has waited longer."""
         raise NotImplementedError
+
+    def tenant(self, pod: PodView) -> Hashable:
+        """For fair sharing: the group that the pod counts for, such as its namespace."""
+        return None
+
+    def share(self, tenant: Hashable, cluster: Cluster) -> float:
+        """The next pod is the first one of the tenant with the smallest share. Called each time a pod is taken."""
+        return 0.0
 
 
 class PreEnqueue(Plugin):
@@ -183,6 +153,22 @@ class Filter(Plugin):
         return refused if self.yields_to_preemption else np.zeros_like(refused)
 
 
+class NodeFilter(Filter):
+    """A filter that is called per node, after all masks, and only for the nodes that they left."""
+
+    def filter(self, pod: PodView, cluster: Cluster) -> Mask | None:
+        """An optional mask that spares calls of `filter_node`. May raise Unschedulable."""
+        return None
+
+    def checks(self, pod: PodView, cluster: Cluster) -> bool:
+        """Whether `filter_node` is called for this pod at all."""
+        return True
+
+    def filter_node(self, pod: PodView, row: int, cluster: Cluster) -> str:
+        """The reason to reject the node; empty if the pod fits. May raise Unschedulable."""
+        raise NotImplementedError
+
+
 class Score(Plugin):
     """Prefers some nodes. Its scores are multiplied by `weight`."""
 
@@ -223,6 +209,43 @@ def scaled(raw: Scores, feasible: Mask, *, reverse: bool = False) -> Scores:
 
 
 @dataclass(frozen=True, slots=True)
+class Decision:
+    """`node` is empty when no node is feasible; `message` then says why, and `plugins` names those that rejected."""
+
+    node: str = ""
+    message: str = ""
+    plugins: frozenset[str] = frozenset()
+    wakes_on: Change = Change.ANY
+    """Changes that make another attempt worthwhile."""
+    preemptible: tuple[int, ...] = ()
+    """Rows of nodes that may become feasible when pods leave."""
+    refused_by: tuple[Filter, ...] = field(default=(), compare=False, repr=False)
+    """The plugins of `plugins`, as objects."""
+    victims: Mapping[str, tuple[Sequence[str], int]] | None = field(default=None, compare=False, repr=False)
+    """The victims that extenders chose from `preemption.proposals`, if they were asked."""
+    outright: bool = False
+    """Whether a filter rejected the pod itself, for all nodes."""
+    unasked: frozenset[str] = frozenset()
+    """Filters that were not called, because an earlier one had rejected the pod outright."""
+    feasible: int = field(default=0, compare=False)
+    rejections: tuple[Rejection, ...] = field(default=(), compare=False, repr=False)
+    ranking: Ranking | None = field(default=None, compare=False, repr=False)
+
+
+class Filtering(Protocol):
+    """The filters of a profile, for a PostFilter plugin that tries out changes."""
+
+    @property
+    def filters(self) -> Sequence[Filter]: ...
+
+    def fits(self, pod: PodView, row: int, cluster: Cluster) -> bool:
+        """Whether one node is feasible, without regard to nominated pods."""
+
+    def reasons(self, pod: PodView, row: int, cluster: Cluster) -> Counter[str]:
+        """The reasons why one node is not feasible."""
+
+
+@dataclass(frozen=True, slots=True)
 class Remedy:
     """The result of a PostFilter. `message` joins the reasons why the pod does not fit."""
 
@@ -233,13 +256,15 @@ class Remedy:
     """Pods that must leave that node."""
     final: bool = False
     """Whether the remaining plugins are not asked."""
+    action: "Callable[[Handle], Awaitable[None]] | None" = None
+    """A write to the API server that the remedy needs. It runs after the attempt."""
 
 
 class PostFilter(Plugin):
     """Looks for a way to make room when no node will do."""
 
     def remedy(
-        self, pod: PodView, refusal: "Decision", cluster: Cluster, profile: "Profile", rng: random.Random
+        self, pod: PodView, refusal: Decision, cluster: Cluster, profile: Filtering, rng: random.Random
     ) -> Remedy:
         """The first remedy that names a node counts. Changes made to the cluster for trial must be undone."""
         raise NotImplementedError

@@ -1,15 +1,14 @@
 """The scheduler's metrics, with upstream's names."""
 
 from collections.abc import Callable, Iterator
-from typing import Literal
 
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Family, Sample
 from kajitori.kit.series import Counter, Histogram
 from kajitori.scheduler.framework import Cluster
 from kajitori.scheduler.queue import SchedulingQueue
+from kajitori.scheduler.records import Result
 
-Result = Literal["scheduled", "unschedulable", "error"]
 ATTEMPTS_SHOWN_MAX = 15
 
 

@@ -67,6 +67,7 @@ class NodeTable:
         self._value_ids: dict[str, dict[str, int]] = {}
         self._taint_class_ids: dict[tuple[Taint, ...], int] = {(): 0}
         self._pod_watchers: list[Callable[[int, PodView, int], None]] = []
+        self._node_watchers: list[Callable[[int], None]] = []
         self._alive_count = 0
         self._answers = Answers()
         self._node_log, self._log = ChangeLog(), ChangeLog()
@@ -158,6 +159,10 @@ class NodeTable:
         """Call `watcher(row, pod, +1 or -1)` with every pod that comes or goes."""
         self._pod_watchers.append(watcher)
 
+    def on_node(self, watcher: Callable[[int], None]) -> None:
+        """Call `watcher(row)` with every node that is added, updated or removed."""
+        self._node_watchers.append(watcher)
+
     def put_node(self, node: Object) -> None:
         row = self._reserve(name_of(node))
         if not self.alive[row]:
@@ -175,7 +180,7 @@ class NodeTable:
         room = amounts(status.get("allocatable") or status.get("capacity"))
         for resource in {*room, *self.allocatable}:
             self._resource(resource)[0][row] = room.get(resource, 0)
-        self._note_node(row)
+        self._node_changed(row)
 
     def remove_node(self, name: str) -> None:
         """Remove a node. Pods bound to it stay in the table: a node of that name may come back before they are gone."""
@@ -189,7 +194,7 @@ class NodeTable:
         self.images[row] = {}
         for column in self.allocatable.values():
             column[row] = 0
-        self._note_node(row)
+        self._node_changed(row)
         self._release(row)
 
     def put_pod(self, pod: PodView, node: str) -> None:
@@ -205,12 +210,6 @@ class NodeTable:
         if row is not None:
             self._count(row, self.pods[row].pop(uid), -1)
             self._release(row)
-
-    def renew_pod(self, uid: str, document: Object) -> None:
-        """Replace the document of a pod whose counted fields are unchanged, so that the old one can be freed."""
-        row = self._row_of_pod.get(uid)
-        if row is not None:
-            self.pods[row][uid].renew(document)
 
     def pod(self, uid: str) -> PodView | None:
         """A pod on any node, by its uid."""
@@ -240,6 +239,11 @@ class NodeTable:
         self._log.note(row)
         for watcher in self._pod_watchers:
             watcher(row, pod, sign)
+
+    def _node_changed(self, row: int) -> None:
+        self._note_node(row)
+        for watcher in self._node_watchers:
+            watcher(row)
 
     def _note_node(self, row: int) -> None:
         self._node_log.note(row)

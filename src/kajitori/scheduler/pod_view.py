@@ -71,6 +71,8 @@ class PodView:
         self.priority: int = self.spec.get("priority") or 0
         self.scheduler: str = self.spec.get("schedulerName") or DEFAULT_SCHEDULER
         self.deleting = is_deleting(pod)
+        self.state: dict[str, Any] = {}
+        """Data that plugins pass between the steps of one attempt, by plugin name. Each attempt starts empty."""
 
     def renew(self, pod: Object) -> None:
         """Take another version of the document that asks for the same."""

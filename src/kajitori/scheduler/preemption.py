@@ -9,19 +9,15 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
 
 import numpy as np
 
 from kajitori.api.meta import Object, condition_of, namespace_of
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.scheduler.filtering import availability, nominated_before, placed
-from kajitori.scheduler.framework import Cluster, Remedy
+from kajitori.scheduler.framework import Cluster, Decision, Filtering, Remedy
 from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.resource_fit import Room
-
-if TYPE_CHECKING:
-    from kajitori.scheduler.decide import Decision, Profile
+from kajitori.scheduler.resource_fit import FreeResources, free_resources
 
 BY_SCHEDULER = "PreemptionByScheduler"
 """Reason of the condition DisruptionTarget on pods that were evicted for another."""
@@ -84,16 +80,16 @@ class _Search:
     """The search for one pod. `reasons` counts nodes by the reason why evictions there do not help."""
 
     pod: PodView
-    profile: "Profile"
+    profile: Filtering
     cluster: Cluster
     budgets: Sequence[Budget]
     reasons: Counter[str] = field(default_factory=Counter)
     _promised: Mapping[str, Sequence[PodView]] = field(init=False)
-    _room: Room | None = field(init=False)
+    _free: FreeResources | None = field(init=False)
 
     def __post_init__(self) -> None:
         self._promised = nominated_before(self.pod, self.cluster)
-        self._room = self.profile.room(self.pod, self.cluster)
+        self._free = free_resources(self.profile.filters, self.pod, self.cluster)
 
     def candidate(self, row: int) -> _Candidate | None:
         """The fewest pods that must leave this node; None if that does not help, and then the reason is counted."""
@@ -101,8 +97,8 @@ class _Search:
         lower = sorted((p for p in nodes.pods[row].values() if p.priority < self.pod.priority), key=_rank)
         violating, harmless = self._by_budgets(lower)
         promised = self._promised.get(nodes.names[row], ())
-        if self._room and self._room.allowed[row] and self._room.decides_among(promised):
-            victims = self._by_sums(self._room, row, (*violating, *harmless), promised)
+        if self._free and self._free.allowed[row] and self._free.decides_among(promised):
+            victims = self._by_sums(self._free, row, (*violating, *harmless), promised)
         else:
             victims = self._by_trying(row, (*violating, *harmless), promised)
         if victims is None:
@@ -113,15 +109,17 @@ class _Search:
         broken = sum(p.uid in victims for p in violating)
         return _Candidate(row, tuple(p for p in lower if p.uid in victims), broken)
 
-    def _by_sums(self, room: Room, row: int, lower: Sequence[PodView], promised: Sequence[PodView]) -> set[str] | None:
+    def _by_sums(
+        self, sums: FreeResources, row: int, lower: Sequence[PodView], promised: Sequence[PodView]
+    ) -> set[str] | None:
         """The uids of the pods that must leave, found by adding up requests; None when evicting all does not help."""
-        free = room.left(row, without=lower, beside=promised)
-        if short := room.shortages(free):
+        free = sums.left(row, without=lower, beside=promised)
+        if short := sums.shortages(free):
             self.reasons.update(short)
             return None
         victims = set()
         for pod in lower:
-            with_it = room.after(free, pod)
+            with_it = sums.after(free, pod)
             if min(with_it, default=0) < 0:
                 victims.add(pod.uid)
             else:
@@ -164,7 +162,7 @@ def _leaves_for_another(pod: PodView) -> bool:
     return pod.deleting and condition.get("status") == "True" and condition.get("reason") == BY_SCHEDULER
 
 
-def _ineligible(pod: PodView, cluster: Cluster, refusal: "Decision") -> str:
+def _ineligible(pod: PodView, cluster: Cluster, refusal: Decision) -> str:
     """The reason why the pod may not have others evicted; empty when it may."""
     if pod.spec.get("preemptionPolicy") == "Never":
         return "not eligible due to preemptionPolicy=Never."
@@ -179,9 +177,9 @@ def _ineligible(pod: PodView, cluster: Cluster, refusal: "Decision") -> str:
 
 def preempt(
     pod: PodView,
-    refusal: "Decision",
+    refusal: Decision,
     cluster: Cluster,
-    profile: "Profile",
+    profile: Filtering,
     budgets: Iterable[Object],
     rng: random.Random,
     enough: Enough = Enough(),
@@ -203,9 +201,9 @@ def preempt(
 
 def proposals(
     pod: PodView,
-    refusal: "Decision",
+    refusal: Decision,
     cluster: Cluster,
-    profile: "Profile",
+    profile: Filtering,
     rng: random.Random,
 ) -> dict[str, tuple[tuple[PodView, ...], int]]:
     """Maps a node to the pods to evict and the number of budgets that would break, for extenders to choose from."""

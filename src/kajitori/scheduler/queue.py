@@ -8,12 +8,14 @@ import heapq
 from collections import Counter
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass
-from math import floor
+from functools import partial
+from math import floor, inf
 
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, Timer
 from kajitori.scheduler.framework import Change, Event, Filter
 from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.waiting_group import Order, WaitingGroup
 
 BACKOFF = Backoff(initial_s=1.0, max_s=10.0)
 UNSCHEDULABLE_MAX_S = 300.0
@@ -21,8 +23,6 @@ UNSCHEDULABLE_MAX_S = 300.0
 WINDOW_S = 1.0
 """Back-offs that end within the same window count as equal: then the more important pod is first."""
 
-_Order = tuple[float, float, int]
-"""The pod's rank, the time since which it has waited (monotonic), and a running number; the smaller tuple is first."""
 Rank = Callable[[PodView], float]
 Gate = Callable[[PodView], Change | None]
 """Returns None when a pod may be tried; otherwise the changes that may alter that."""
@@ -37,7 +37,7 @@ class _Waiting:
     """A waiting pod. It failed `attempts` times, and may be tried again from `not_before_s` (monotonic) on."""
 
     pod: PodView
-    order: _Order
+    order: Order
     since_s: float
     attempts: int = 0
     errors: int = 0
@@ -61,6 +61,10 @@ class SchedulingQueue:
         helps: Helps = lambda *_: True,
         rank: Rank = lambda pod: -pod.priority,
         alike: Alike = lambda *_: None,
+        *,
+        tenant: Callable[[PodView], Hashable] = lambda _: None,
+        share: Callable[[Hashable], float] = lambda _: 0.0,
+        unschedulable_max_s: float = UNSCHEDULABLE_MAX_S,
     ) -> None:
         self._clock = clock
         self._backoff = backoff
@@ -68,16 +72,20 @@ class SchedulingQueue:
         self._helps = helps
         self._rank = rank
         self._alike = alike
+        self._tenant = tenant
+        self._share = share
+        self._unschedulable_max_s = unschedulable_max_s
         self._known: dict[str, _Waiting] = {}
-        self._ready: list[tuple[_Order, str]] = []
+        self._ready: dict[Hashable, list[tuple[Order, str]]] = {}
+        """A heap per tenant. Entries of pods that are no longer ready are skipped."""
         self._is_ready: set[str] = set()
-        self._backing_off: list[tuple[float, _Order, str]] = []
+        self._backing_off: list[tuple[float, Order, str]] = []
         self._is_backing_off: set[str] = set()
         self._unschedulable: set[str] = set()
-        self._groups: dict[Hashable, set[str]] = {}
+        self._groups: dict[Hashable, WaitingGroup] = {}
         """The unschedulable pods, grouped by the events that help them: thousands may wait for the same."""
-        self._woken: dict[Hashable, set[str]] = {}
-        """Pods of each group that a change has woken, until they are tried."""
+        self._released: dict[Hashable, str] = {}
+        """The pod that each woken group has released, until it is tried."""
         self._timers: dict[str, Timer] = {}
         self._sequence = 0
         self._wakeup = asyncio.Event()
@@ -154,38 +162,64 @@ class SchedulingQueue:
         """Wake the pods that wait for such a change: they are tried again once their back-off is over."""
         event = Event(event) if isinstance(event, Change) else event
         self._missed |= event.change
-        for uids in list(self._groups.values()):
-            waiting = self._known[next(iter(uids))]
+        for key, group in list(self._groups.items()):
+            waiting = self._known[next(reversed(group.members))]
             if waiting.wakes_on & event.change and (
                 waiting.gated or self._helps(waiting.pod, waiting.refused_by, event)
             ):
-                for uid in list(uids):
-                    group = self._known[uid].group
-                    self._retry(uid, event.name)
-                    self._woken.setdefault(group, set()).add(uid)
+                group.wake(event.name)
+                self._release(key)
+
+    def _release(self, key: Hashable) -> None:
+        """Requeue the next pod of a woken group, unless one is on its way already."""
+        while key not in self._released and (group := self._groups.get(key)) and (uid := group.release()):
+            self._retry(uid, group.event)
+            if uid in self._unschedulable:  # gated
+                if key == uid:
+                    return
+            elif key != uid:
+                self._released[key] = uid
 
     def single_out(self, uid: str) -> None:
         """Take a pod out of its group: from now on `helps` is asked about this pod itself."""
+        self._is_tried(uid)
         if uid in self._unschedulable:
             self._ungroup(uid)
             self._group(uid, uid)
 
     async def get(self) -> PodView:
-        """Wait for the next pod to decide about."""
-        while True:
-            if uid := self._next():
-                self._leave(uid)
-                self._is_tried(uid)
-                self._deciding, self._missed = uid, Change(0)
-                return self._known[uid].pod
-            self._wakeup.clear()
-            await self._wakeup.wait()
+        """Wait for the next pod to schedule."""
+        while (pod := self.pop()) is None:
+            await self.changed()
+        return pod
+
+    async def changed(self) -> None:
+        """After `pop` returned None: wait until a pod may be ready."""
+        self._wakeup.clear()
+        await self._wakeup.wait()
+
+    def pop(self) -> PodView | None:
+        """The next pod to schedule; None if no pod is ready."""
+        uid = self._next()
+        if not uid:
+            return None
+        self._leave(uid)
+        self._is_tried(uid)
+        self._deciding, self._missed = uid, Change(0)
+        return self._known[uid].pod
 
     def _next(self) -> str:
-        while self._ready:
-            _, uid = heapq.heappop(self._ready)
-            if uid in self._is_ready:
-                return uid
+        for tenant, heap in list(self._ready.items()):
+            while heap and heap[0][1] not in self._is_ready:
+                heapq.heappop(heap)
+            if not heap:
+                del self._ready[tenant]
+        if len(self._ready) > 1:
+            tenant = min(self._ready, key=lambda each: (self._share(each), self._ready[each][0]))
+        elif self._ready:
+            tenant = next(iter(self._ready))
+        if self._ready:
+            return heapq.heappop(self._ready[tenant])[1]
         while self._backing_off:
             _, _, uid = heapq.heappop(self._backing_off)
             if uid in self._is_backing_off:
@@ -202,17 +236,23 @@ class SchedulingQueue:
         A change that makes room for one pod wakes all that wait for the same. With `for_all`, the first pod that finds
         the room taken sends the others of its group back to wait.
         """
+        before = self._known[pod.uid].order if pod.uid in self._known else None
         waiting = self._failed(pod, error=False)
-        if waiting is not None:
-            waiting.wakes_on, waiting.refused_by = wakes_on, refused_by
-            self._set_aside(pod.uid)
-            self.incoming["unschedulable", "ScheduleAttemptFailure"] += 1
-            if pod.uid == self._deciding and self._missed & wakes_on:
-                self._retry(pod.uid, "ScheduleAttemptFailure")
-            elif for_all:
-                for uid in self._woken.pop(waiting.group, ()):
-                    self._leave(uid)
-                    self._set_aside(uid)
+        if waiting is None or before is None:
+            return
+        waiting.wakes_on, waiting.refused_by = wakes_on, refused_by
+        key, missed = self._key_of(waiting), pod.uid == self._deciding and self._missed & wakes_on
+        if for_all and not missed and (following := self._released.pop(key, None)):
+            # The others count as tried too, so the pod keeps its place among them.
+            waiting.order = before
+            if group := self._groups.get(key):
+                group.sleep()
+            self._leave(following)
+            self._set_aside(following, key)
+        self._set_aside(pod.uid, key)
+        self.incoming["unschedulable", "ScheduleAttemptFailure"] += 1
+        if missed:
+            self._retry(pod.uid, "ScheduleAttemptFailure")
 
     def failed_for_now(self, pod: PodView) -> None:
         """Retry after the back-off: something else went wrong, such as a binding that the server did not accept."""
@@ -222,6 +262,7 @@ class SchedulingQueue:
     def _failed(self, pod: PodView, *, error: bool) -> _Waiting | None:
         waiting = self._known.get(pod.uid)
         if waiting is not None:
+            self._is_tried(pod.uid)
             waiting.attempts += 1
             waiting.errors = waiting.errors + 1 if error else 0
             delay_s = self._backoff.delay_s(waiting.errors or waiting.attempts)
@@ -230,17 +271,16 @@ class SchedulingQueue:
             self._leave(pod.uid)
         return waiting
 
-    def _last_of(self, pod: PodView) -> _Order:
+    def _last_of(self, pod: PodView) -> Order:
         self._sequence += 1
         return self._rank(pod), self._clock.monotonic(), self._sequence
 
     def _is_tried(self, uid: str) -> None:
         """The pod is tried, asks for something else, or is gone: a result for its group no longer concerns it."""
         waiting = self._known.get(uid)
-        if waiting and (woken := self._woken.get(waiting.group)):
-            woken.discard(uid)
-            if not woken:
-                del self._woken[waiting.group]
+        if waiting and self._released.get(waiting.group) == uid:
+            del self._released[waiting.group]
+            self._release(waiting.group)
 
     def _leave(self, uid: str) -> None:
         """Take the pod out of every part of the queue."""
@@ -252,24 +292,29 @@ class SchedulingQueue:
         if timer := self._timers.pop(uid, None):
             timer.cancel()
 
-    def _group(self, uid: str, group: Hashable) -> None:
-        self._known[uid].group = group
-        self._groups.setdefault(group, set()).add(uid)
+    def _group(self, uid: str, key: Hashable) -> None:
+        waiting = self._known[uid]
+        waiting.group = key
+        if key not in self._groups:
+            self._groups[key] = WaitingGroup()
+        self._groups[key].add(uid, waiting.order)
 
     def _ungroup(self, uid: str) -> None:
-        group = self._known[uid].group
-        self._groups[group].discard(uid)
-        if not self._groups[group]:
-            del self._groups[group]
+        key = self._known[uid].group
+        del self._groups[key].members[uid]
+        if not self._groups[key].members:
+            del self._groups[key]
 
-    def _set_aside(self, uid: str) -> None:
-        waiting = self._known[uid]
+    def _key_of(self, waiting: _Waiting) -> Hashable:
+        alike = self._alike(waiting.pod, waiting.refused_by)
+        return waiting.pod.uid if alike is None else (waiting.wakes_on, self._tenant(waiting.pod), alike)
+
+    def _set_aside(self, uid: str, key: Hashable) -> None:
         self._unschedulable.add(uid)
-        alike = None if waiting.gated else self._alike(waiting.pod, waiting.refused_by)
-        self._group(uid, uid if alike is None else (waiting.wakes_on, alike))
-        if waiting.wakes_on:
-            retry = lambda: self._retry(uid, "UnschedulableTimeout")  # noqa: E731 - a name for a line that is too long
-            self._timers[uid] = self._clock.call_later(UNSCHEDULABLE_MAX_S, retry)
+        self._group(uid, key)
+        if self._known[uid].wakes_on and self._unschedulable_max_s < inf:
+            retry = partial(self._retry, uid, "UnschedulableTimeout")
+            self._timers[uid] = self._clock.call_later(self._unschedulable_max_s, retry)
 
     def _retry(self, uid: str, event: str) -> None:
         self._leave(uid)
@@ -299,10 +344,11 @@ class SchedulingQueue:
         waiting.gated = held is not None
         if held is not None:
             waiting.wakes_on = held
-            self._set_aside(uid)
+            self._is_tried(uid)
+            self._set_aside(uid, uid)
             self.incoming["gated", event] += 1
             return
         self._is_ready.add(uid)
-        heapq.heappush(self._ready, (waiting.order, uid))
+        heapq.heappush(self._ready.setdefault(self._tenant(waiting.pod), []), (waiting.order, uid))
         self.incoming["active", event] += 1
         self._wakeup.set()

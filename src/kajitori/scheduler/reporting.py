@@ -16,7 +16,7 @@ NOTE_MAX = 1024
 """Longest message in an event (the API reference's limit of a note); the pod's condition has the whole message."""
 
 
-class Outcome:
+class Reporter:
     """Its methods raise what the client raises."""
 
     def __init__(self, client: Client, clock: Clock, recorder: EventRecorder, name: str) -> None:

@@ -1,7 +1,7 @@
-"""Room on nodes: whether every resource that a pod requests is free.
+"""Whether a node has the resources that a pod requests.
 
-Most pods depend on the other pods of a node by room alone. Then sums tell which pods would have to leave, and whether
-the room reserved for nominated pods matters; otherwise all filters are applied again for each of those cases.
+For most pods, the other pods on a node matter only through their requests. Sums then decide which pods must be evicted
+and whether nominated pods leave enough capacity. Otherwise all filters run again for each of those cases.
 """
 
 from collections import Counter
@@ -9,7 +9,7 @@ from collections.abc import Hashable, Iterable, Sequence
 
 import numpy as np
 
-from kajitori.scheduler.framework import Change, Cluster, Event, Filter, passes_now
+from kajitori.scheduler.framework import Change, Cluster, Event, Filter, NodeFilter, Unschedulable, passes_now
 from kajitori.scheduler.node_table import Mask, NodeTable
 from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.row_cache import Rows
@@ -77,7 +77,7 @@ class ResourceFilter(Filter):
         return helped
 
 
-class Room:
+class FreeResources:
     """The free resources for one pod on each node. `allowed` are the nodes that all other filters accept."""
 
     def __init__(self, filter_: ResourceFilter, pod: PodView, allowed: Mask, nodes: NodeTable) -> None:
@@ -88,7 +88,7 @@ class Room:
         self._columns = [(nodes.allocatable_of(r), nodes.requested_of(r)) for r, _ in self._asked]
 
     def decides_among(self, promised: Iterable[PodView]) -> bool:
-        """Whether these pods would only take room: they neither keep others away nor share volumes with the pod."""
+        """Whether these pods would only use resources: they neither keep others away nor share volumes with the pod."""
         return all(self._alone and not other.required_anti_affinity for other in promised)
 
     def left(self, row: int, *, without: Iterable[PodView] = (), beside: Iterable[PodView] = ()) -> list[int]:
@@ -114,3 +114,22 @@ class Room:
     def shortages(self, free: Sequence[int]) -> Counter[str]:
         """The reasons why the pod does not fit; empty when it does."""
         return Counter(_shortage(r) for left, (r, _) in zip(free, self._asked, strict=True) if left < 0)
+
+
+def free_resources(filters: Sequence[Filter], pod: PodView, cluster: Cluster) -> FreeResources | None:
+    """None when other pods matter to this one by more than their requests."""
+    allowed, found = cluster.nodes.alive.copy(), None
+    try:
+        for plugin in filters:
+            if isinstance(plugin, ResourceFilter) and type(plugin).filter is ResourceFilter.filter and not found:
+                found = plugin
+                continue
+            if (mask := plugin.filter(pod, cluster)) is not None:
+                if plugin.wakes_on & (Change.POD_LEFT | Change.POD_CAME):
+                    return None
+                allowed &= mask
+            if isinstance(plugin, NodeFilter) and plugin.checks(pod, cluster):
+                return None
+    except Unschedulable:
+        return None
+    return FreeResources(found, pod, allowed, cluster.nodes) if found else None

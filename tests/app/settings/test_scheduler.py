@@ -23,7 +23,7 @@ from kajitori.app.wiring.access import access_of
 from kajitori.cli.interface import CommandError, PartOptions, UpOptions
 from kajitori.cli.main import run
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
-from kajitori.scheduler.watches import NAME
+from kajitori.scheduler.scheduler import NAME
 
 HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
 GREEN = """profiles:

@@ -75,7 +75,7 @@ class Scheduling:
             backoff=settings.backoff,
             extenders=settings.extenders,
         )
-        self._status.figures.register(*made.figures())
+        self._status.figures.register(*made.metrics())
         return made
 
     async def _act(self) -> None:

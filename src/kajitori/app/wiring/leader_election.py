@@ -17,7 +17,7 @@ from kajitori.client.interface import Client
 from kajitori.client.leader import LeaderElection, LeadershipLost, LeaseTiming
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Figures
-from kajitori.scheduler.watches import NAME
+from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER
 
 log = logging.getLogger("kajitori.app")
 
@@ -41,7 +41,7 @@ Act = Callable[[], Awaitable[None]]
 
 def scheduler_lease(scheduler: str) -> LeaseSettings:
     """The lease for a scheduler's name. Schedulers with different names share no pods, and so need no common lease."""
-    return LeaseSettings("kube-scheduler" if scheduler == NAME else scheduler)
+    return LeaseSettings("kube-scheduler" if scheduler == DEFAULT_SCHEDULER else scheduler)
 
 
 def has_equals(options: PartOptions) -> bool:

@@ -19,10 +19,13 @@ from kajitori.scheduler.plugins.spread import PodTopologySpread
 from kajitori.scheduler.plugins.strategies import CPU_AND_MEMORY, Resources, Shape, Strategy, StrategyType
 from kajitori.scheduler.plugins.volumes import VolumeBinding
 from kajitori.scheduler.preemption import Enough
+from kajitori.scheduler.tie_break import TieBreak
 
 GROUP_VERSION = "kubescheduler.config.k8s.io/v1"
 INHERENT = frozenset({"NodeDeclaredFeatures"})
 """A default plugin of upstream's that does not exist here: all nodes have the features of this version."""
+TIE_BREAK = "TieBreak"
+"""Configured in `pluginConfig` like a plugin, because upstream's format has no field for it."""
 _BY_NAME = {kind.name: kind for kind in PLUGINS}
 
 
@@ -44,6 +47,13 @@ def check_kind(name: str, arguments: Section) -> None:
     for field, wanted in (("apiVersion", GROUP_VERSION), ("kind", f"{name}Args")):
         if arguments.text(field, wanted) != wanted:
             raise arguments.error(field, f"{arguments.text(field)!r}: must be {wanted}")
+
+
+def tie_break(section: Section | None) -> TieBreak:
+    if section is None:
+        return TieBreak()
+    rule = _only(section, "rule", "seed").text("rule", "Random", one_of=("Random", "First"))
+    return TieBreak("first" if rule == "First" else "random", section.number("seed", 0))
 
 
 def _own(name: str, arguments: Section | None, place: Section) -> Plugin:
@@ -218,5 +228,5 @@ _MAKERS: dict[str, Callable[[Section], Plugin]] = {
     NodeAffinity.name: _node_affinity,
     PodTopologySpread.name: _spread,
 }
-CONFIGURABLE = frozenset({*_MAKERS, ResourcesFit.name})
+CONFIGURABLE = frozenset({*_MAKERS, ResourcesFit.name, TIE_BREAK})
 """The plugins whose arguments have an effect."""

@@ -21,7 +21,7 @@ from typing import Any
 
 from kajitori.configuration.section import Section
 from kajitori.kit.backoff import Backoff
-from kajitori.scheduler.configuration.arguments import INHERENT, check_kind, make
+from kajitori.scheduler.configuration.arguments import INHERENT, TIE_BREAK, check_kind, make, tie_break
 from kajitori.scheduler.configuration.extenders import read_extenders
 from kajitori.scheduler.configuration.plugin_sets import OTHER_POINTS, POINTS, at_point, merged, read_set
 from kajitori.scheduler.decide import STEPS, Profile
@@ -30,8 +30,8 @@ from kajitori.scheduler.framework import Bind, Filter, Plugin, QueueSort, Score
 from kajitori.scheduler.plugins import PLUGINS
 from kajitori.scheduler.plugins.binder import DefaultBinder
 from kajitori.scheduler.plugins.sorting import PrioritySort
+from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER
 from kajitori.scheduler.queue import BACKOFF
-from kajitori.scheduler.watches import NAME
 
 _TOP = (
     "parallelism",
@@ -64,7 +64,7 @@ class LeaderElection:
 class SchedulerConfiguration:
     """`profiles` maps the name of a scheduler to its profile."""
 
-    profiles: Mapping[str, Profile] = field(default_factory=lambda: {NAME: Profile()})
+    profiles: Mapping[str, Profile] = field(default_factory=lambda: {DEFAULT_SCHEDULER: Profile()})
     extenders: tuple[ExtenderSettings, ...] = ()
     backoff: Backoff = BACKOFF
     leader_election: LeaderElection = field(default_factory=LeaderElection)
@@ -73,7 +73,7 @@ class SchedulerConfiguration:
     @property
     def name(self) -> str:
         """Name of the scheduler that stands for all profiles, in leader election and in events."""
-        return NAME if NAME in self.profiles else next(iter(self.profiles))
+        return DEFAULT_SCHEDULER if DEFAULT_SCHEDULER in self.profiles else next(iter(self.profiles))
 
 
 def read_document(document: Section) -> SchedulerConfiguration:
@@ -138,7 +138,9 @@ def _profiles(document: Section, ignored: frozenset[str]) -> dict[str, Profile]:
     for section in sections or [Section(document.file, "profiles", {})]:
         section.only("schedulerName", "percentageOfNodesToScore", "plugins", "pluginConfig")
         _check_percentage(section)
-        name = section.text("schedulerName", NAME if len(sections) <= 1 else "", required=len(sections) > 1)
+        name = section.text(
+            "schedulerName", DEFAULT_SCHEDULER if len(sections) <= 1 else "", required=len(sections) > 1
+        )
         if name in found:
             raise section.error("schedulerName", f"{name}: two profiles have this name: give each its own")
         found[name] = _profile(section, ignored)
@@ -185,6 +187,7 @@ def _profile(section: Section, ignored: frozenset[str]) -> Profile:
         [each for each in steps[Score] if isinstance(each, Score)],
         _weights(made, weights | sets["score"].enabled),
         {step: steps[step] for step in STEPS},
+        tie_break(arguments.get(TIE_BREAK)),
     )
 
 

@@ -5,31 +5,46 @@ Nodes cannot prepare devices yet, so a pod that asks for devices never runs: it 
 
 import random
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 import numpy as np
 
+from kajitori.api.dynamic_resources import DEVICE_CLASS, RESOURCE_CLAIM
 from kajitori.api.meta import Object, ObjectKey, is_deleting
-from kajitori.scheduler.framework import Change, Cluster, Filter, PostFilter, PreEnqueue, Remedy, Unschedulable
+from kajitori.api.resource import Resource
+from kajitori.scheduler.framework import (
+    Change,
+    Cluster,
+    Decision,
+    Event,
+    Filter,
+    Filtering,
+    PostFilter,
+    PreEnqueue,
+    Remedy,
+    Tracker,
+    Unschedulable,
+)
 from kajitori.scheduler.node_table import Mask
 from kajitori.scheduler.pod_view import PodView
 
-if TYPE_CHECKING:
-    from kajitori.scheduler.decide import Decision, Profile
+
+class _DeviceEvents(Tracker):
+    watches = (RESOURCE_CLAIM, DEVICE_CLASS)
+
+    def object_changed(self, resource: Resource, old: Object | None, new: Object | None) -> Event:
+        return Event(Change.DEVICES, "ResourceClaimUpdate")
 
 
 class DynamicResources(PreEnqueue, Filter, PostFilter):
     name = "DynamicResources"
+    trackers = (_DeviceEvents,)
     refusal = "cannot allocate all claims"
     wakes_on = Change.DEVICES | Change.NODE
 
     def holds_back(self, pod: PodView, cluster: Cluster) -> str:
         """Hold a pod back until the claims that it names exist."""
-        if pod.spec.get("resourceClaims"):
-            # The first access starts the watch of device classes, so that they are known by the time the claims are.
-            len(cluster.device_classes)
         for name in _claims_named(pod):
-            claim = cluster.resource_claims.get(ObjectKey(pod.namespace, name))
+            claim = cluster.objects(RESOURCE_CLAIM).get(ObjectKey(pod.namespace, name))
             if claim is None:
                 return f'resourceclaim.resource.k8s.io "{name}" not found'
             if is_deleting(claim):
@@ -40,14 +55,14 @@ class DynamicResources(PreEnqueue, Filter, PostFilter):
         if not pod.spec.get("resourceClaims"):
             return None
         for name in _claims_named(pod):
-            claim = cluster.resource_claims.get(ObjectKey(pod.namespace, name)) or {}
+            claim = cluster.objects(RESOURCE_CLAIM).get(ObjectKey(pod.namespace, name)) or {}
             for request, device_class in _classes_asked(claim):
-                if ObjectKey("", device_class) not in cluster.device_classes:
+                if ObjectKey("", device_class) not in cluster.objects(DEVICE_CLASS):
                     raise Unschedulable(f"request {request}: device class {device_class} does not exist")
         return np.zeros(cluster.nodes.rows, bool)
 
     def remedy(
-        self, pod: PodView, refusal: "Decision", cluster: Cluster, profile: "Profile", rng: random.Random
+        self, pod: PodView, refusal: Decision, cluster: Cluster, profile: Filtering, rng: random.Random
     ) -> Remedy:
         if self.name in refusal.unasked:
             # Upstream's message for a plugin that was not asked before; people search for these words.

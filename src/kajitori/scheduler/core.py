@@ -1,0 +1,134 @@
+"""The scheduling cycle without an API server or an event loop. `Scheduler` and the laboratory both drive it.
+
+core = SchedulingCore(clock, {"default-scheduler": Profile()})
+core.put_node(node)
+core.put_pod(pod)
+while attempts := core.schedule_next():
+    for attempt in attempts:
+        if attempt.node:
+            core.confirm(attempt.pod.uid)
+"""
+
+import logging
+from collections.abc import Callable
+
+from kajitori.scheduler.extender import Opinions
+from kajitori.scheduler.framework import Decision, Permit, PluginError, Remedy
+from kajitori.scheduler.placements import Attempt
+from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.preemption import less_important_on
+from kajitori.scheduler.records import MESSAGE_MAX, REASONS_MAX, DecisionRecord, Result
+from kajitori.scheduler.scoring import ScoreLog
+from kajitori.scheduler.state import SchedulerState
+
+logger = logging.getLogger("kajitori.scheduler")
+
+Lap = Callable[[str], None]
+"""Called with the name of each extension point when it is done."""
+
+
+class SchedulingCore(SchedulerState):
+    """Takes pods from the queue, decides, and assumes or nominates them. The caller binds pods and evicts victims."""
+
+    def schedule_next(self) -> list[Attempt]:
+        """Schedule the next pod of the queue. The list is empty if no pod is ready."""
+        pod = self.queue.pop()
+        return self.schedule(pod) if pod else []
+
+    def schedule(
+        self, pod: PodView, opinions: Opinions | None = None, lap: Lap = lambda _: None, log: ScoreLog | None = None
+    ) -> list[Attempt]:
+        """Schedule a pod that was taken from the queue. `opinions` are the extenders' responses."""
+        attempt = self._try(pod, opinions, lap, log)
+        # Without victims to choose from and without extenders, the result holds for all pods that are alike.
+        self._commit(attempt, for_all=not attempt.searched and opinions is None and not attempt.remedy.node)
+        return [attempt]
+
+    def fail(self, pod: PodView, error: str) -> Attempt:
+        """End the attempt for a pod that was taken from the queue with an error."""
+        attempt = self._begin(pod)
+        attempt.error = error
+        self._commit(attempt)
+        return attempt
+
+    def confirm(self, uid: str) -> None:
+        """Treat an assumed pod as bound. For callers without a watch that reports the binding."""
+        attempt, latest = self.placements.in_flight[uid], self.placements.assumed[uid]
+        self.placements.finish(uid)
+        self.put_pod({**latest, "spec": {**latest["spec"], "nodeName": attempt.node}}, latest)
+
+    def forget(self, uid: str, error: str = "the binding was not written") -> bool:
+        """Undo an assumption and retry the pod after its backoff. Returns whether the pod was assumed."""
+        assumed, record = self.placements.forget(uid), self.records.get(uid)
+        if assumed and record:
+            self.records.add(record._replace(time_s=self.clock.now(), result="error", message=error[:MESSAGE_MAX]))
+        return assumed
+
+    def permitted(self) -> list[Attempt]:
+        """The waiting attempts that no Permit plugin concerns any more. For callers without an event loop."""
+        return [
+            attempt
+            for attempt in self.placements.in_flight.values()
+            if attempt.waits
+            and not any(each.concerns(attempt.pod, attempt.node, self.cluster) for each in attempt.profile.of(Permit))
+        ]
+
+    def _begin(self, pod: PodView) -> Attempt:
+        return Attempt(pod, self.profiles[pod.scheduler], self.clock.monotonic(), self.queue.attempts(pod.uid))
+
+    def _try(self, pod: PodView, opinions: Opinions | None, lap: Lap, log: ScoreLog | None) -> Attempt:
+        """Decide, and assume the pod if it fits. The queue and the nominations stay as they are."""
+        attempt, cluster = self._begin(pod), self.cluster
+        profile = attempt.profile
+        rng = profile.tie_break.generator(pod)
+        try:
+            attempt.decision = decision = profile.decide(pod, cluster, rng, opinions, lap, log)
+            if decision.node:
+                self.placements.assume(attempt)
+                lap("Reserve")
+            else:
+                attempt.remedy = profile.remedy(pod, decision, cluster, rng)
+                attempt.searched = less_important_on(decision.preemptible, pod, cluster)
+                lap("PostFilter")
+        except Exception as error:  # a bug in a plugin must not block the other pods
+            logger.exception("failed to schedule pod %s/%s", pod.namespace, pod.name)
+            attempt.decision, attempt.remedy = Decision(), Remedy()
+            attempt.error = str(error) if isinstance(error, PluginError) else f"running scheduler plugins: {error!r}"
+        return attempt
+
+    def _commit(self, attempt: Attempt, *, for_all: bool = False) -> None:
+        pod, decision, nominated = attempt.pod, attempt.decision, attempt.remedy.node
+        if attempt.error:
+            self.placements.vacate(pod.uid)
+            self.queue.failed_for_now(pod)
+        elif attempt.node:
+            self.placements.end_nomination(pod.uid)
+        else:
+            self.queue.failed(pod, decision.wakes_on, decision.refused_by, for_all=for_all)
+            if nominated:
+                attempt.displaced = self.placements.displace(pod, nominated)
+                self.placements.nominate(pod, nominated)
+            elif nominated is not None:
+                self.placements.vacate(pod.uid)
+        if self._recording and pod.uid in self.queue:
+            self.records.add(self._record(attempt))
+
+    def _record(self, attempt: Attempt) -> DecisionRecord:
+        pod, decision, remedy = attempt.pod, attempt.decision, attempt.remedy
+        result: Result = "error" if attempt.error else "scheduled" if decision.node else "unschedulable"
+        return DecisionRecord(
+            self.clock.now(),
+            pod.namespace,
+            pod.name,
+            pod.uid,
+            pod.scheduler,
+            attempt.tries[0],
+            result,
+            decision.node or remedy.node or "",
+            "" if decision.node else attempt.message[:MESSAGE_MAX],
+            len(self.cluster.nodes),
+            decision.feasible,
+            decision.rejections,
+            decision.ranking,
+            tuple([f"{victim.namespace}/{victim.name}" for victim in remedy.victims[:REASONS_MAX]]),
+        )

@@ -1,0 +1,182 @@
+"""The one owner of where pods are: assumed, bound, or nominated for a node."""
+
+from dataclasses import dataclass
+
+from kajitori.api.meta import Object, is_deleting
+from kajitori.scheduler.cluster import Change, Cluster, Event, Nomination
+from kajitori.scheduler.decide import Profile
+from kajitori.scheduler.filtering import availability
+from kajitori.scheduler.framework import (
+    Decision,
+    Permit,
+    PluginError,
+    PostBind,
+    PreBind,
+    Remedy,
+    Reserve,
+    Unschedulable,
+    errors_logged,
+)
+from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.queue import SchedulingQueue
+from kajitori.scheduler.records import Rejection
+
+_UNDECIDED, _NO_REMEDY = Decision(), Remedy()
+
+
+@dataclass(slots=True, eq=False)
+class Attempt:
+    """One attempt to schedule a pod. With a `node`, the pod is assumed there until it is confirmed or forgotten."""
+
+    pod: PodView
+    profile: Profile
+    began_s: float
+    """When the attempt began (monotonic)."""
+    tries: tuple[int, float] = (1, 0.0)
+    """The number of this attempt, and the seconds that the pod has been in the queue."""
+    decision: Decision = _UNDECIDED
+    remedy: Remedy = _NO_REMEDY
+    """The result of the PostFilter plugins. The caller evicts its victims."""
+    displaced: tuple[PodView, ...] = ()
+    """Pods of lower priority that lost their nomination to this one."""
+    error: str = ""
+    """Set if a plugin or an extender failed. The pod is retried after its backoff."""
+    waits: bool = False
+    """Whether a Permit or PreBind plugin concerns the pod, so that binding may take minutes."""
+    binder: str = ""
+    """The plugin that writes the binding, set when it begins. From then on the pod may be bound on the server."""
+    searched: int = 0
+    """The number of nodes with pods that this one could preempt."""
+
+    @property
+    def node(self) -> str:
+        return self.decision.node
+
+    @property
+    def message(self) -> str:
+        """Why the pod has no node, as in its PodScheduled condition."""
+        return self.error or f"{self.decision.message} {self.remedy.message}".rstrip()
+
+
+class Placements:
+    """Changes the pods of the node table and the nominations, and requeues the pods that this may help."""
+
+    def __init__(self, cluster: Cluster, queue: SchedulingQueue) -> None:
+        self._cluster = cluster
+        self._queue = queue
+        self.assumed: dict[str, Object] = {}
+        """The latest version of each pod that has a node in the table but not yet on the server, by UID."""
+        self.in_flight: dict[str, Attempt] = {}
+        """The attempts that hold reservations, until their binding ends."""
+
+    def assume(self, attempt: Attempt) -> None:
+        """Count the pod on the chosen node and run the Reserve plugins. If one rejects it, the decision is replaced.
+
+        Raises PluginError, with everything undone.
+        """
+        pod, node, profile, cluster = attempt.pod, attempt.node, attempt.profile, self._cluster
+        cluster.nodes.put_pod(pod, node)
+        self.assumed[pod.uid], self.in_flight[pod.uid] = pod.document, attempt
+        plugin: Reserve | Permit | PreBind
+        try:
+            for plugin in profile.of(Reserve):
+                plugin.reserve(pod, node, cluster)
+            for plugin in profile.of(Permit):
+                attempt.waits = attempt.waits or plugin.concerns(pod, node, cluster)
+            for plugin in profile.of(PreBind):
+                attempt.waits = attempt.waits or plugin.concerns(pod, node, cluster)
+        except Unschedulable as why:
+            self.undo(attempt)
+            attempt.decision = Decision(
+                message=availability(1, {str(why): 1}),
+                plugins=frozenset({plugin.name}),
+                rejections=(Rejection(plugin.name, 1, {str(why): 1}),),
+            )
+        except Exception as error:
+            self.undo(attempt)
+            raise PluginError("Reserve", plugin, error) from error
+
+    def undo(self, attempt: Attempt) -> None:
+        """Take back an assumption that no other decision has seen."""
+        uid = attempt.pod.uid
+        self._unreserve(uid)
+        self.assumed.pop(uid, None)
+        self._cluster.nodes.remove_pod(uid)
+        self._cluster.pod_released(uid)
+
+    def finish(self, uid: str) -> None:
+        """The binding was written: the reservations are final, and the PostBind plugins run."""
+        if attempt := self.in_flight.pop(uid, None):
+            for plugin in attempt.profile.of(PostBind):
+                with errors_logged(plugin, attempt.pod):
+                    plugin.post_bind(attempt.pod, attempt.node, self._cluster)
+            attempt.pod.state = {}
+
+    def forget(self, uid: str) -> bool:
+        """The binding failed: release the node and retry the pod after its backoff. Returns whether it was assumed."""
+        self._cancel(uid)
+        latest = self.assumed.pop(uid, None)
+        if latest is None:
+            return False
+        if is_deleting(latest):
+            self._queue.remove(uid)
+        else:
+            pod = PodView(latest)
+            self._queue.put(pod)
+            self._queue.failed_for_now(pod)
+        self.vacate(uid)
+        return True
+
+    def bound(self, uid: str) -> None:
+        """The pod has its node on the server."""
+        self._queue.remove(uid)
+        self.assumed.pop(uid, None)
+        self.end_nomination(uid)
+
+    def remove(self, uid: str) -> None:
+        """The pod finished or was deleted."""
+        self._queue.remove(uid)
+        self.assumed.pop(uid, None)
+        self._cancel(uid)
+        self.vacate(uid)
+
+    def nominate(self, pod: PodView, node: str) -> None:
+        """Reserve capacity on the node for the pod."""
+        self._cluster.nominated[pod.uid] = Nomination(pod, node)
+        self._queue.single_out(pod.uid)
+
+    def displace(self, pod: PodView, node: str) -> tuple[PodView, ...]:
+        """End the node's nominations of pods with a lower priority than this one, and return those pods."""
+        nominated = self._cluster.nominated
+        others = tuple(n.pod for n in nominated.values() if n.node == node and n.pod.priority < pod.priority)
+        for other in others:
+            del nominated[other.uid]
+        return others
+
+    def end_nomination(self, uid: str) -> None:
+        """The pod got a node, so its nomination frees nothing."""
+        self._cluster.nominated.pop(uid, None)
+
+    def vacate(self, uid: str) -> None:
+        """Stop counting a pod on the node that it had or was nominated for."""
+        nodes = self._cluster.nodes
+        left, nomination = nodes.pod(uid), self._cluster.nominated.pop(uid, None)
+        if left:
+            nomination = Nomination(left, nodes.node_of_pod(uid))
+            nodes.remove_pod(uid)
+            self._cluster.pod_released(uid)
+        if nomination:
+            self._queue.something_changed(Event(Change.POD_LEFT, "AssignedPodDelete", nomination.node, nomination.pod))
+
+    def _cancel(self, uid: str) -> None:
+        attempt = self._unreserve(uid)
+        if attempt and attempt.pod.claims:
+            self._queue.something_changed(Event(Change.STORAGE, "StorageUpdate"))
+
+    def _unreserve(self, uid: str) -> Attempt | None:
+        attempt = self.in_flight.pop(uid, None)
+        if attempt:
+            for plugin in reversed(attempt.profile.of(Reserve)):
+                with errors_logged(plugin, attempt.pod):
+                    plugin.unreserve(attempt.pod, attempt.node, self._cluster)
+        return attempt

@@ -1,0 +1,97 @@
+"""Runs the Score plugins on the feasible nodes, and picks the winner and the runners-up."""
+
+import random
+from array import array
+from collections.abc import Callable, Mapping, Sequence
+from functools import lru_cache
+
+import numpy as np
+
+from kajitori.scheduler.framework import SCORE_MAX, Cluster, PluginError, Score, Scores
+from kajitori.scheduler.node_table import Mask
+from kajitori.scheduler.plugins import PLUGINS
+from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.records import EXTENDERS, RANKED_MAX, Ranking
+from kajitori.scheduler.tie_break import TieBreak
+
+ScoreLog = Callable[[str, Scores], None]
+"""Called with the name of each scoring plugin and its weighted scores of the feasible nodes; with "" for the totals."""
+
+
+class Scorer:
+    """A plugin's weight is its own unless `weights` gives another."""
+
+    def __init__(self, plugins: Sequence[Score], weights: Mapping[str, int], tie_break: TieBreak) -> None:
+        self._plugins = [(p, weights.get(p.name, p.weight), type(p) not in PLUGINS) for p in plugins]
+        self._tie_break = tie_break
+
+    def rank(
+        self,
+        pod: PodView,
+        cluster: Cluster,
+        feasible: Mask,
+        rng: random.Random,
+        extenders: Mapping[str, float],
+        log: ScoreLog | None,
+    ) -> Ranking:
+        """`extenders` has their scores by node. Raises PluginError."""
+        parts = self._weighted(pod, cluster, feasible)
+        total = np.where(feasible, 0.0, -np.inf)
+        if log:
+            for name, scores in parts.items():
+                log(name, total + scores)
+        if extenders:
+            parts[EXTENDERS] = np.array([extenders.get(node, 0.0) for node in cluster.nodes.names])
+        for scores in parts.values():
+            np.add(total, scores, out=total)
+        if log:
+            log("", total)
+        rows, ties = self._best(total, rng)
+        kept = array("f", [scores.item(row) for scores in parts.values() for row in rows])
+        return Ranking(tuple([cluster.nodes.names[row] for row in rows]), _shared(tuple(parts)), kept, ties)
+
+    def _weighted(self, pod: PodView, cluster: Cluster, feasible: Mask) -> dict[str, Scores]:
+        parts: dict[str, Scores] = {}
+        for plugin, weight, foreign in self._plugins:
+            try:
+                scores = plugin.score(pod, cluster, feasible)
+                if scores is not None and foreign:
+                    scores = _checked(plugin, scores, feasible)
+            except Exception as error:
+                raise PluginError("Score", plugin, error) from error
+            if scores is not None:
+                weighted = scores if weight == 1 else scores * weight
+                parts[plugin.name] = parts[plugin.name] + weighted if plugin.name in parts else weighted
+        return parts
+
+    def _best(self, total: Scores, rng: random.Random) -> tuple[list[int], int]:
+        """The rows of the winner and the runners-up, and the number of ties. Overwrites `total`."""
+        tied = (total == total[total.argmax()]).nonzero()[0]
+        winner = tied.item(self._tie_break.choose(len(tied), rng))
+        rows = [winner, *(row for row in tied[:RANKED_MAX].tolist() if row != winner)][:RANKED_MAX]
+        if len(rows) < RANKED_MAX:
+            total[tied] = -np.inf
+            while len(rows) < RANKED_MAX and total[row := int(total.argmax())] > -np.inf:
+                rows.append(row)
+                total[row] = -np.inf
+        return rows, len(tied)
+
+
+@lru_cache(maxsize=256)
+def _shared(names: tuple[str, ...]) -> tuple[str, ...]:
+    """One tuple for all records that list the same plugins."""
+    return names
+
+
+def _checked(plugin: Score, scores: Scores, feasible: Mask) -> Scores:
+    """The scores of a user's plugin, with 0 for the nodes that are not feasible."""
+    if np.shape(scores) != feasible.shape:
+        raise ValueError(f"score() returned shape {np.shape(scores)}: return {feasible.shape}, one score per row")
+    scores = np.where(feasible, scores, 0.0)
+    if not (scores.min() >= 0 and scores.max() <= SCORE_MAX):
+        wrong = scores[~((scores >= 0) & (scores <= SCORE_MAX))]
+        raise ValueError(
+            f'plugin "{plugin.name}" returns an invalid score {wrong[0]:g}, it should in the range of '
+            f"[0, {SCORE_MAX}] after normalizing"
+        )
+    return scores

@@ -1,0 +1,210 @@
+"""Applies changes of nodes, pods and other objects to the cluster and the queue."""
+
+from collections.abc import Callable, Mapping, MutableMapping
+
+from kajitori.api import core, policy, storage
+from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of, uid_of
+from kajitori.api.pods import is_terminal, node_name
+from kajitori.api.resource import Resource
+from kajitori.kit.backoff import Backoff
+from kajitori.kit.clock import Clock
+from kajitori.scheduler.cluster import Change, Cluster, Event, Store, Tracker
+from kajitori.scheduler.decide import Profile
+from kajitori.scheduler.default_selectors import DefaultSelectors
+from kajitori.scheduler.match_counts import MatchCounts
+from kajitori.scheduler.node_table import NodeTable
+from kajitori.scheduler.placements import Placements
+from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER, PodView, needs_of
+from kajitori.scheduler.queue import BACKOFF, UNSCHEDULABLE_MAX_S, SchedulingQueue
+from kajitori.scheduler.queue_hints import QueueHints
+from kajitori.scheduler.records import DecisionRecords
+from kajitori.scheduler.storage_events import StorageEvents
+
+
+class SchedulerState:
+    """`profiles` maps scheduler names to profiles; pending pods of other schedulers are ignored.
+
+    `store_of(resource)` supplies the objects of a kind, whose changes the caller reports to `object_changed`. Without
+    it, objects are added with `put_object`. An unschedulable pod is retried after `unschedulable_max_s` even
+    without an event (never if infinite). `records=False` turns decision records off.
+    """
+
+    def __init__(
+        self,
+        clock: Clock,
+        profiles: Mapping[str, Profile],
+        backoff: Backoff = BACKOFF,
+        store_of: Callable[[Resource], Store] = lambda _: {},
+        *,
+        unschedulable_max_s: float = UNSCHEDULABLE_MAX_S,
+        records: bool = True,
+    ) -> None:
+        self.clock = clock
+        self.profiles = profiles
+        self._namespaces: dict[str, Mapping[str, str]] = {}
+        trackers: list[type[Tracker]] = [StorageEvents, DefaultSelectors]
+        trackers += [kind for profile in profiles.values() for plugin in profile.plugins() for kind in plugin.trackers]
+        kinds = [core.NAMESPACE, policy.POD_DISRUPTION_BUDGET, *(kind for each in trackers for kind in each.watches)]
+        stores, table = {kind: store_of(kind) for kind in dict.fromkeys(kinds)}, NodeTable()
+        self.cluster = cluster = Cluster(
+            table,
+            MatchCounts(table, self._namespaces),
+            self._namespaces,
+            claims=stores[core.PERSISTENT_VOLUME_CLAIM],
+            volumes=stores[core.PERSISTENT_VOLUME],
+            storage_classes=stores[storage.STORAGE_CLASS],
+            csi_nodes=stores[storage.CSI_NODE],
+            csi_drivers=stores[storage.CSI_DRIVER],
+            storage_capacities=stores[storage.CSI_STORAGE_CAPACITY],
+            volume_attachments=stores[storage.VOLUME_ATTACHMENT],
+            budgets=stores[policy.POD_DISRUPTION_BUDGET],
+            stores=stores,
+        )
+        hints = QueueHints(profiles, cluster)
+        self.queue = SchedulingQueue(
+            clock,
+            backoff,
+            hints.gate,
+            hints.helps,
+            hints.rank,
+            hints.alike,
+            tenant=hints.tenant,
+            share=hints.share,
+            unschedulable_max_s=unschedulable_max_s,
+        )
+        self.placements = Placements(cluster, self.queue)
+        self.records = DecisionRecords()
+        self._recording = records
+        cluster.wake = self.queue.something_changed
+        for kind in trackers:
+            cluster.tracker(kind, replay=False)
+        cluster.default_selector = cluster.tracker(DefaultSelectors).selector
+
+    def put_node(self, node: Object, old: Object | None = None) -> None:
+        """Add or update a node. With `old`, updates that cannot affect scheduling are skipped."""
+        if old is None or _scheduling_fields(node) != _scheduling_fields(old):
+            self.cluster.nodes.put_node(node)
+            event = "NodeAdd" if old is None else "NodeUpdate"
+            self.queue.something_changed(Event(Change.NODE, event, name_of(node), before=old))
+        elif _images(node) != _images(old):
+            self.cluster.nodes.put_node(node)
+
+    def remove_node(self, name: str) -> None:
+        self.cluster.nodes.remove_node(name)
+        self.queue.something_changed(Event(Change.POD_LEFT, "NodeDelete"))
+
+    def put_pod(self, pod: Object, old: Object | None = None) -> None:
+        """Add or update a pod: pending, bound or finished."""
+        uid = uid_of(pod)
+        if is_terminal(pod):
+            self.placements.remove(uid)
+        elif node := node_name(pod):
+            self._put_bound(pod, node, old)
+        elif uid in self.placements.assumed:
+            self.placements.assumed[uid] = pod
+        elif self._is_ours(pod):
+            self._put_pending(pod, old)
+
+    def remove_pod(self, uid: str) -> None:
+        self.placements.remove(uid)
+        self.records.discard(uid)
+
+    def put_object(self, resource: Resource, obj: Object) -> None:
+        """Add or update an object of any other kind."""
+        store = self._own_store(resource)
+        old, store[key_of(obj)] = store.get(key_of(obj)), obj
+        self.object_changed(resource, old, obj)
+
+    def remove_object(self, resource: Resource, key: ObjectKey) -> None:
+        if old := self._own_store(resource).pop(key, None):
+            self.object_changed(resource, old, None)
+
+    def object_changed(self, resource: Resource, old: Object | None, new: Object | None) -> None:
+        """Report a change that the kind's store already shows."""
+        if resource is core.NAMESPACE:
+            self._namespace_changed(old, new)
+        self.cluster.object_changed(resource, old, new)
+
+    def concerns(self, pod: Object) -> bool:
+        """Whether the pod uses capacity on a node, or waits for one of these profiles."""
+        if is_terminal(pod):
+            return False
+        return bool(node_name(pod)) or (self._is_ours(pod) and not is_deleting(pod))
+
+    def _own_store(self, resource: Resource) -> MutableMapping[ObjectKey, Object]:
+        store = self.cluster.objects(resource)
+        if not isinstance(store, MutableMapping):
+            raise TypeError(f"{resource.plural} come from a watch and cannot be changed here")
+        return store
+
+    def _is_ours(self, pod: Object) -> bool:
+        return (pod["spec"].get("schedulerName") or DEFAULT_SCHEDULER) in self.profiles
+
+    def _put_bound(self, pod: Object, node: str, old: Object | None) -> None:
+        uid, nodes = uid_of(pod), self.cluster.nodes
+        self.placements.bound(uid)
+        known = nodes.pod(uid) is not None
+        view = nodes.pod(uid) if nodes.node_of_pod(uid) == node else None
+        if view is None or _counts_differently(pod, view.document):
+            view = PodView(pod)
+            nodes.put_pod(view, node)
+            if known and (old is None or node_name(old)):
+                self.queue.something_changed(Event(Change.POD_CAME | Change.POD_LEFT, "AssignedPodUpdate", node))
+        else:
+            view.renew(pod)
+        if old is None or not node_name(old):
+            self.queue.something_changed(Event(Change.POD_CAME, "AssignedPodAdd", node, view))
+
+    def _put_pending(self, pod: Object, old: Object | None) -> None:
+        uid = uid_of(pod)
+        if is_deleting(pod):
+            self.placements.remove(uid)
+            return
+        view, nominated = PodView(pod), _nominated_node(pod)
+        if nominated != (_nominated_node(old) if old else ""):
+            # The nomination may have been written by a previous scheduler, or by the user.
+            if nominated:
+                self.placements.nominate(view, nominated)
+            else:
+                self.placements.vacate(uid)
+        self.queue.put(view)
+
+    def _namespace_changed(self, old: Object | None, new: Object | None) -> None:
+        if new:
+            self._namespaces[name_of(new)] = dict(labels_of(new))
+        elif old:
+            self._namespaces.pop(name_of(old), None)
+        if old is None or new is None or labels_of(old) != labels_of(new):
+            self.cluster.counts.forget_namespaces()
+            self.queue.something_changed(Event(Change.POD_CAME, "NamespaceUpdate"))
+
+
+def _nominated_node(pod: Object) -> str:
+    return (pod.get("status") or {}).get("nominatedNodeName") or ""
+
+
+def _counts_differently(pod: Object, old: Object) -> bool:
+    if labels_of(pod) != labels_of(old) or is_deleting(pod) != is_deleting(old):
+        return True
+    if pod["spec"] != {**old["spec"], "nodeName": node_name(pod)}:
+        return True
+    return _resources(pod) != _resources(old) and needs_of(pod) != needs_of(old)
+
+
+def _resources(pod: Object) -> list[object]:
+    """The resources that a pod's status reports: they differ from the requested ones during a resize."""
+    status = pod.get("status") or {}
+    statuses = (*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ()))
+    found: list[object] = [(each.get("resources"), each.get("allocatedResources")) for each in statuses]
+    infeasible = [c.get("reason") for c in status.get("conditions") or () if c.get("type") == "PodResizePending"]
+    return [*found, status.get("resources"), status.get("allocatedResources"), infeasible]
+
+
+def _scheduling_fields(node: Object) -> tuple[object, ...]:
+    """The fields that filters read. Most updates of a node are heartbeats and change none of them."""
+    status = node.get("status") or {}
+    return node.get("spec"), labels_of(node), status.get("allocatable"), status.get("declaredFeatures")
+
+
+def _images(node: Object) -> object:
+    return (node.get("status") or {}).get("images")

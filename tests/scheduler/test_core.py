@@ -1,0 +1,228 @@
+"""The synchronous core, and what it offers to plugins."""
+
+from collections import Counter
+from math import inf
+
+import numpy as np
+import pytest
+
+from kajitori.api import core as kinds
+from kajitori.api.meta import ObjectKey
+from kajitori.kit.clock import VirtualClock
+from kajitori.scheduler.configuration.document import configuration_of
+from kajitori.scheduler.core import SchedulingCore
+from kajitori.scheduler.decide import Profile
+from kajitori.scheduler.framework import Change, Event, Filter, NodeFilter, Permit, QueueSort, Reserve, Score, Tracker
+from kajitori.scheduler.records import DecisionRecords
+from kajitori.scheduler.tie_break import TieBreak
+from tests.scheduler.conftest import make_node, make_pod
+
+
+def core_with(*plugins, nodes="ab", profile=None, cpu="4"):
+    profile = (profile or Profile()).with_plugins(*plugins)
+    core = SchedulingCore(VirtualClock(), {"default-scheduler": profile}, unschedulable_max_s=inf)
+    for name in nodes:
+        core.put_node(make_node(name, cpu=cpu))
+    return core
+
+
+def drain(core, *pods):
+    for pod in pods:
+        core.put_pod(pod)
+    attempts = []
+    while found := core.schedule_next():
+        attempts += found
+        for attempt in found:
+            if attempt.node and not attempt.waits:
+                core.confirm(attempt.pod.uid)
+    return attempts
+
+
+def placed(attempts):
+    return {attempt.pod.name: attempt.node for attempt in attempts if attempt.node}
+
+
+def test_a_pod_preempts_and_is_bound_once_its_victim_is_removed():
+    core = core_with(nodes="a")
+    drain(core, make_pod("low", cpu="3"))
+    (attempt,) = drain(core, make_pod("high", cpu="3", priority=10))
+    assert (attempt.node, attempt.remedy.node) == ("", "a")
+    assert core.records.get(attempt.pod.uid).victims == ("default/low",)
+    core.remove_pod(attempt.remedy.victims[0].uid)
+    assert placed(drain(core)) == {"high": "a"}
+    assert not core.cluster.nominated
+    assert not len(core.queue)
+
+
+def test_a_forgotten_pod_frees_its_node():
+    core = core_with(nodes="a")
+    core.put_pod(make_pod("first", cpu="3"))
+    (first,) = core.schedule_next()
+    assert not placed(drain(core, make_pod("second", cpu="3")))
+    assert core.forget(first.pod.uid, "no luck")
+    assert placed(drain(core)) == {"second": "a"}
+    assert core.records.get(first.pod.uid).message == "no luck"
+
+
+def test_random_ties_depend_on_the_seed_and_the_name_but_not_on_the_uid():
+    def run(seed):
+        core = core_with(nodes="abcdefgh", profile=Profile([], []).with_tie_break(TieBreak(seed=seed)))
+        return placed(drain(core, *(make_pod(f"p{number}") for number in range(40))))
+
+    assert run(1) == run(1) != run(2)
+    assert len(set(run(1).values())) == 8
+
+
+def test_the_configuration_can_give_ties_to_the_first_node():
+    document = {"profiles": [{"pluginConfig": [{"name": "TieBreak", "args": {"rule": "First"}}]}]}
+    core = core_with(nodes="cab", profile=configuration_of(document).profiles["default-scheduler"])
+    assert placed(drain(core, *(make_pod(name, cpu="3") for name in "xyz"))) == {"x": "c", "y": "a", "z": "b"}
+
+
+class Searching(NodeFilter, Reserve):
+    name = "Searching"
+
+    def __init__(self):
+        self.asked, self.reserved = [], []
+
+    def filter_node(self, pod, row, cluster):
+        node = cluster.nodes.names[row]
+        self.asked.append(node)
+        pod.state.setdefault(self.name, {})[node] = f"slot of {node}"
+        return "node(s) had no slot" if node == "b" else ""
+
+    def reserve(self, pod, node, cluster):
+        self.reserved.append(pod.state[self.name][node])
+
+
+def test_a_node_filter_sees_only_the_nodes_that_masks_left_and_passes_state_to_reserve():
+    plugin = Searching()
+    core = core_with(plugin)
+    core.put_node(make_node("small", cpu="1"))
+    assert placed(drain(core, make_pod(cpu="3"))) == {"p": "a"}
+    assert (plugin.asked, plugin.reserved) == (["a", "b"], ["slot of a"])
+    plugin.asked.clear()
+    (attempt,) = drain(core, make_pod("high", cpu="3", priority=1))
+    assert attempt.decision.message == "0/3 nodes are available: 1 node(s) had no slot, 2 Insufficient cpu."
+    assert (attempt.remedy.node, plugin.asked) == ("a", ["b", "a"])
+
+
+class Usage(Tracker):
+    watches = (kinds.CONFIG_MAP,)
+
+    def __init__(self, cluster):
+        super().__init__(cluster)
+        self.pods, self.released = Counter(), []
+
+    def object_changed(self, resource, old, new):
+        return Event(Change.OTHER)
+
+    def pod_added(self, pod, row):
+        self.pods[pod.labels.get("team")] += 1
+
+    def pod_removed(self, pod, row):
+        self.pods[pod.labels.get("team")] -= 1
+
+    def pod_released(self, uid):
+        self.released.append(uid)
+
+
+class FairShare(QueueSort):
+    name = "FairShare"
+    trackers = (Usage,)
+
+    def rank(self, pod):
+        return 0
+
+    def tenant(self, pod):
+        return pod.labels["team"]
+
+    def share(self, tenant, cluster):
+        return cluster.tracker(Usage).pods[tenant]
+
+
+def test_the_tenant_with_the_smallest_share_goes_next():
+    core = core_with(FairShare(), profile=Profile().without("PrioritySort"))
+    pods = [make_pod(name, labels={"team": name[0]}) for name in ("a1", "a2", "a3", "b1", "b2")]
+    assert list(placed(drain(core, *pods))) == ["a1", "b1", "a2", "b2", "a3"]
+    core.remove_pod(pods[0]["metadata"]["uid"])
+    usage = core.cluster.tracker(Usage)
+    assert (usage.pods, usage.released) == ({"a": 2, "b": 2}, [pods[0]["metadata"]["uid"]])
+
+
+class Switch(Filter):
+    name = "Switch"
+    trackers = (Usage,)
+    wakes_on = Change.OTHER
+
+    def filter(self, pod, cluster):
+        return np.full(cluster.nodes.rows, ObjectKey("default", "on") in cluster.objects(kinds.CONFIG_MAP))
+
+
+def test_a_change_of_a_watched_kind_requeues_pods():
+    core = core_with(Switch(), nodes="a")
+    assert not placed(drain(core, make_pod()))
+    core.put_object(kinds.CONFIG_MAP, {"metadata": {"namespace": "default", "name": "on"}})
+    assert placed(drain(core)) == {"p": "a"}
+
+
+class Pair(Permit):
+    name = "Pair"
+
+    def concerns(self, pod, node, cluster):
+        return sum(map(len, cluster.nodes.pods)) < 2
+
+
+def test_a_pod_waits_while_a_permit_plugin_concerns_it():
+    core = core_with(Pair())
+    (first,) = drain(core, make_pod("first"))
+    assert first.waits
+    assert core.permitted() == []
+    drain(core, make_pod("second"))
+    assert core.permitted() == [first]
+
+
+def test_freed_capacity_goes_to_the_oldest_pod_without_trying_all():
+    core = core_with(nodes="a", cpu="1")
+    pods = [make_pod(f"p{number}", cpu="1") for number in range(50)]
+    drain(core, *pods)
+    for number in range(5):
+        core.remove_pod(pods[number]["metadata"]["uid"])
+        assert [(each.pod.name, each.node) for each in drain(core)] == [(f"p{number + 1}", "a"), (f"p{number + 2}", "")]
+    core.put_node(make_node("large", cpu="100"))
+    assert list(placed(drain(core))) == [f"p{number}" for number in range(6, 50)]
+
+
+@pytest.mark.parametrize(
+    ("base", "result", "expected"),
+    [
+        (Filter, [True], 'running Filter plugin "Broken": ValueError(\'filter() returned list'),
+        (Filter, np.ones(1, bool), "filter() returned bool[1]"),
+        (Score, np.ones(2), 'running Score plugin "Broken": ValueError(\'score() returned shape (2,)'),
+        (Score, np.full(64, np.nan), "invalid score nan"),
+    ],
+)
+def test_a_plugin_with_an_invalid_result_is_named(base, result, expected):
+    broken = type("Broken", (base,), {"name": "Broken", base.__name__.lower(): lambda *_: result})
+    (attempt,) = drain(core_with(broken()), make_pod())
+    assert expected in attempt.error
+
+
+def test_a_record_keeps_the_best_nodes_and_the_rejections():
+    core = core_with(nodes="")
+    for cpu in range(1, 9):
+        core.put_node(make_node(f"n{cpu}", cpu=str(cpu)))
+    (attempt,) = drain(core, make_pod(cpu="2", memory="1Gi"))
+    record = core.records.get(attempt.pod.uid).document()
+    assert (record["node"], record["nodes"], record["feasible"], record["ties"]) == ("n8", 8, 7, 1)
+    assert record["rejections"] == [{"plugin": "NodeResourcesFit", "nodes": 1, "reasons": {}}]
+    assert [each["node"] for each in record["ranking"]] == ["n8", "n7", "n6", "n5"]
+    assert record["ranking"][0]["scores"]["NodeResourcesFit"] == (75 + 87) // 2
+
+
+def test_records_are_bounded_and_end_with_their_pod():
+    core = core_with()
+    core.records = DecisionRecords(limit=2)
+    uids = [attempt.pod.uid for attempt in drain(core, *map(make_pod, "xyz"))]
+    core.remove_pod(uids[2])
+    assert [core.records.get(uid) is not None for uid in uids] == [False, True, False]
