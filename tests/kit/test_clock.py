@@ -151,3 +151,36 @@ def test_step_that_somebody_else_cancels_does_not_end_the_caller():
             await within(VirtualClock(), 50, step)
 
     asyncio.run(story())
+
+
+def test_virtual_time_waits_for_work_that_takes_many_iterations():
+    async def scenario():
+        clock = VirtualClock(0)
+
+        async def work():
+            for _ in range(5000):
+                await asyncio.sleep(0)
+            return clock.now()
+
+        task = asyncio.ensure_future(work())
+        await asyncio.gather(clock.advance(10), VirtualClock().settle())
+        assert await task == 0
+
+    asyncio.run(scenario())
+
+
+def test_a_task_that_never_waits_is_named():
+    async def spinner():
+        while True:
+            await asyncio.sleep(0)
+
+    async def scenario():
+        clock = VirtualClock(0)
+        clock.TURNS_MAX = 500
+        task = asyncio.ensure_future(spinner())
+        with pytest.raises(RuntimeError, match=r"cannot advance.*spinner"):
+            await clock.advance(1)
+        assert clock.now() == 0
+        task.cancel()
+
+    asyncio.run(scenario())

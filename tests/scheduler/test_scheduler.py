@@ -464,7 +464,7 @@ async def test_others_on_the_loop_have_their_turn_while_much_is_decided():
             seen[turns[0]] += 1
 
     async def live_there_too():
-        while True:
+        while turns[0] < 1000:
             turns[0] += 1
             await asyncio.sleep(0)
 

@@ -2,8 +2,11 @@
 
 import asyncio
 import heapq
+import logging
+import math
 import time
 from collections.abc import Awaitable, Callable
+from functools import cache
 from typing import Protocol, TypeVar
 
 T = TypeVar("T")
@@ -54,11 +57,17 @@ class _VirtualTimer:
         self.cancelled = True
 
 
+class NeverSettles(RuntimeError):
+    """Tasks keep running without ever waiting, so virtual time cannot advance."""
+
+
 class VirtualClock:
     """Time that moves only when `advance` says so, from timer to timer, letting every task settle in between."""
 
-    # A task that is still not waiting after this many turns of the loop is spinning.
     SETTLE_TURNS = 100
+    """The iterations that `settle` allows an event loop that does not show whether work is ready, such as uvloop."""
+    TURNS_MAX = 1_000_000
+    """Tasks that are still busy after this many iterations at one instant are spinning."""
 
     def __init__(self, start_s: float = 1_800_000_000.0) -> None:
         self._now_s = start_s
@@ -94,28 +103,70 @@ class VirtualClock:
     """So many turns without work mean that all wait: what was written to a socket has then been read."""
 
     async def settle(self) -> None:
-        """Let every task that can run, run."""
-        # Other loops than Python's own do not tell what is ready, and get all turns.
-        ready = getattr(asyncio.get_running_loop(), "_ready", (None,))
+        """Run all tasks until each of them waits. Raises NeverSettles if one never does."""
+        loop = asyncio.get_running_loop()
+        ready = getattr(loop, "_ready", None)
+        if ready is None:
+            _warn_of_opaque_loop(type(loop).__module__)
+            for _ in range(self.SETTLE_TURNS):
+                await asyncio.sleep(0)
+            return
         quiet = 0
-        for _ in range(self.SETTLE_TURNS):
-            await asyncio.sleep(0)
-            quiet = 0 if ready else quiet + 1
-            if quiet == self.QUIET_TURNS:
-                return
+        # Tasks that settle at the same time, also on other clocks, are not work to each other.
+        _SETTLING[loop] = _SETTLING.get(loop, 0) + 1
+        try:
+            for _ in range(self.TURNS_MAX):
+                await asyncio.sleep(0)
+                quiet = 0 if len(ready) >= _SETTLING[loop] else quiet + 1
+                if quiet == self.QUIET_TURNS:
+                    return
+        finally:
+            _SETTLING[loop] -= 1
+            if not _SETTLING[loop]:
+                del _SETTLING[loop]
+        tasks = (getattr(getattr(handle, "_callback", None), "__self__", handle) for handle in ready)
+        raise NeverSettles(
+            f"virtual time cannot advance: after {self.TURNS_MAX} iterations of the event loop, these still run: "
+            f"{', '.join(map(repr, tasks))[:1000]}. Make them wait with `await clock.sleep(SECONDS)`"
+        )
+
+    def next_due_s(self) -> float:
+        """When the next timer fires; infinity if there is none."""
+        while self._timers and self._timers[0][2].cancelled:
+            heapq.heappop(self._timers)
+        return self._timers[0][0] if self._timers else math.inf
+
+    def jump_to(self, time_s: float) -> None:
+        """Fire all timers up to that time, without running tasks in between. For callers that settle themselves."""
+        while self.next_due_s() <= time_s:
+            self._fire_next()
+        self._now_s = max(self._now_s, time_s)
+
+    def _fire_next(self) -> None:
+        due_s, _, timer = heapq.heappop(self._timers)
+        self._now_s = max(self._now_s, due_s)
+        timer.callback()
 
     async def advance(self, duration_s: float) -> None:
         """Move time forward, firing each timer at its own moment."""
         end_s = self._now_s + duration_s
         await self.settle()
-        while self._timers and self._timers[0][0] <= end_s:
-            due_s, _, timer = heapq.heappop(self._timers)
-            if timer.cancelled:
-                continue
-            self._now_s = max(self._now_s, due_s)
-            timer.callback()
+        while self.next_due_s() <= end_s:
+            self._fire_next()
             await self.settle()
         self._now_s = end_s
+
+
+_SETTLING: dict[asyncio.AbstractEventLoop, int] = {}
+"""The number of tasks in `settle`, by event loop."""
+
+
+@cache
+def _warn_of_opaque_loop(module: str) -> None:
+    logging.getLogger(__name__).warning(
+        "%s does not show whether tasks are ready, so virtual time may advance before they finish: use asyncio.run",
+        module,
+    )
 
 
 async def within(clock: Clock, timeout_s: float, awaitable: Awaitable[T]) -> T:

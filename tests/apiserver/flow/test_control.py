@@ -33,15 +33,9 @@ def lease(user, namespace="kube-node-lease"):
     return Attributes(user, "update", "coordination.k8s.io", "v1", "leases", "", namespace)
 
 
-class QuicklySettled(VirtualClock):
-    """Settles in few turns, for speed: there are tens of thousands of timers, and only a few tasks run between two."""
-
-    SETTLE_TURNS = 8
-
-
 class World:
     def __init__(self, total=60, defaults=True):
-        self.clock = QuicklySettled()
+        self.clock = VirtualClock()
         self.objects = FakeObjects()
         if defaults:
             for resource, obj in flow_control():
