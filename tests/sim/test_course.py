@@ -121,7 +121,7 @@ def test_an_image_that_cannot_be_pulled_until_the_rule_goes():
         ("pods: [{runFor: 5s}]", r"pods\[0\].runFor: unknown field"),
         ("pods: [{runsFor: soon}]", r"pods\[0\].runsFor: 'soon': must be a duration"),
         ("pods: [{cpu: much}]", r"pods\[0\].cpu: 'much': must be a quantity"),
-        ("pods: [", "not YAML"),
+        ("pods: [", "invalid YAML"),
         ("pods: []\n---\npods: []", "must be a mapping with the list `pods`, in one document"),
         ("pods: [{logs: a, logs: b}]", ".*logs.*keep one of them"),
         ("pods: [{labels: {version: 1}}]", r"pods\[0\].labels.version: is a number: must be a string"),

@@ -390,3 +390,10 @@ def test_a_closed_terminal_ends_the_command_and_its_cluster(monkeypatch: pytest.
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     done = kajitori("test", "--", "sh", "-c", "kill -HUP $PPID; exec sleep 300")
     assert (done.returncode, done.stderr, list(tmp_path.iterdir())) == (129, "", [])
+
+
+def test_a_cluster_has_the_node_groups_that_a_test_asks_for(nursery):
+    with nursery.cluster(nodes=[{"name": "gpu", "gpus": 8}]) as cluster:
+        assert cluster.get("node", "simulated-gpu-1")["status"]["allocatable"]["nvidia.com/gpu"] == "8"
+    with pytest.raises(ValueError, match=r"nodes\[0\].cpu: 'x': must be a quantity"), nursery.cluster([{"cpu": "x"}]):
+        pass

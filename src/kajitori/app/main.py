@@ -72,7 +72,7 @@ class Kajitori:
 
         remove_node(data_dir, name, force=force)
 
-    def test(self, command: Sequence[str], nodes: int, apiserver: Sequence[str] = ()) -> int:
+    def test(self, command: Sequence[str], nodes: int | Path, apiserver: Sequence[str] = ()) -> int:
         gc.disable()  # nothing that a start makes is garbage; the collector is enabled when the cluster is ready
         from kajitori.app.test_cluster.command import run_with_cluster
 

@@ -30,7 +30,7 @@ class UpOptions:
     data_dir: Path
     port: int | None = None
     nodes: int | None = None
-    simulated_nodes: int | None = None
+    simulated_nodes: int | Path | None = None
     store: str | None = None
     disable: frozenset[str] | None = None
     detach: bool = False
@@ -146,7 +146,7 @@ class Application(Protocol):
     def node_remove(self, data_dir: Path, name: str, *, force: bool) -> None:
         """Remove a node from the running cluster. It is drained first, unless `force` is set."""
 
-    def test(self, command: Sequence[str], nodes: int, apiserver: Sequence[str] = ()) -> int:
+    def test(self, command: Sequence[str], nodes: int | Path, apiserver: Sequence[str] = ()) -> int:
         """Run a command with a cluster of its own; returns the command's exit code."""
 
     def envtest(self) -> Path:

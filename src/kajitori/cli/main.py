@@ -15,6 +15,7 @@ from kajitori.cli.certificates import add_certificate_commands
 from kajitori.cli.controllers_options import CONTROLLERS, CONTROLLERS_OF_CLUSTER
 from kajitori.cli.interface import DISABLEABLE, Application, CommandError, PartOptions, UpOptions
 from kajitori.cli.joining import add_joining
+from kajitori.cli.number_or_file import NumberOrFile
 from kajitori.cli.proxy_options import PROXY
 from kajitori.cli.reference import markdown
 from kajitori.cli.repeated_options import ReportingGroup
@@ -67,8 +68,9 @@ def build_cli(application: Application) -> click.Group:
     )
     @click.option(
         "--simulated-nodes",
-        type=click.IntRange(0, 10_000),
-        help="Number of simulated nodes, whose pods only seem to run; thousands are possible. [default: 0]",
+        type=NumberOrFile(10_000),
+        metavar="N|FILE",
+        help="Number of simulated nodes, which run no containers, or a YAML file with node groups. [default: 0]",
     )
     @click.option(
         "--store", help="sqlite, etcd (for several servers), memory or etcd://HOST:PORT,... [default: sqlite]"

@@ -7,6 +7,7 @@ from pathlib import Path
 import click
 
 from kajitori.cli.interface import Application
+from kajitori.cli.number_or_file import NumberOrFile
 
 
 def add_testing_commands(cli: click.Group, application: Application, data_dir: Callable[[], Path]) -> None:
@@ -14,7 +15,12 @@ def add_testing_commands(cli: click.Group, application: Application, data_dir: C
 
     @cli.command("test", context_settings={"ignore_unknown_options": True})
     @click.option(
-        "--nodes", type=click.IntRange(0, 1000), default=1, show_default=True, help="Number of simulated nodes."
+        "--nodes",
+        type=NumberOrFile(1000),
+        metavar="N|FILE",
+        default=1,
+        show_default=True,
+        help="Number of simulated nodes, or a YAML file with node groups.",
     )
     @click.option(
         "--apiserver-arg",
@@ -23,7 +29,7 @@ def add_testing_commands(cli: click.Group, application: Application, data_dir: C
         help="An option of the API server, such as enable-admission-plugins=NAME. Can be repeated.",
     )
     @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
-    def test(nodes: int, apiserver_arg: tuple[str, ...], command: tuple[str, ...]) -> None:
+    def test(nodes: int | Path, apiserver_arg: tuple[str, ...], command: tuple[str, ...]) -> None:
         """Run COMMAND with a new cluster in KUBECONFIG, and remove the cluster afterwards.
 
         The cluster is in memory and has controllers, a scheduler and simulated nodes. It needs no root. The exit code

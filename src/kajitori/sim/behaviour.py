@@ -8,21 +8,24 @@
         exitCode: 1
         logs: "no connection to the database"
 
-The first rule that matches a pod applies.
+The first rule that matches a pod applies. The annotation RUNS_FOR on a pod replaces all rules.
 """
 
 import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-from kajitori.api.meta import Object, labels_of, namespace_of
+from kajitori.api.meta import Object, annotations_of, labels_of, namespace_of
 from kajitori.api.quantity import milli, value
 from kajitori.api.yaml_documents import YamlError, load_yaml_documents, repeated_keys
-from kajitori.configuration.section import BadConfiguration, Section
+from kajitori.configuration.section import BadConfiguration, Section, duration_s
 
 NAMESPACE, NAME, KEY = "kube-system", "simulated-pods", "rules.yaml"
+RUNS_FOR = "kajitori.dev/simulated-runs-for"
+"""The annotation with a pod's own run time, such as `90s`."""
 KILLED = 137
 """The exit code after SIGKILL."""
 OOM_KILLED = "OOMKilled"
@@ -83,7 +86,18 @@ class Rule:
         )
 
 
+def annotated_run_time_s(pod: Object) -> float | None:
+    """The duration in RUNS_FOR; None if the annotation is absent or invalid."""
+    text = annotations_of(pod).get(RUNS_FOR)
+    return None if text is None else _duration_s(text)
+
+
+_duration_s = lru_cache(maxsize=4096)(duration_s)
+
+
 def behaviour_of(pod: Object, rules: Sequence[Rule]) -> Behaviour:
+    if (runs_s := annotated_run_time_s(pod)) is not None:
+        return Behaviour(runs_s=runs_s)
     for rule in rules:
         if rule.fits(pod):
             return rule.behaviour
@@ -94,12 +108,12 @@ def read_rules(config_map: Object | None) -> tuple[Rule, ...]:
     """Raises BadConfiguration, whose message names the place of the mistake."""
     data = (config_map or {}).get("data") or {}
     if KEY not in data and (others := _other_keys(config_map or {})):
-        raise BadConfiguration(f"{_PLACE.parent}: unknown key {others[0]}: put the rules into data, under {KEY}")
+        raise BadConfiguration(f"{_PLACE.parent}: unknown key {others[0]}: put the rules in data, under the key {KEY}")
     text = data.get(KEY, "")
     try:
         documents, repeated = load_yaml_documents(text), repeated_keys(text.encode())
     except YamlError as error:
-        raise BadConfiguration(f"{_PLACE}: not YAML: {' '.join(str(error).split())}") from error
+        raise BadConfiguration(f"{_PLACE}: invalid YAML: {' '.join(str(error).split())}") from error
     if repeated:
         raise BadConfiguration(f"{_PLACE}: {repeated[0]}: keep one of them")
     if not documents:

@@ -26,8 +26,8 @@ _LISTS = {
 _AT_ONCE = Event(
     NORMAL,
     "Simulated",
-    "The pod succeeded at once, because its restartPolicy lets it end and it has no port or probe. "
-    "A rule with runsFor in the ConfigMap kube-system/simulated-pods keeps it running",
+    "The pod succeeded immediately because its restartPolicy is not Always and it has no port or probe. "
+    "To keep it running, add a rule with runsFor to the ConfigMap kube-system/simulated-pods",
 )
 
 

@@ -1,14 +1,20 @@
 """The Node and the Lease of a simulated node. Pure: time comes in as seconds since the epoch."""
 
+import hashlib
 from collections.abc import Mapping
+
+import orjson
 
 from kajitori.api.machines import SIMULATED
 from kajitori.api.meta import Object, annotations_of, condition_of, name_of, owner_reference
 from kajitori.api.times import micro_timestamp, timestamp
 from kajitori.kit.version import VERSION
+from kajitori.sim.groups import CAPACITY as CAPACITY
+from kajitori.sim.groups import NAME_PREFIX as NAME_PREFIX
+from kajitori.sim.groups import NodeShape
 
-NAME_PREFIX = "simulated-"
-CAPACITY = {"cpu": "4", "memory": "32Gi", "ephemeral-storage": "100Gi", "pods": "110"}
+SHAPE = "kajitori.dev/simulated-shape"
+"""The annotation with a digest of a node's declaration. A node whose declaration has changed is replaced."""
 LEASE_NAMESPACE = "kube-node-lease"
 LEASE_DURATION_S = 40
 FAILURE = "kajitori.dev/simulated-failure"
@@ -39,21 +45,28 @@ def node_address(number: int) -> str:
     return f"239.{254 + (number >> 16)}.{number >> 8 & 255}.{number & 255}"
 
 
-def new_node(number: int, *, tainted: bool) -> Object:
-    name = node_name(number)
+def new_node(number: int, *, tainted: bool, shape: NodeShape | None = None) -> Object:
+    shape = shape or NodeShape(node_name(number))
+    name = shape.name
     labels = {
         "kubernetes.io/hostname": name,
         "kubernetes.io/os": "linux",
         "kubernetes.io/arch": "amd64",
         "node.kubernetes.io/instance-type": "simulated",
+        **shape.labels,
         SIMULATED: "true",
     }
     taints = [{"key": SIMULATED, "value": "true", "effect": "NoSchedule"}] if tainted else []
+    spec = {"taints": [*taints, *shape.taints], "unschedulable": shape.unschedulable}
+    metadata: Object = {"name": name, "labels": labels}
+    if shape != NodeShape(name):
+        digest = hashlib.sha256(orjson.dumps(shape, option=orjson.OPT_SORT_KEYS)).hexdigest()
+        metadata["annotations"] = {SHAPE: digest[:16]}
     return {
         "apiVersion": "v1",
         "kind": "Node",
-        "metadata": {"name": name, "labels": labels},
-        "spec": {"taints": taints} if taints else {},
+        "metadata": metadata,
+        "spec": {field: given for field, given in spec.items() if given},
     }
 
 
@@ -103,14 +116,15 @@ def changed_allocatable(node: Object, before: Mapping[str, str]) -> dict[str, st
     }
 
 
-def node_status(number: int, now_s: float, failure: str = "") -> Object:
+def node_status(number: int, now_s: float, failure: str = "", shape: NodeShape | None = None) -> Object:
+    shape = shape or NodeShape(node_name(number))
     return {
-        "capacity": dict(CAPACITY),
-        "allocatable": dict(CAPACITY),
+        "capacity": dict(shape.capacity),
+        "allocatable": dict(shape.capacity),
         "conditions": node_conditions(failure, now_s),
         "addresses": [
             {"type": "InternalIP", "address": node_address(number)},
-            {"type": "Hostname", "address": node_name(number)},
+            {"type": "Hostname", "address": shape.name},
         ],
         "nodeInfo": {
             "machineID": f"{number:032x}",

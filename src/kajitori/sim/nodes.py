@@ -3,7 +3,8 @@ pods."""
 
 import asyncio
 import logging
-from collections.abc import Iterator, Mapping
+import math
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from kajitori.api.coordination import LEASE
@@ -22,11 +23,12 @@ from kajitori.kit.workqueue import WorkQueue
 from kajitori.sim.behaviour import NAME, NAMESPACE, ignored, read_rules
 from kajitori.sim.containers import Event
 from kajitori.sim.events import Events
+from kajitori.sim.groups import NodeShape, shapes_of
 from kajitori.sim.node import (
-    CAPACITY,
     FAILURE,
     FAILURES,
     LEASE_NAMESPACE,
+    SHAPE,
     UNREACHABLE,
     changed_allocatable,
     changed_conditions,
@@ -34,7 +36,6 @@ from kajitori.sim.node import (
     lease_every_s,
     new_lease,
     new_node,
-    node_name,
     node_status,
 )
 from kajitori.sim.running import SimulatedPods
@@ -50,11 +51,12 @@ RETRY = Backoff(initial_s=0.2, max_s=10.0)
 class SimConfig:
     """`tainted` keeps pods that do not tolerate the taint off the simulated nodes."""
 
-    nodes: int
+    nodes: int | Sequence[NodeShape]
+    """A number of nodes of the default shape, or the shape of each node."""
     tainted: bool = False
     workers: int = 16
     heartbeat_s: float = 0.0
-    """The interval between renewals of a node's lease; 0 for a kubelet's."""
+    """The interval between renewals of a node's lease; 0 for a kubelet's, infinity for no renewals."""
     in_test_cluster: bool = False
     """Whether the API server serves the logs, commands and metrics that rules describe."""
     fewest_writes: bool = False
@@ -68,7 +70,8 @@ class SimulatedNodes:
         self._config = config
         self._client = client
         self._clock = clock
-        self._numbers = {node_name(number): number for number in range(1, config.nodes + 1)}
+        self._shapes = shapes_of(config.nodes) if isinstance(config.nodes, int) else config.nodes
+        self._numbers = {shape.name: number for number, shape in enumerate(self._shapes, 1)}
         self._nodes = cache.informer(NODE)
         self._settings = cache.informer(CONFIG_MAP, namespace=NAMESPACE, field_selector=f"metadata.name={NAME}")
         # Keys of pods, and without a namespace of nodes. Bounded by their number, because a key is held once.
@@ -76,7 +79,7 @@ class SimulatedNodes:
         self._events = Events(client, clock)
         record = None if config.fewest_writes else self._events.record
         self._pods = SimulatedPods(self._numbers, client, cache, clock, self._queue, record)
-        self._capacities: dict[str, Mapping[str, str]] = {}
+        self._capacities: dict[str, Mapping[str, str]] = {shape.name: shape.capacity for shape in self._shapes}
         """The capacity that each node had at its last step."""
         self.ready = asyncio.Event()
         """Set when every node is registered."""
@@ -113,7 +116,7 @@ class SimulatedNodes:
                 try:
                     await self._client.delete(NODE, name_of(node))
                 except (NotFound, Disconnected) as error:
-                    logger.info("node %s is not removed: %s", name_of(node), error)
+                    logger.info("cannot remove node %s: %s", name_of(node), error)
 
     async def _register_each(self, numbers: Iterator[int]) -> None:
         """Register nodes until none is left; several of these calls share the numbers."""
@@ -127,18 +130,23 @@ class SimulatedNodes:
         try:
             await self._register(number)
         except (StatusError, Disconnected) as error:
-            logger.warning("node %s: %s; trying again", node_name(number), error)
+            logger.warning("cannot register node %s: %s; retrying", self._shapes[number - 1].name, error)
             return False
         return True
 
     async def _register(self, number: int) -> None:
+        shape = self._shapes[number - 1]
+        wanted = new_node(number, tainted=self._config.tainted, shape=shape)
         try:
-            node = await self._client.create(NODE, new_node(number, tainted=self._config.tainted))
+            node = await self._client.create(NODE, wanted)
         except AlreadyExists:
-            node = await self._client.get(NODE, node_name(number))
+            node = await self._client.get(NODE, shape.name)
+            if annotations_of(node).get(SHAPE) != annotations_of(wanted).get(SHAPE):
+                await self._client.delete(NODE, shape.name)
+                node = await self._client.create(NODE, wanted)
         # Write the lease first: a node that reports ready without one would count as lost at once.
         await self._renew_lease(node)
-        await self._report(name_of(node), node_status(number, self._clock.now(), failure_of(node)))
+        await self._report(name_of(node), node_status(number, self._clock.now(), failure_of(node), shape))
 
     async def _report(self, name: str, status: Object) -> None:
         await self._client.patch(NODE, name, {"status": status}, patch_type=PatchType.STRATEGIC, subresource="status")
@@ -148,7 +156,7 @@ class SimulatedNodes:
         names = list(self._numbers)
         groups = [names[first : first + RENEWED_AT_ONCE] for first in range(0, len(names), RENEWED_AT_ONCE)]
         pause_s = (self._config.heartbeat_s or lease_every_s(len(names))) / max(1, len(groups))
-        while groups:
+        while groups and pause_s < math.inf:
             for group in groups:
                 await self._clock.sleep(pause_s)
                 await asyncio.gather(*map(self._renew_node, group))
@@ -163,7 +171,7 @@ class SimulatedNodes:
             if not condition_is(node, "Ready"):  # a kubelet corrects that with its next heartbeat
                 self._queue.add(key_of(node))
         except (StatusError, Disconnected) as error:
-            logger.warning("lease of %s: %s", name, error)
+            logger.warning("cannot renew the lease of node %s: %s", name, error)
 
     async def _renew_lease(self, node: Object) -> None:
         now_s = self._clock.now()
@@ -174,7 +182,7 @@ class SimulatedNodes:
             await self._client.create(LEASE, new_lease(node, now_s), LEASE_NAMESPACE)
 
     def _on_rules(self, kind: WatchEventType, config_map: Object, _old: Object | None) -> None:
-        """Invalid rules leave the old ones in force."""
+        """Invalid rules leave the previous ones in effect."""
         if kind is WatchEventType.DELETED:
             self._pods.follow(())
             return
@@ -201,7 +209,7 @@ class SimulatedNodes:
         failure, failed = (annotations_of(each).get(FAILURE) for each in (node, old or {"metadata": {}}))
         if failure != failed and failure not in (None, *FAILURES):
             self._warn(node, "IgnoredAnnotation", f"{FAILURE}={failure} is ignored: use {' or '.join(FAILURES)}")
-        is_resized = node.get("status", {}).get("capacity") != self._capacities.get(name, CAPACITY)
+        is_resized = node.get("status", {}).get("capacity") != self._capacities[name]
         if is_resized or failure != failed or (failure_of(node) and changed_conditions(node, self._clock.now())):
             self._queue.add(key_of(node))
         if old is not None and (failure != failed or condition_is(node, "Ready") != condition_is(old, "Ready")):
@@ -211,7 +219,7 @@ class SimulatedNodes:
         if (node := self._nodes.get(key)) is None:
             return
         conditions = changed_conditions(node, self._clock.now())
-        allocatable = changed_allocatable(node, self._capacities.get(key.name, CAPACITY))
+        allocatable = changed_allocatable(node, self._capacities[key.name])
         if conditions and failure_of(node) != UNREACHABLE:
             await self._renew_lease(node)
         if status := {name: part for name, part in (("conditions", conditions), ("allocatable", allocatable)) if part}:
@@ -227,10 +235,10 @@ class SimulatedNodes:
             except (NotFound, Conflict):
                 self._queue.forget(key)
             except (StatusError, Disconnected) as error:
-                logger.warning("%s: %s; trying again", key, error)
+                logger.warning("cannot update %s: %s; retrying", key, error)
                 self._queue.add_failed(key)
             except Exception:
-                logger.exception("%s failed (a defect; it will be tried again)", key)
+                logger.exception("unexpected error while updating %s; retrying", key)
                 self._queue.add_failed(key)
             finally:
                 self._queue.done(key)

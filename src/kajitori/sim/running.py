@@ -1,22 +1,33 @@
 """Runs the pods of all simulated nodes: gathers the facts for `course`, and writes what it decides."""
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 
 from kajitori.api.core import CONFIG_MAP, NODE, POD, SECRET
 from kajitori.api.errors import NotFound
-from kajitori.api.meta import Object, ObjectKey, condition_is, is_deleting, key_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import (
+    Object,
+    ObjectKey,
+    annotations_of,
+    condition_is,
+    is_deleting,
+    key_of,
+    name_of,
+    namespace_of,
+    uid_of,
+)
 from kajitori.api.pods import TERMINAL, is_ready, is_terminal, node_name, phase
 from kajitori.api.resource_claims import ClaimProblem, failed_prepare_message
 from kajitori.api.times import timestamp
 from kajitori.client.cache import Cache
-from kajitori.client.events import NORMAL
+from kajitori.client.events import NORMAL, WARNING
 from kajitori.client.interface import Client, PatchType, WatchEventType
 from kajitori.client.resource_claims import fetch_claims
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.kit.workqueue import WorkQueue
 from kajitori.sim import references, resizing
-from kajitori.sim.behaviour import DEFAULT, Rule, behaviour_of
+from kajitori.sim.behaviour import DEFAULT, RUNS_FOR, Behaviour, Rule, annotated_run_time_s, behaviour_of
 from kajitori.sim.containers import Event
 from kajitori.sim.course import RESIZE_PENDING, Surroundings, next_status
 from kajitori.sim.node import failure_of, node_address
@@ -49,6 +60,8 @@ class SimulatedPods:
         self._addresses = Addresses()
         self._polls: dict[str, int] = {}
         """The number of retries of each pod that waits, by uid."""
+        self._fractions_s: dict[str, float] = {}
+        """For pods with their own run time, by uid: the fraction of a second that their start time does not show."""
 
     def follow(self, rules: tuple[Rule, ...]) -> None:
         """Running pods follow the new rules, too."""
@@ -67,12 +80,31 @@ class SimulatedPods:
         if kind is WatchEventType.DELETED:
             self._addresses.release(uid_of(pod))
             self._polls.pop(uid_of(pod), None)
+            self._fractions_s.pop(uid_of(pod), None)
             return
+        self._check_run_time(pod, old)
         self._address(pod)
         if old is not None and is_deleting(pod) and not is_deleting(old):
             self._announce_stop(pod)
         if not is_settled(pod) or (behaviour_of(pod, self._rules) is not DEFAULT and not is_terminal(pod)):
             self._queue.add(key_of(pod))
+
+    def _check_run_time(self, pod: Object, old: Object | None) -> None:
+        text = annotations_of(pod).get(RUNS_FOR)
+        if text is None or self._record is None or annotated_run_time_s(pod) is not None:
+            return
+        if old is None or not node_name(old) or annotations_of(old).get(RUNS_FOR) != text:
+            message = f"{RUNS_FOR}={text[:64]} is ignored: use a duration such as 90s or 2h"
+            self._record(node_name(pod), pod, Event(WARNING, "IgnoredAnnotation", message))
+
+    def _behaviour(self, pod: Object) -> Behaviour:
+        """A pod's own run time is exact, although its status has only whole seconds."""
+        behaviour = behaviour_of(pod, self._rules)
+        if not behaviour.runs_s or annotated_run_time_s(pod) is None:
+            return behaviour
+        if not (pod.get("status") or {}).get("startTime"):
+            self._fractions_s[uid_of(pod)] = self._clock.now() % 1
+        return replace(behaviour, runs_s=behaviour.runs_s + self._fractions_s.get(uid_of(pod), 0.0))
 
     def _announce_stop(self, pod: Object) -> None:
         if self._record is None or self._is_down(pod):
@@ -103,7 +135,7 @@ class SimulatedPods:
                 unready = {"type": "Ready", "status": "False", "lastTransitionTime": timestamp(self._clock.now())}
                 await self._patch(pod, {"conditions": [unready]})
             return
-        behaviour = behaviour_of(pod, self._rules)
+        behaviour = self._behaviour(pod)
         leaves = is_deleting(pod)
         if not (leaves and self._record is None and behaviour is DEFAULT and not pod["metadata"].get("finalizers")):
             around = Surroundings(node_address(self._numbers[node_name(pod)]), self._address(pod), behaviour)

@@ -24,6 +24,8 @@ from typing import Any, Self
 from kajitori.app.test_cluster.environment import CACHE
 from kajitori.app.test_cluster.server_flags import for_test_cluster
 from kajitori.cli.interface import CommandError
+from kajitori.configuration.section import BadConfiguration
+from kajitori.sim.groups import Nodes, checked_nodes
 from kajitori.testing.handle import BAD_DAY, Cluster
 from kajitori.testing.waiting import Condition
 
@@ -68,13 +70,15 @@ class Nursery:
         shutil.rmtree(self._folder, ignore_errors=True)
 
     @contextmanager
-    def cluster(self, nodes: int = 1, apiserver: Sequence[str] = ()) -> Iterator[Cluster]:
-        """A new cluster, removed afterwards. `apiserver` has flags such as `--enable-admission-plugins=NAME`."""
-        if not isinstance(nodes, int) or nodes < 0:
-            raise ValueError(f"nodes={nodes!r}: must be a whole number, 0 or more")
+    def cluster(self, nodes: Nodes = 1, apiserver: Sequence[str] = ()) -> Iterator[Cluster]:
+        """A new cluster, removed afterwards. `nodes` is a number, a list of node groups, or the path of a file with
+        them. `apiserver` has flags such as `--enable-admission-plugins=NAME`."""
+        if not isinstance(nodes, int | str | Path | list | tuple) or (isinstance(nodes, int) and nodes < 0):
+            raise ValueError(f"nodes={nodes!r}: must be a whole number, 0 or more, or node groups")
         try:
+            nodes = checked_nodes(nodes)
             flags = for_test_cluster([apiserver] if isinstance(apiserver, str) else apiserver)
-        except CommandError as error:
+        except (BadConfiguration, CommandError) as error:
             raise ValueError(str(error)) from None
         answer = self._ask(nodes=nodes, apiserver=flags)
         kubeconfig = Path(answer["kubeconfig"])

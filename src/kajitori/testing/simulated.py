@@ -21,6 +21,7 @@ from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
 from kajitori.kit.clock import VirtualClock
 from kajitori.scheduler.scheduler import NAME, Scheduler
+from kajitori.sim.groups import Nodes, shapes_of
 from kajitori.sim.node import UNREACHABLE, failure_patch
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
 from kajitori.testing.secured import secured_server
@@ -93,9 +94,11 @@ class SimulatedCluster:
 
 
 @asynccontextmanager
-async def simulated_cluster(nodes: int = 3, heartbeat_s: float = 10.0) -> AsyncIterator[SimulatedCluster]:
+async def simulated_cluster(nodes: Nodes = 3, heartbeat_s: float = 10.0) -> AsyncIterator[SimulatedCluster]:
     """Run an API server with RBAC and every admission plugin, all control loops, the scheduler, and simulated nodes,
     whose pods are running at once and do nothing. Each run gives the same uids and names.
+
+    `nodes` is a number, a list of node groups, or the path of a file with them.
 
     Nodes renew their leases every `heartbeat_s` and count as lost after five times as long. With 600 a day passes ten
     times as fast.
@@ -104,7 +107,7 @@ async def simulated_cluster(nodes: int = 3, heartbeat_s: float = 10.0) -> AsyncI
         await cluster.apply(Path("app.yaml"))
         await cluster.advance(5)
     """
-    clock, rng = VirtualClock(), random.Random(0)
+    clock, rng, shapes = VirtualClock(), random.Random(0), shapes_of(nodes)
     with TemporaryDirectory() as keys:
         async with secured_server(Path(keys), clock, rng=rng, config=_CONFIG, simulation=SimulatedKubelets) as secured:
             cluster = SimulatedCluster(secured.server, clock)
@@ -114,7 +117,7 @@ async def simulated_cluster(nodes: int = 3, heartbeat_s: float = 10.0) -> AsyncI
             loops = ControllerManager(client, clock, rng=rng, settings=settings)
             scheduler = Scheduler(client, loops.cache, clock, EventRecorder(client, clock, NAME))
             simulation = SimulatedNodes(
-                SimConfig(nodes=nodes, workers=1, heartbeat_s=heartbeat_s, in_test_cluster=True),
+                SimConfig(nodes=shapes, workers=1, heartbeat_s=heartbeat_s, in_test_cluster=True),
                 client,
                 loops.cache,
                 clock,

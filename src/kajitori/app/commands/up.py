@@ -1,6 +1,7 @@
 """`kajitori up` checks the host, prepares certificates, and becomes the supervisor, or starts one and watches it."""
 
 import asyncio
+import json
 import os
 import sys
 import time
@@ -169,6 +170,8 @@ def record_of(options: UpOptions, before: ClusterRecord) -> ClusterRecord:
     if options.store and options.store not in STORES and not options.store.startswith("etcd://"):
         raise CommandError(f"--store {options.store}: unknown; choose {', '.join(STORES)} or etcd://HOST:PORT,...")
     given = {name: value for name in _SIMPLE if (value := getattr(options, name)) is not None}
+    if options.simulated_nodes is not None:
+        given |= _simulated(options.simulated_nodes)
     if options.disable is not None:
         given["disable"] = tuple(sorted(options.disable))
     if options.tls_san:
@@ -183,8 +186,22 @@ def record_of(options: UpOptions, before: ClusterRecord) -> ClusterRecord:
     return after if options.nodes is None else after.with_nodes(options.nodes)
 
 
+def _simulated(nodes: int | Path) -> dict[str, int | str]:
+    """The record keeps the groups themselves, so that the cluster starts again without the file."""
+    if isinstance(nodes, int):
+        return {"simulated_nodes": nodes, "node_groups": ""}
+    from kajitori.configuration.section import BadConfiguration
+    from kajitori.sim.groups import checked_nodes, shapes_of
+
+    try:
+        groups = checked_nodes(nodes)
+    except BadConfiguration as error:
+        raise CommandError(str(error)) from error
+    return {"simulated_nodes": len(shapes_of(groups)), "node_groups": json.dumps(groups)}
+
+
 _SIMPLE = (
-    *("port", "http_port", "https_port", "simulated_nodes", "store"),
+    *("port", "http_port", "https_port", "store"),
     *("node_network", "tunnel", "scheduler_config", "kubelet_config"),
 )
 """Options that have the same names in the record."""

@@ -1,6 +1,7 @@
 """Runs the simulated nodes of a cluster as one process."""
 
 import asyncio
+import json
 
 from kajitori.app.host.readiness import notify_ready
 from kajitori.app.state.layout import Layout
@@ -12,6 +13,7 @@ from kajitori.cli.interface import PartOptions
 from kajitori.client.cache import Cache
 from kajitori.client.informer import without_managers
 from kajitori.kit.clock import SystemClock
+from kajitori.sim.groups import shapes_of
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
 
 
@@ -21,7 +23,8 @@ async def run_simulator(options: PartOptions, stopping: asyncio.Event) -> None:
     clock = SystemClock()
     client = client_of(options, SIMULATOR, clock)
     cache = Cache(client, clock, trim=without_managers)
-    config = SimConfig(nodes=record.simulated_nodes, tainted=record.nodes > 0)
+    shapes = shapes_of(json.loads(record.node_groups) if record.node_groups else record.simulated_nodes)
+    config = SimConfig(nodes=shapes, tainted=record.nodes > 0)
     nodes = SimulatedNodes(config, client, cache, clock)
 
     async def notify() -> None:

@@ -45,6 +45,8 @@ class ClusterRecord:
     vacant: tuple[int, ...] = ()
     """Numbers without a node, because it was removed while later ones stayed."""
     simulated_nodes: int = 0
+    node_groups: str = ""
+    """The groups of the simulated nodes as JSON; empty if all have the default shape."""
     store: str = "sqlite"
     disable: tuple[str, ...] = ()
     http_port: int = 80

@@ -30,6 +30,7 @@ from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.scheduler.scheduler import NAME, Scheduler
+from kajitori.sim.groups import Nodes, shapes_of
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
 from kajitori.storage.memory import MemoryStorage
 
@@ -75,7 +76,7 @@ async def scratch_cluster(
     keys: Keys,
     storage: MemoryStorage,
     *,
-    nodes: int = 1,
+    nodes: Nodes = 1,
     port: int = 0,
     clock: Clock | None = None,
     apiserver: Sequence[str] = (),
@@ -108,7 +109,8 @@ async def scratch_cluster(
     client = LocalClient(server)
     loops = ControllerManager(client, clock, settings=Settings(root_ca_pem=keys.pki.authority.certificate.decode()))
     scheduler = Scheduler(client, loops.cache, clock, EventRecorder(client, clock, NAME))
-    simulation = SimulatedNodes(SimConfig(nodes=nodes, workers=1, in_test_cluster=True), client, loops.cache, clock)
+    simulated = SimConfig(nodes=shapes_of(nodes), workers=1, in_test_cluster=True)
+    simulation = SimulatedNodes(simulated, client, loops.cache, clock)
     parts = [asyncio.ensure_future(part.run()) for part in (loops, scheduler, simulation)]
     try:
         found = await server.serve(ADDRESS, port, tls.front)

@@ -16,17 +16,23 @@ from kajitori.app.host.readiness import end_with_parent
 from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
 from kajitori.app.test_cluster.environment import KUBECONFIG, environment_for
 from kajitori.app.test_cluster.server_flags import for_test_cluster
-from kajitori.cli.interface import CannotRun
+from kajitori.cli.interface import CannotRun, CommandError
+from kajitori.configuration.section import BadConfiguration
+from kajitori.sim.groups import Nodes, checked_nodes
 from kajitori.storage.memory import MemoryStorage
 
 
-def run_with_cluster(command: Sequence[str], nodes: int, apiserver: Sequence[str] = ()) -> int:
+def run_with_cluster(command: Sequence[str], nodes: int | Path, apiserver: Sequence[str] = ()) -> int:
     """Returns the command's exit code; for a signal 128 and its number, as shells do. Raises CommandError."""
     import uvloop
 
     flags = for_test_cluster(apiserver)
+    try:
+        checked = checked_nodes(nodes)
+    except BadConfiguration as error:
+        raise CommandError(str(error)) from error
     with _temporary_directory() as folder:
-        return uvloop.run(_run(command, nodes, flags, folder))
+        return uvloop.run(_run(command, checked, flags, folder))
 
 
 @contextmanager
@@ -50,7 +56,7 @@ def _temporary_directory() -> Iterator[Path]:
         os.waitpid(child, 0)
 
 
-async def _run(command: Sequence[str], nodes: int, flags: Sequence[str], folder: Path) -> int:
+async def _run(command: Sequence[str], nodes: Nodes, flags: Sequence[str], folder: Path) -> int:
     loop, received = asyncio.get_running_loop(), list[int]()
     process: asyncio.subprocess.Process | None = None
 

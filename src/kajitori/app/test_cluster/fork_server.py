@@ -30,13 +30,14 @@ from kajitori.app.state.failure import one_line
 from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
 from kajitori.app.test_cluster.environment import KUBECONFIG
 from kajitori.kit import log
+from kajitori.sim.groups import Nodes
 from kajitori.storage.memory import MemoryStorage
 
 LOG = "clusters.log"
 """The file in the folder to which all clusters write."""
 
 
-async def _ripe(keys: Keys, nodes: int) -> MemoryStorage:
+async def _ripe(keys: Keys, nodes: Nodes) -> MemoryStorage:
     """The objects of a cluster that has just become ready."""
     storage = MemoryStorage()
     async with scratch_cluster(keys, storage, nodes=nodes):
@@ -86,16 +87,16 @@ def main() -> None:
     folder = Path(sys.argv[1])
     log.configure(file=folder / LOG)
     keys = Keys.made_in(folder / "pki", time.time())
-    ripe: dict[int, MemoryStorage] = {}
+    ripe: dict[str, MemoryStorage] = {}
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # a Ctrl-C in the terminal is for the tests, which then end this
     clusters: set[int] = set()
     for line in sys.stdin:
         if not line.strip():
             break
         request = json.loads(line)
-        nodes = request.setdefault("nodes", 1)
+        nodes = json.dumps(request.setdefault("nodes", 1))
         if nodes not in ripe:
-            ripe[nodes] = uvloop.run(_ripe(keys, nodes))
+            ripe[nodes] = uvloop.run(_ripe(keys, request["nodes"]))
             gc.freeze()  # a collection in a fork would copy the pages that all share
             gc.enable()
         clusters = {pid for pid in clusters if not _has_ended(pid)}

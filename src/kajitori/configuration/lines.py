@@ -1,0 +1,76 @@
+"""Adds line numbers to the errors of a YAML file that is read through `Section`."""
+
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import yaml
+
+from kajitori.api.yaml_documents import YamlError, load_yaml, repeated_keys
+from kajitori.configuration.section import BadConfiguration, Section, read_file
+from kajitori.kit.encodings import decoded
+
+
+def line_of(text: str, place: str) -> int:
+    """The line of a place such as `nodes[1].cpu` in a YAML text, or of its nearest ancestor that exists."""
+    node = yaml.compose(text, yaml.SafeLoader)
+    line = node.start_mark.line if node else 0
+    while place := place.lstrip("."):
+        if isinstance(node, yaml.SequenceNode) and (index := re.match(r"\[(\d+)\]", place)):
+            if int(index[1]) >= len(node.value):
+                break
+            node, place = node.value[int(index[1])], place[index.end() :]
+            line = node.start_mark.line
+        elif isinstance(node, yaml.MappingNode):
+            # Keys may contain dots, so the longest key that the place begins with is the right one.
+            pairs = [pair for pair in node.value if re.match(rf"{re.escape(str(pair[0].value))}($|[.\[])", place)]
+            if not pairs:
+                break
+            key, node = max(pairs, key=lambda pair: len(pair[0].value))
+            line, place = key.start_mark.line, place[len(key.value) :]
+        else:
+            break
+    return int(line) + 1
+
+
+@contextmanager
+def with_lines(path: Path, text: str) -> Iterator[None]:
+    """Turns `FILE: PLACE: ...` into `FILE:LINE: PLACE: ...` in a BadConfiguration about this file."""
+    try:
+        yield
+    except BadConfiguration as error:
+        file, _, rest = str(error).partition(f"{path}: ")
+        if file or not text:
+            raise
+        try:
+            line = line_of(text, rest.partition(": ")[0])
+        except (YamlError, RecursionError):
+            raise error from None
+        raise BadConfiguration(f"{path}:{line}: {rest}") from None
+
+
+def read_text(path: Path) -> str:
+    """The text of a file in any encoding that editors and spreadsheets save. Raises BadConfiguration."""
+    return decoded(read_file(path))
+
+
+def read_yaml(path: Path, text: str) -> Section:
+    """The single mapping in the text of a file. Raises BadConfiguration, which names the line."""
+    try:
+        document, repeated = load_yaml(text), repeated_keys(text.encode())
+        others = [part for part in list(yaml.compose_all(text, yaml.SafeLoader))[1:] if part.value]
+    except YamlError as error:
+        mark = getattr(error, "problem_mark", None)
+        problem = getattr(error, "problem", None) or " ".join(str(error).split())
+        where = f"{path}:{mark.line + 1}" if mark else str(path)
+        raise BadConfiguration(
+            f"{where}: invalid YAML: {problem}: check the indentation (spaces, no tabs), brackets and quotes"
+        ) from None
+    if repeated:
+        raise BadConfiguration(f"{path}: {repeated[0]}: keep one of them")
+    if others:
+        raise BadConfiguration(f"{path}:{others[0].start_mark.line + 1}: this is a second YAML document: keep one")
+    if not isinstance(document, dict):
+        raise BadConfiguration(f"{path}:1: the file must be a YAML mapping: begin it with `nodes:`")
+    return Section(path, "", document)
