@@ -22,7 +22,7 @@ from kajitori.client.cache import Cache
 from kajitori.kit.clock import SystemClock
 from kajitori.network.cni import CONFLIST, PodNetwork, PodNetworkConfig
 from kajitori.network.host import plan_bridge
-from kajitori.network.kernel_changes import KernelChanges
+from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.layout import POD_BRIDGE, ClusterNetwork
 from kajitori.network.pod_routes import PROTOCOL, RouteKeeper, RouteKeeperConfig
 from kajitori.network.proxy.endpoints import NodeView

@@ -22,14 +22,14 @@ from kajitori.client.cache import Cache
 from kajitori.kit.clock import SystemClock
 from kajitori.network.cni import CONFLIST, PodNetwork, PodNetworkConfig, conflist
 from kajitori.network.host import prepare_host
-from kajitori.network.kernel_changes import KernelChanges
+from kajitori.network.kernel.monitor import KernelChanges
+from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.layout import ClusterNetwork
 from kajitori.network.pod_routes import RouteKeeper, RouteKeeperConfig
 from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig
 from kajitori.network.proxy.rules import RuleConfig, compile_rules, compile_service
 from kajitori.network.removal import remove_all
-from kajitori.network.tables.ruleset import Ruleset
 from kajitori.network.upkeep import LinkKeeper
 from tests.support.cluster.fixed_api import FixedApi, eventually, sh
 from tests.support.cluster.one_node import in_own_namespaces

@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from kajitori.network.dropping_chains import DroppingChain, find_dropping, find_legacy_dropping
 from kajitori.network.firewall import accept_rules, find_inserted, rule_of, wanted
+from kajitori.network.kernel.dropping_chains import DroppingChain, find_dropping, find_legacy_dropping
 from kajitori.network.layout import ClusterNetwork
 
 NETWORK = ClusterNetwork()

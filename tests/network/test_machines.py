@@ -7,8 +7,8 @@ import pytest
 
 from kajitori.api.machines import MACHINE_IP
 from kajitori.network.family import IPV6
+from kajitori.network.kernel.links import Link
 from kajitori.network.layout import ClusterNetwork
-from kajitori.network.links import Link
 from kajitori.network.machines import internal_ip_of, machine_of, other_machines, trusted_machines
 from kajitori.network.pod_routes import chosen_ways, local_routes, machine_routes, parse_routes
 from kajitori.network.vxlan import (

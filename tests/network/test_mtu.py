@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from kajitori.network.errors import CommandFailed
+from kajitori.network.kernel.links import Link
 from kajitori.network.layout import ClusterNetwork
-from kajitori.network.links import Link
 from kajitori.network.mtu import Pair, fit, machine_mtu, pairs_of_nodes
 
 LINK = Link(is_up=True, addresses=frozenset(), bridge="", translates=False, mtu=1500)

@@ -1,7 +1,7 @@
 from typing import Any
 
-from kajitori.network.dropping_chains import DroppingChain, find_dropping
 from kajitori.network.firewall import COMMENT, find_inserted, find_openings
+from kajitori.network.kernel.dropping_chains import DroppingChain, find_dropping
 from kajitori.network.layout import ClusterNetwork
 from kajitori.network.removal import find_tables, plan_hostport_removal, plan_link_removal
 

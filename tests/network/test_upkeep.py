@@ -13,8 +13,8 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.network.cni import is_pod_bridge, plan_ports
 from kajitori.network.cni_results import parse_result
 from kajitori.network.host_ports import SETTLE_S, HostPorts, plan_rule_removal, without_ports
+from kajitori.network.kernel.links import Link, parse_details
 from kajitori.network.layout import ClusterNetwork
-from kajitori.network.links import Link, parse_details
 from kajitori.network.upkeep import missing_in_namespace, missing_on_host
 
 NETWORK = ClusterNetwork()

@@ -11,11 +11,11 @@ import logging
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
-from kajitori.network.command import nft, run
-from kajitori.network.dropping_chains import HOOKS, DroppingChain, dropping_chains, legacy_families
 from kajitori.network.errors import CommandFailed, CommandMissing
 from kajitori.network.family import IPV4, IPFamily, family_of
 from kajitori.network.firewalld import close_firewalld, is_firewalld, open_firewalld
+from kajitori.network.kernel.command import nft, run
+from kajitori.network.kernel.dropping_chains import HOOKS, DroppingChain, dropping_chains, legacy_families
 from kajitori.network.layout import (
     POD_BRIDGE,
     VXLAN_DEVICE,

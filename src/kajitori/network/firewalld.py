@@ -13,9 +13,9 @@ from collections.abc import Collection
 from pathlib import Path
 
 from kajitori.kit.files import replace_file
-from kajitori.network.command import run
-from kajitori.network.dropping_chains import DroppingChain
 from kajitori.network.errors import CommandFailed, CommandMissing
+from kajitori.network.kernel.command import run
+from kajitori.network.kernel.dropping_chains import DroppingChain
 from kajitori.network.layout import POD_BRIDGE, ClusterNetwork
 
 RECORD = Path("/run/kajitori/firewalld.json")

@@ -6,15 +6,15 @@ from hashlib import sha256
 from ipaddress import ip_network
 from typing import Any
 
-from kajitori.network.command import ip_batch, run
 from kajitori.network.errors import NetworkError
 from kajitori.network.family import family_of
+from kajitori.network.kernel.command import ip_batch, run
+from kajitori.network.kernel.links import given_addresses
+from kajitori.network.kernel.netns import netns_names
+from kajitori.network.kernel.netns_mounts import tidy_netns_mounts
+from kajitori.network.kernel.sysctl import apply_sysctls, begin_record
+from kajitori.network.kernel.sysctl_record import RECORD
 from kajitori.network.layout import POD_BRIDGE, VXLAN_DEVICE, ClusterNetwork, netns_of, uplink_of
-from kajitori.network.links import given_addresses
-from kajitori.network.netns import netns_names
-from kajitori.network.netns_mounts import tidy_netns_mounts
-from kajitori.network.sysctl import apply_sysctls, begin_record
-from kajitori.network.sysctl_record import RECORD
 
 Links = Mapping[str, frozenset[str]]
 """Names of links with their addresses in CIDR form."""

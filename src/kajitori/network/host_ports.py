@@ -9,9 +9,9 @@ from pathlib import Path
 
 from kajitori.kit.clock import Clock
 from kajitori.network.cni_results import PodResult
-from kajitori.network.command import run
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import FAMILIES, IPV4, IPFamily, kernel_families
+from kajitori.network.kernel.command import run
 from kajitori.network.layout import CNI_NETWORK
 
 logger = logging.getLogger(__name__)

@@ -15,9 +15,9 @@ from kajitori.network.changes import Changes
 from kajitori.network.errors import NetworkError
 from kajitori.network.family import FAMILIES
 from kajitori.network.ingress.status import outside_address
-from kajitori.network.kernel_changes import KernelChanges
+from kajitori.network.kernel.links import observe_links
+from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.layout import ClusterNetwork
-from kajitori.network.links import observe_links
 from kajitori.network.machines import internal_ip_of, is_on_first, machine_of, place_of
 from kajitori.network.ways import observe_ways
 

@@ -1,8 +1,8 @@
 """Masquerading: pods and nodes reach the world under the address of the machine that they leave."""
 
-from kajitori.network.command import nft, run
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import FAMILIES, IPFamily
+from kajitori.network.kernel.command import nft, run
 from kajitori.network.layout import TABLE_PREFIX, VXLAN_DEVICE, ClusterNetwork
 
 TABLE = f"{TABLE_PREFIX}masquerade"

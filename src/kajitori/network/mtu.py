@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 from kajitori.network.cni_results import PodResult
-from kajitori.network.command import ip_batch, run
 from kajitori.network.errors import CommandFailed
+from kajitori.network.kernel.command import ip_batch, run
+from kajitori.network.kernel.links import Link
 from kajitori.network.layout import VXLAN_DEVICE, ClusterNetwork, netns_of, uplink_of
-from kajitori.network.links import Link
 from kajitori.network.pod_routes import PROTOCOL
 
 

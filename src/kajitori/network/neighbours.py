@@ -6,9 +6,9 @@ And one that said it was a router would get the connections of its neighbours an
 
 import logging
 
-from kajitori.network.command import nft
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV6, kernel_families
+from kajitori.network.kernel.command import nft
 from kajitori.network.layout import POD_BRIDGE, TABLE_PREFIX, ClusterNetwork
 
 logger = logging.getLogger(__name__)

@@ -9,12 +9,16 @@ from typing import Any
 
 from kajitori.kit.addresses import Network
 from kajitori.network.cni_results import RESULTS
-from kajitori.network.command import ip_batch, nft, run
 from kajitori.network.errors import CommandFailed, CommandMissing, NetworkError
 from kajitori.network.family import kernel_families
 from kajitori.network.firewall import close_firewall
 from kajitori.network.host import read_links
 from kajitori.network.host_ports import forget_host_ports
+from kajitori.network.kernel.command import ip_batch, nft, run
+from kajitori.network.kernel.netns import netns_names
+from kajitori.network.kernel.netns_mounts import forget_netns_mount, tidy_netns_mounts
+from kajitori.network.kernel.sysctl import restore_sysctls
+from kajitori.network.kernel.sysctl_record import RECORD
 from kajitori.network.layout import (
     CNI_NETWORK,
     NETNS_PREFIX,
@@ -26,11 +30,7 @@ from kajitori.network.layout import (
     netns_of,
     uplink_of,
 )
-from kajitori.network.netns import netns_names
-from kajitori.network.netns_mounts import forget_netns_mount, tidy_netns_mounts
 from kajitori.network.pod_routes import PROTOCOL
-from kajitori.network.sysctl import restore_sysctls
-from kajitori.network.sysctl_record import RECORD
 
 POD_NETNS_PREFIX = "cni-"
 """The prefix of the namespaces that containerd makes for its sandboxes."""

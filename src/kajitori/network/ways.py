@@ -5,9 +5,9 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from kajitori.network.command import run
 from kajitori.network.errors import CommandFailed
-from kajitori.network.links import Link
+from kajitori.network.kernel.command import run
+from kajitori.network.kernel.links import Link
 
 USUAL_MTU = 1500
 

@@ -7,7 +7,7 @@ import pytest
 from kajitori.app.host import doctor, kernel_checks
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
-from kajitori.network.dropping_chains import DroppingChain
+from kajitori.network.kernel.dropping_chains import DroppingChain
 
 
 def _fake_program(folder: Path, name: str, output: str) -> None:
@@ -89,7 +89,7 @@ def test_a_firewall_that_drops_is_told_with_its_chains(monkeypatch: pytest.Monke
     async def dropping() -> list[tuple[str, DroppingChain]]:
         return [("input", DroppingChain("ip", "filter", "INPUT"))]
 
-    monkeypatch.setattr("kajitori.network.dropping_chains.dropping_chains", dropping)
+    monkeypatch.setattr("kajitori.network.kernel.dropping_chains.dropping_chains", dropping)
     monkeypatch.setattr("os.geteuid", lambda: 0)
     found = doctor._firewall()
     assert found.found == "drops traffic (input: ip filter INPUT)"

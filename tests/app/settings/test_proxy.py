@@ -13,7 +13,7 @@ from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, read_record, write_record
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.cli.main import run
-from kajitori.network.sysctl import ConnectionTracking
+from kajitori.network.kernel.sysctl import ConnectionTracking
 
 GIVEN = ("--nodeport-addresses=192.0.2.0/24,198.51.100.0/24", "--conntrack-tcp-timeout-close-wait=30m")
 

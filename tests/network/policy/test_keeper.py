@@ -73,7 +73,7 @@ def during(
     kernel = Kernel()
     for module in ("tables.kernel_table", "policy.keeper"):
         monkeypatch.setattr(f"kajitori.network.{module}.nft", kernel.nft)
-    monkeypatch.setattr("kajitori.network.tables.kernel_table.run", kernel.run)
+    monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.run", kernel.run)
 
     async def main() -> None:
         async with ControlPlane() as plane:

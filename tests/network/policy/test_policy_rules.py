@@ -7,11 +7,11 @@ import pytest
 
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.network.family import IPV4, IPV6, IPFamily
+from kajitori.network.kernel.tables.kernel_table import Applied
+from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.policy.documents import read_policy
 from kajitori.network.policy.rules import PolicyRules
 from kajitori.network.policy.selections import Pod
-from kajitori.network.tables.kernel_table import Applied
-from kajitori.network.tables.ruleset import Ruleset
 from tests.support.network.mirrored import mirrored, mirrored_object
 from tests.support.network.policies import (
     NAMESPACES,

@@ -11,10 +11,10 @@ from kajitori.api.core import EVENT, NODE, SERVICE
 from kajitori.api.meta import Object
 from kajitori.client.cache import Cache
 from kajitori.network.errors import CommandFailed
+from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig
 from kajitori.network.proxy.rules import RuleConfig, compile_service
-from kajitori.network.tables.ruleset import Ruleset
 from kajitori.testing.cluster import ControlPlane
 
 
@@ -62,8 +62,8 @@ class Bench:
 
 def during(monkeypatch: pytest.MonkeyPatch, scenario: Callable[[Bench], Awaitable[None]]) -> None:
     kernel = Kernel()
-    monkeypatch.setattr("kajitori.network.tables.kernel_table.nft", kernel.nft)
-    monkeypatch.setattr("kajitori.network.tables.kernel_table.run", kernel.run)
+    monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.nft", kernel.nft)
+    monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.run", kernel.run)
 
     async def main() -> None:
         async with ControlPlane() as plane:

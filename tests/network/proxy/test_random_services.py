@@ -11,10 +11,10 @@ from typing import Any
 import pytest
 
 from kajitori.network.family import IPV4, IPV6, IPFamily
+from kajitori.network.kernel.tables.ruleset import Ruleset, difference, merge
 from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.rules import RuleConfig, compile_ranges, compile_rules, compile_service
 from kajitori.network.proxy.table import TABLE, TableConfig, skeleton
-from kajitori.network.tables.ruleset import Ruleset, difference, merge
 from tests.support.network.mirrored import mirrored_object
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("nft"), reason="asks the kernel")

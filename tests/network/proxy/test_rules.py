@@ -3,6 +3,7 @@ from typing import Any
 
 import pytest
 
+from kajitori.network.kernel.tables.ruleset import Ruleset, difference
 from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.rules import RuleConfig, chain_name, compile_rules, compile_service, udp_endpoints
 from kajitori.network.proxy.table import (
@@ -17,7 +18,6 @@ from kajitori.network.proxy.table import (
     TableConfig,
     skeleton,
 )
-from kajitori.network.tables.ruleset import Ruleset, difference
 
 CONFIG = RuleConfig(NodeView("one"))
 WEB = chain_name("default/web/tcp/80")

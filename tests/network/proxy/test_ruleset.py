@@ -1,4 +1,5 @@
 from kajitori.network.family import IPV4
+from kajitori.network.kernel.tables.ruleset import UNKNOWN_RULES, Ruleset, difference, merge
 from kajitori.network.proxy.observed import parse_table
 from kajitori.network.proxy.table import (
     BASE_CHAINS,
@@ -11,7 +12,6 @@ from kajitori.network.proxy.table import (
     clients,
     version,
 )
-from kajitori.network.tables.ruleset import UNKNOWN_RULES, Ruleset, difference, merge
 
 OLD = Ruleset(
     chains={"svc-a": ("dnat to 1",), "svc-b": ("dnat to 2",), "ep-b": ("x",)},

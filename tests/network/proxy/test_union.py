@@ -8,11 +8,11 @@ import pytest
 
 from kajitori.kit.clock import VirtualClock
 from kajitori.network.family import IPV4
+from kajitori.network.kernel.tables.kernel_table import RETIRE_AFTER_S, Applied, KernelTable
+from kajitori.network.kernel.tables.ruleset import Names, Ruleset, difference, merge
 from kajitori.network.proxy.observed import form_of
 from kajitori.network.proxy.table import TABLE, TableConfig, clients
 from kajitori.network.proxy.union import Union
-from kajitori.network.tables.kernel_table import RETIRE_AFTER_S, Applied, KernelTable
-from kajitori.network.tables.ruleset import Names, Ruleset, difference, merge
 
 
 def some_rules(rng: random.Random, owner: int) -> Ruleset:
@@ -76,7 +76,7 @@ def test_what_an_earlier_process_left_is_compared_whole(monkeypatch: pytest.Monk
         async def observe() -> Ruleset:
             return before
 
-        monkeypatch.setattr("kajitori.network.tables.kernel_table.nft", nft)
+        monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.nft", nft)
         monkeypatch.setattr(table, "_observe", observe)
         await table.adopt()
         wanted = Ruleset({"svc-kept": ("b",), "svc-new": ("c",)})

@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.api.selectors import from_label_selector
 from kajitori.network.family import family_of
+from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.policy.selections import Pod
 from kajitori.network.policy.table import REFUSE, SELF, client, server
-from kajitori.network.tables.ruleset import Ruleset
 
 NAMESPACES = ("a", "b", "c")
 PORTS = (53, 80, 81, 443, 8080)

@@ -120,7 +120,7 @@ def _stop_nodes(layout: Layout, record: ClusterRecord, nodes: list[str], *, purg
     """Stop all nodes, even if one fails. Returns the errors in one line, empty when all are stopped."""
     # Imported here, because a control plane without nodes needs nothing of this.
     from kajitori.app.nodes.teardown import remove_network, stop_node
-    from kajitori.network.netns_mounts import tidy_netns_mounts
+    from kajitori.network.kernel.netns_mounts import tidy_netns_mounts
 
     async def stop() -> list[BaseException]:
         # Pods whose network namespaces are hidden by another mount could not be ended.

@@ -51,10 +51,10 @@ from kajitori.network.family import FAMILIES
 from kajitori.network.gateway.part import Gateways
 from kajitori.network.ingress.controller import IngressController
 from kajitori.network.ingress.metrics_port import ENVOY_METRICS_PORT, EnvoyFigures
-from kajitori.network.kernel_changes import KernelChanges
+from kajitori.network.kernel.monitor import KernelChanges
+from kajitori.network.kernel.netns import enter_netns, take_hostname
 from kajitori.network.layout import ClusterNetwork, netns_of
 from kajitori.network.machine_address import MachineAddress
-from kajitori.network.netns import enter_netns, take_hostname
 from kajitori.network.pod_routes import RouteKeeper, RouteKeeperConfig, Tunnel
 from kajitori.network.policy.keeper import PolicyKeeper
 from kajitori.network.proxy.endpoints import NodeView

@@ -23,7 +23,7 @@ from kajitori.network.ingress.controller import IngressConfig
 from kajitori.network.ingress.envoy import Envoy, EnvoyConfig
 from kajitori.network.ingress.listeners import ListenConfig
 from kajitori.network.ingress.metrics_port import ENVOY_METRICS_PORT
-from kajitori.network.sysctl_record import RECORD
+from kajitori.network.kernel.sysctl_record import RECORD
 
 
 def containerd_config(layout: Layout, node: str) -> ContainerdConfig:

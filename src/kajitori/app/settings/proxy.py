@@ -7,8 +7,8 @@ from kajitori.app.state.flags import Flags
 from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration
 from kajitori.network.family import IPV4, IPFamily
+from kajitori.network.kernel.sysctl import ConnectionTracking
 from kajitori.network.proxy.node_ports import node_port_ranges
-from kajitori.network.sysctl import ConnectionTracking
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -3,11 +3,11 @@
 import json
 from collections.abc import Collection
 
-from kajitori.network.command import ip_batch, run
 from kajitori.network.family import FAMILIES
 from kajitori.network.gateway.addresses import Pool
 from kajitori.network.host import placed
 from kajitori.network.ingress.status import outside_address
+from kajitori.network.kernel.command import ip_batch, run
 
 
 class Link:

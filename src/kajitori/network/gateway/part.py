@@ -35,7 +35,7 @@ from kajitori.network.ingress.listeners import ListenConfig
 from kajitori.network.ingress.places import OtherPlaces
 from kajitori.network.ingress.secrets import Secrets
 from kajitori.network.ingress.teller import Teller
-from kajitori.network.kernel_changes import KernelChanges
+from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.service_slices import ServiceSlices
 from kajitori.network.single_objects import SingleObjects
 from kajitori.network.writes import Writes

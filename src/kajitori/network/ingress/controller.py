@@ -44,7 +44,7 @@ from kajitori.network.ingress.wishes import Wishes
 from kajitori.network.ingress.xds.conversation import LISTENERS
 from kajitori.network.ingress.xds.feed import Feed
 from kajitori.network.ingress.xds.server import serving
-from kajitori.network.kernel_changes import KernelChanges
+from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.refusals import Refusals
 from kajitori.network.service_slices import ServiceSlices, service_of
 from kajitori.network.single_objects import SingleObjects

@@ -9,7 +9,7 @@ from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.meta import Object, key_of, name_of, namespace_of
 from kajitori.api.networking import INGRESS
 from kajitori.client.interface import Client, Disconnected, PatchType
-from kajitori.network.command import run
+from kajitori.network.kernel.command import run
 
 logger = logging.getLogger(__name__)
 

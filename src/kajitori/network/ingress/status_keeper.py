@@ -16,7 +16,7 @@ from kajitori.network.family import family_of
 from kajitori.network.ingress.ingress_rules import our_ingresses
 from kajitori.network.ingress.places import OtherPlaces
 from kajitori.network.ingress.status import has_status, outside_address, wanted_status, write_status
-from kajitori.network.kernel_changes import KernelChanges
+from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.writes import Writes
 
 logger = logging.getLogger(__name__)

@@ -8,11 +8,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from kajitori.network.command import run
 from kajitori.network.errors import CommandFailed
 from kajitori.network.ingress.clusters import with_endpoints
 from kajitori.network.ingress.config import EnvoyResources
 from kajitori.network.ingress.envoy import runtime
+from kajitori.network.kernel.command import run
 
 Resource = dict[str, Any]
 

@@ -6,12 +6,12 @@ from collections.abc import Set as AbstractSet
 from itertools import count
 
 from kajitori.network.family import IPFamily
+from kajitori.network.kernel.tables.ruleset import Names
 from kajitori.network.policy.allowed import NamedPort
 from kajitori.network.policy.chains import Group
 from kajitori.network.policy.documents import Peers
 from kajitori.network.policy.selections import Pod, Selections
 from kajitori.network.policy.table import addresses, addresses_with_ports
-from kajitori.network.tables.ruleset import Names
 
 
 class _AddressSet:

@@ -16,7 +16,9 @@ from kajitori.kit.clock import Clock
 from kajitori.network.changes import Changes
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPFamily
-from kajitori.network.kernel_changes import KernelChanges
+from kajitori.network.kernel.monitor import KernelChanges
+from kajitori.network.kernel.tables.kernel_table import RETIRE_AFTER_S, KernelTable
+from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.policy.grants import Grants
 from kajitori.network.policy.pods import identity_of, only_metadata, pod_of, trim
 from kajitori.network.policy.rules import PolicyRules
@@ -24,8 +26,6 @@ from kajitori.network.policy.selections import Pod
 from kajitori.network.policy.selector_index import Labels
 from kajitori.network.policy.table import form_of
 from kajitori.network.policy.trial import trial_rules
-from kajitori.network.tables.kernel_table import RETIRE_AFTER_S, KernelTable
-from kajitori.network.tables.ruleset import Ruleset
 
 logger = logging.getLogger(__name__)
 

@@ -14,9 +14,9 @@ from kajitori.client.events import EventRecorder
 from kajitori.client.informer import Informer
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock, within
-from kajitori.network.command import nft
 from kajitori.network.family import IPV4, IPFamily
-from kajitori.network.kernel_changes import KernelChanges
+from kajitori.network.kernel.command import nft
+from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.policy.enforcement import Enforcement
 from kajitori.network.policy.table import TABLE
 

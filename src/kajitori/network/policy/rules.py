@@ -10,6 +10,7 @@ from itertools import count
 
 from kajitori.api.meta import ObjectKey
 from kajitori.network.family import IPV4, IPFamily
+from kajitori.network.kernel.tables.ruleset import Names, Ruleset
 from kajitori.network.policy.address_sets import AddressSets
 from kajitori.network.policy.allowed import Allowed, NamedPort, PodPorts, allowed
 from kajitori.network.policy.documents import Direction, Policy
@@ -17,7 +18,6 @@ from kajitori.network.policy.selections import Pod
 from kajitori.network.policy.selector_index import LabelIndex, SelectorIndex
 from kajitori.network.policy.shared_chains import SharedChains
 from kajitori.network.policy.table import SELF
-from kajitori.network.tables.ruleset import Names, Ruleset
 
 _Content = tuple[Direction, frozenset[int], tuple[tuple[tuple[str, str], int], ...]]
 """All that the rules of a pod depend on: policies by their numbers, and the names of the pod's own ports."""

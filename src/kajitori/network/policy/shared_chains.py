@@ -5,11 +5,11 @@ from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 
 from kajitori.network.family import IPFamily
+from kajitori.network.kernel.tables.ruleset import Names
 from kajitori.network.policy.address_sets import AddressSets
 from kajitori.network.policy.allowed import Allowed
 from kajitori.network.policy.chains import Group, chains_of, groups_of
 from kajitori.network.policy.documents import Direction
-from kajitori.network.tables.ruleset import Names
 
 
 @dataclass(slots=True)

@@ -13,10 +13,10 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from kajitori.network.family import IPV6, IPFamily
+from kajitori.network.kernel.tables.kernel_table import TableForm
+from kajitori.network.kernel.tables.ruleset import Ruleset, count_rules
 from kajitori.network.layout import TABLE_PREFIX
 from kajitori.network.policy.documents import Direction
-from kajitori.network.tables.kernel_table import TableForm
-from kajitori.network.tables.ruleset import Ruleset, count_rules
 
 TABLE = f"{TABLE_PREFIX}policy"
 SELF = "self"

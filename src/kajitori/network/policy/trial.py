@@ -1,11 +1,11 @@
 """The rules of one policy by itself, to ask the kernel about them. They do not depend on any pod."""
 
 from kajitori.network.family import IPFamily
+from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.policy.allowed import NamedPort, allowed
 from kajitori.network.policy.chains import Group, chains_of
 from kajitori.network.policy.documents import Direction, Policy
 from kajitori.network.policy.table import addresses, addresses_with_ports
-from kajitori.network.tables.ruleset import Ruleset
 
 _PODS, _PORTS = "pods", "ports"
 

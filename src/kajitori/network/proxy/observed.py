@@ -6,6 +6,8 @@ This also keeps the sets for session affinity: clients stay with their endpoints
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from kajitori.network.kernel.tables.kernel_table import TableForm
+from kajitori.network.kernel.tables.ruleset import Ruleset, count_rules
 from kajitori.network.proxy.table import (
     BASE_CHAINS,
     CLUSTER_IPS,
@@ -18,8 +20,6 @@ from kajitori.network.proxy.table import (
     skeleton,
     version,
 )
-from kajitori.network.tables.kernel_table import TableForm
-from kajitori.network.tables.ruleset import Ruleset, count_rules
 
 # nft names protocols only on hosts that have /etc/protocols.
 _PROTOCOLS = {6: "tcp", 17: "udp", 132: "sctp"}

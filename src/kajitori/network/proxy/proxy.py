@@ -18,7 +18,9 @@ from kajitori.network.changes import Changes
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPFamily, within
 from kajitori.network.host import read_links
-from kajitori.network.kernel_changes import KernelChanges
+from kajitori.network.kernel.monitor import KernelChanges
+from kajitori.network.kernel.tables.kernel_table import RETIRE_AFTER_S, KernelTable
+from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.machines import internal_ip_of
 from kajitori.network.proxy.conntrack import forget_stale
 from kajitori.network.proxy.figures import ProxyFigures
@@ -31,8 +33,6 @@ from kajitori.network.proxy.services import CompiledServices
 from kajitori.network.proxy.union import Union
 from kajitori.network.refusals import Refusals
 from kajitori.network.service_slices import service_of
-from kajitori.network.tables.kernel_table import RETIRE_AFTER_S, KernelTable
-from kajitori.network.tables.ruleset import Ruleset
 
 logger = logging.getLogger(__name__)
 

@@ -18,6 +18,7 @@ from typing import Any
 from kajitori.api.meta import Object, annotations_of, key_of, labels_of
 from kajitori.kit.addresses import Network, with_port
 from kajitori.network.family import IPV4, IPFamily, collapsed, within
+from kajitori.network.kernel.tables.ruleset import Ruleset, difference, merge
 from kajitori.network.layout import POD_BRIDGE
 from kajitori.network.proxy.endpoints import Backends, Endpoint, NodeView, backends
 from kajitori.network.proxy.spread import spread
@@ -37,7 +38,6 @@ from kajitori.network.proxy.table import (
     skeleton,
 )
 from kajitori.network.service_slices import slices_by_service
-from kajitori.network.tables.ruleset import Ruleset, difference, merge
 
 SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"

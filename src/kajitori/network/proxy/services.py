@@ -8,6 +8,7 @@ from kajitori.api.core import SERVICE
 from kajitori.api.meta import ObjectKey
 from kajitori.client.cache import Cache
 from kajitori.kit.addresses import Network
+from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.proxy.endpoints import NodeView, count_ready
 from kajitori.network.proxy.rules import (
     Destination,
@@ -18,7 +19,6 @@ from kajitori.network.proxy.rules import (
     udp_endpoints,
 )
 from kajitori.network.service_slices import ServiceSlices
-from kajitori.network.tables.ruleset import Ruleset
 
 logger = logging.getLogger(__name__)
 

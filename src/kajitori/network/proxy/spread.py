@@ -8,9 +8,9 @@ and `nft` would read them first.
 from collections.abc import Collection, Sequence
 
 from kajitori.network.family import IPFamily
+from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.proxy.endpoints import Endpoint
 from kajitori.network.proxy.table import ENDPOINTS, SERVICE_IPS, endpoint_key
-from kajitori.network.tables.ruleset import Ruleset
 
 
 def spread(

@@ -7,7 +7,7 @@ from collections.abc import Hashable
 from heapq import heappop, heappush
 from typing import Any, Generic, TypeVar
 
-from kajitori.network.tables.ruleset import Names, Ruleset
+from kajitori.network.kernel.tables.ruleset import Names, Ruleset
 
 Value = TypeVar("Value")
 

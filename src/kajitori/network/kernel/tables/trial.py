@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Awaitable, Callable, Hashable, Mapping, Sequence
 from typing import TypeVar
 
-from kajitori.network.tables.ruleset import Ruleset
+from kajitori.network.kernel.tables.ruleset import Ruleset
 
 Key = TypeVar("Key", bound=Hashable)
 Ask = Callable[[str], Awaitable[str]]

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from kajitori.kit.mounts import MOUNTINFO, MS_BIND, MS_MOVE, MS_REC, MS_SHARED, mount, unmount
 from kajitori.network.errors import NetworkError
-from kajitori.network.netns import NETNS_DIRECTORY
+from kajitori.network.kernel.netns import NETNS_DIRECTORY
 
 ASIDE = Path("/run/kajitori/netns-aside")
 """Where the folder's mount is moved while the hidden mounts are taken away."""

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.network.netns_mounts import read_netns_mounts
+from kajitori.network.kernel.netns_mounts import read_netns_mounts
 
 ROOT = "20 1 8:1 / / rw - ext4 /dev/vda rw"
 SHARED_ROOT = "20 1 8:1 / / rw shared:1 - ext4 /dev/vda rw"
@@ -49,8 +49,8 @@ SCENES = {
 def test_a_runtime_can_end_its_pod_after(scene: str) -> None:
     """The script unmounts the namespace and removes the file, as containerd does, on a host whose mounts are
     private."""
-    source = Path(__file__).parents[2] / "src"
-    program = "from kajitori.network.netns_mounts import tidy_netns_mounts; tidy_netns_mounts()"
+    source = Path(__file__).parents[3] / "src"
+    program = "from kajitori.network.kernel.netns_mounts import tidy_netns_mounts; tidy_netns_mounts()"
     script = f"""set -e
         mend() {{ PYTHONPATH={source} {sys.executable} -c '{program}'; }}
         mount --make-rprivate /

@@ -9,8 +9,8 @@ import sys
 import pytest
 
 from kajitori.kit.clock import VirtualClock
-from kajitori.network.command import nft
-from kajitori.network.kernel_changes import EVERY_S, INTERVAL_S, KernelChanges
+from kajitori.network.kernel.command import nft
+from kajitori.network.kernel.monitor import EVERY_S, INTERVAL_S, KernelChanges
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("nft"), reason="needs a network namespace")

@@ -8,8 +8,8 @@ import pytest
 
 from kajitori.kit.clock import VirtualClock
 from kajitori.network.errors import CommandFailed
-from kajitori.network.tables.kernel_table import AFTER_REPAIR_S, KernelTable, TableForm
-from kajitori.network.tables.ruleset import Names, Ruleset, count_rules
+from kajitori.network.kernel.tables.kernel_table import AFTER_REPAIR_S, KernelTable, TableForm
+from kajitori.network.kernel.tables.ruleset import Names, Ruleset, count_rules
 
 RULE = {"rule": {"chain": "a"}}
 
@@ -32,8 +32,8 @@ def test_a_table_is_written_anew_when_a_part_is_gone(
         return json.dumps({"nftables": listing})
 
     async def main() -> None:
-        monkeypatch.setattr("kajitori.network.tables.kernel_table.nft", nft)
-        monkeypatch.setattr("kajitori.network.tables.kernel_table.run", run)
+        monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.nft", nft)
+        monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.run", run)
         table = KernelTable(
             TableForm("t", "things", "skeleton\n", lambda found: Ruleset(count_rules(found)), "heart"), VirtualClock()
         )
@@ -56,8 +56,8 @@ def test_a_comparison_right_after_a_repair_waits_and_is_made_up_for(monkeypatch:
         return json.dumps({"nftables": listing})
 
     async def main() -> None:
-        monkeypatch.setattr("kajitori.network.tables.kernel_table.nft", nft)
-        monkeypatch.setattr("kajitori.network.tables.kernel_table.run", run)
+        monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.nft", nft)
+        monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.run", run)
         clock, wanted = VirtualClock(), Ruleset({"a": ("accept",)})
         table = KernelTable(TableForm("t", "things", "", lambda found: Ruleset(count_rules(found)), "heart"), clock)
         await table.apply(wanted, Names())

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from kajitori.network.command import run
+from kajitori.network.kernel.command import run
 
 DEFAULT = "default"
 

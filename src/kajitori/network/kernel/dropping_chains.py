@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
-from kajitori.network.command import run
 from kajitori.network.family import FAMILIES, IPFamily
+from kajitori.network.kernel.command import run
 from kajitori.network.layout import TABLE_PREFIX, ClusterNetwork
 
 HOOKS = ("forward", "input", "output")

@@ -13,7 +13,7 @@ import struct
 from collections.abc import Callable, Iterable, Iterator
 
 from kajitori.kit.clock import Clock, within
-from kajitori.network.command import has_started
+from kajitori.network.kernel.command import has_started
 
 logger = logging.getLogger(__name__)
 

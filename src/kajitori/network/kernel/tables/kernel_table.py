@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from kajitori.kit.clock import Clock, Timer
-from kajitori.network.command import nft, run
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPFamily
-from kajitori.network.tables.ruleset import Names, Ruleset, difference
-from kajitori.network.tables.trial import Key, find_refused_rules, reason_of
+from kajitori.network.kernel.command import nft, run
+from kajitori.network.kernel.tables.ruleset import Names, Ruleset, difference
+from kajitori.network.kernel.tables.trial import Key, find_refused_rules, reason_of
 
 logger = logging.getLogger(__name__)
 

@@ -7,10 +7,9 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.network.command import nft, run
 from kajitori.network.errors import CommandFailed, CommandMissing, NetworkError
-from kajitori.network.layout import POD_BRIDGE, TABLE_PREFIX, ClusterNetwork
-from kajitori.network.sysctl_record import (
+from kajitori.network.kernel.command import nft, run
+from kajitori.network.kernel.sysctl_record import (
     FORWARDING,
     LOCALNET,
     RECORD,
@@ -20,6 +19,7 @@ from kajitori.network.sysctl_record import (
     read_record,
     write_record,
 )
+from kajitori.network.layout import POD_BRIDGE, TABLE_PREFIX, ClusterNetwork
 
 _ROOT = Path("/proc/sys")
 _IPV6_ROUTES = Path("/proc/net/ipv6_route")

@@ -9,11 +9,11 @@ import pytest
 
 from kajitori.kit.clock import VirtualClock
 from kajitori.network.family import IPV4
+from kajitori.network.kernel.tables.kernel_table import KernelTable
+from kajitori.network.kernel.tables.ruleset import Ruleset, difference
+from kajitori.network.kernel.tables.trial import find_refused_rules, reason_of, without_claimed
 from kajitori.network.proxy.observed import form_of
 from kajitori.network.proxy.table import TableConfig
-from kajitori.network.tables.kernel_table import KernelTable
-from kajitori.network.tables.ruleset import Ruleset, difference
-from kajitori.network.tables.trial import find_refused_rules, reason_of, without_claimed
 
 
 class Tool:

@@ -1,0 +1,1 @@
+"""The kernel's network state: commands, namespaces, links, sysctls and nftables tables."""
