@@ -16,7 +16,6 @@ from kajitori.client.cache import Cache
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.kit.files import replace_file
-from kajitori.network.changes import Changes
 from kajitori.network.cni_results import read_results
 from kajitori.network.family import FAMILIES, IPV4, family_of
 from kajitori.network.firewall import open_firewall
@@ -31,6 +30,7 @@ from kajitori.network.machines import internal_ip_of, place_of, pod_cidr_of, tru
 from kajitori.network.masquerade import Masquerade
 from kajitori.network.mtu import fit, machine_mtu, pairs_of_pods
 from kajitori.network.neighbours import close_ipv6
+from kajitori.network.sync.changes import Changes
 
 logger = logging.getLogger(__name__)
 

@@ -26,7 +26,7 @@ from kajitori.network.gateway.part import GatewayConfig, Gateways
 from kajitori.network.gateway.statuses import Wanted
 from kajitori.network.ingress.controller import IngressConfig, IngressController
 from kajitori.network.ingress.xds.conversation import CERTIFICATES, LISTENERS
-from kajitori.network.single_objects import SingleObjects
+from kajitori.network.sync.single_objects import SingleObjects
 from kajitori.testing.cluster import ControlPlane
 from tests.support.apiserver.included_crds import world
 from tests.support.network.gateways import POOL, conditions, gateway, grant, listener, of_route, route

@@ -13,8 +13,8 @@ from kajitori.api.times import timestamp
 from kajitori.client.interface import Client, Disconnected, PatchType
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
-from kajitori.network.changes import Changes
 from kajitori.network.errors import NetworkError
+from kajitori.network.sync.changes import Changes
 
 logger = logging.getLogger(__name__)
 

@@ -6,7 +6,7 @@ from kajitori.api.core import SERVICE
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.client.cache import Cache, Informer
 from kajitori.network.addresses import canonical
-from kajitori.network.service_slices import ServiceSlices, service_of
+from kajitori.network.sync.service_slices import ServiceSlices, service_of
 
 _BY_IP = "dns-cluster-ip"
 _BY_ENDPOINT = "dns-endpoint-address"

@@ -24,7 +24,7 @@ from kajitori.network.dns.transport import Server
 from kajitori.network.dns.upstream import Upstream, UpstreamConfig
 from kajitori.network.dns.zone import Zone, ZoneConfig
 from kajitori.network.errors import AddressTaken
-from kajitori.network.service_slices import service_of
+from kajitori.network.sync.service_slices import service_of
 
 logger = logging.getLogger(__name__)
 

@@ -18,7 +18,6 @@ from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
-from kajitori.network.changes import Changes
 from kajitori.network.gateway.addresses import Given, Pool, give, given_elsewhere
 from kajitori.network.gateway.compiler import Compiled, Compiler, compile_gateways
 from kajitori.network.gateway.envoy_listeners import LISTENER_PREFIX
@@ -28,7 +27,6 @@ from kajitori.network.gateway.listeners import our_gateways
 from kajitori.network.gateway.machine import share_ports
 from kajitori.network.gateway.model import Named, World, age
 from kajitori.network.gateway.statuses import Places, Wanted, statuses
-from kajitori.network.halving import find_refused
 from kajitori.network.ingress.config import EnvoyResources
 from kajitori.network.ingress.judge import Judge
 from kajitori.network.ingress.listeners import ListenConfig
@@ -36,9 +34,11 @@ from kajitori.network.ingress.places import OtherPlaces
 from kajitori.network.ingress.secrets import Secrets
 from kajitori.network.ingress.teller import Teller
 from kajitori.network.kernel.monitor import KernelChanges
-from kajitori.network.service_slices import ServiceSlices
-from kajitori.network.single_objects import SingleObjects
-from kajitori.network.writes import Writes
+from kajitori.network.sync.bisect import find_refused
+from kajitori.network.sync.changes import Changes
+from kajitori.network.sync.service_slices import ServiceSlices
+from kajitori.network.sync.single_objects import SingleObjects
+from kajitori.network.sync.status_writes import Writes
 
 logger = logging.getLogger(__name__)
 

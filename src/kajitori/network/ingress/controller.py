@@ -17,7 +17,6 @@ from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
-from kajitori.network.changes import Changes
 from kajitori.network.errors import NetworkError
 from kajitori.network.ingress.access_log import keep_log_small
 from kajitori.network.ingress.certificates import Certificate, self_signed
@@ -45,9 +44,10 @@ from kajitori.network.ingress.xds.conversation import LISTENERS
 from kajitori.network.ingress.xds.feed import Feed
 from kajitori.network.ingress.xds.server import serving
 from kajitori.network.kernel.monitor import KernelChanges
-from kajitori.network.refusals import Refusals
-from kajitori.network.service_slices import ServiceSlices, service_of
-from kajitori.network.single_objects import SingleObjects
+from kajitori.network.sync.changes import Changes
+from kajitori.network.sync.rejections import Refusals
+from kajitori.network.sync.service_slices import ServiceSlices, service_of
+from kajitori.network.sync.single_objects import SingleObjects
 
 logger = logging.getLogger(__name__)
 

@@ -6,7 +6,6 @@ from pathlib import Path
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.kit.clock import Clock
 from kajitori.network.errors import NetworkError
-from kajitori.network.halving import find_refused
 from kajitori.network.ingress.certificates import certificate_resource, self_signed
 from kajitori.network.ingress.config import EnvoyResources
 from kajitori.network.ingress.envoy import find_envoy
@@ -14,6 +13,7 @@ from kajitori.network.ingress.ingress_rules import by_age
 from kajitori.network.ingress.listeners import FALLBACK_CERTIFICATE
 from kajitori.network.ingress.trial import refusal, static_bootstrap
 from kajitori.network.ingress.xds.feed import Feed
+from kajitori.network.sync.bisect import find_refused
 
 _POLL_S = 0.05
 _PATIENCE_S = 60.0

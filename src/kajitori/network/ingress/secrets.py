@@ -7,7 +7,7 @@ from kajitori.api.core import SECRET
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.client.cache import Cache, Informer
 from kajitori.network.ingress.config import MISSING
-from kajitori.network.single_objects import OBJECTS_MAX, SingleObjects
+from kajitori.network.sync.single_objects import OBJECTS_MAX, SingleObjects
 
 logger = logging.getLogger(__name__)
 

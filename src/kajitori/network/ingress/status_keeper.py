@@ -11,13 +11,13 @@ from kajitori.client.cache import Cache
 from kajitori.client.interface import Client
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
-from kajitori.network.changes import Changes
 from kajitori.network.family import family_of
 from kajitori.network.ingress.ingress_rules import our_ingresses
 from kajitori.network.ingress.places import OtherPlaces
 from kajitori.network.ingress.status import has_status, outside_address, wanted_status, write_status
 from kajitori.network.kernel.monitor import KernelChanges
-from kajitori.network.writes import Writes
+from kajitori.network.sync.changes import Changes
+from kajitori.network.sync.status_writes import Writes
 
 logger = logging.getLogger(__name__)
 

@@ -13,7 +13,6 @@ from kajitori.client.informer import Informer
 from kajitori.client.interface import Client, WatchEventType
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
-from kajitori.network.changes import Changes
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.kernel.monitor import KernelChanges
@@ -26,6 +25,7 @@ from kajitori.network.policy.selections import Pod
 from kajitori.network.policy.selector_index import Labels
 from kajitori.network.policy.table import form_of
 from kajitori.network.policy.trial import trial_rules
+from kajitori.network.sync.changes import Changes
 
 logger = logging.getLogger(__name__)
 

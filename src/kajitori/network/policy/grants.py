@@ -13,7 +13,7 @@ from kajitori.client.informer import Informer
 from kajitori.network.family import IPFamily
 from kajitori.network.policy.documents import Policy, foreign_blocks, isolating, read_policy
 from kajitori.network.policy.port_names import HasPort, PortNames
-from kajitori.network.refusals import FindRefused, Refusals
+from kajitori.network.sync.rejections import FindRefused, Refusals
 
 logger = logging.getLogger(__name__)
 

@@ -14,7 +14,6 @@ from kajitori.client.events import WARNING, EventRecorder
 from kajitori.client.interface import Client
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
-from kajitori.network.changes import Changes
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPFamily, within
 from kajitori.network.host import read_links
@@ -31,8 +30,9 @@ from kajitori.network.proxy.observed import form_of
 from kajitori.network.proxy.rules import RuleConfig, compile_ranges, service_ranges
 from kajitori.network.proxy.services import CompiledServices
 from kajitori.network.proxy.union import Union
-from kajitori.network.refusals import Refusals
-from kajitori.network.service_slices import service_of
+from kajitori.network.sync.changes import Changes
+from kajitori.network.sync.rejections import Refusals
+from kajitori.network.sync.service_slices import service_of
 
 logger = logging.getLogger(__name__)
 

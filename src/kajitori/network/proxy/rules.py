@@ -37,7 +37,7 @@ from kajitori.network.proxy.table import (
     clients,
     skeleton,
 )
-from kajitori.network.service_slices import slices_by_service
+from kajitori.network.sync.service_slices import slices_by_service
 
 SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"

@@ -18,7 +18,7 @@ from kajitori.network.proxy.rules import (
     health_check_port,
     udp_endpoints,
 )
-from kajitori.network.service_slices import ServiceSlices
+from kajitori.network.sync.service_slices import ServiceSlices
 
 logger = logging.getLogger(__name__)
 

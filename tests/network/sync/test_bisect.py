@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from kajitori.network.halving import find_refused
+from kajitori.network.sync.bisect import find_refused
 
 
 @pytest.mark.parametrize("culprits", [[], [0], [499], [3, 4, 250], [7, 100, 200, 300, 400]])

@@ -6,8 +6,8 @@ import pytest
 
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import VirtualClock
-from kajitori.network.changes import Changes
 from kajitori.network.errors import NetworkError
+from kajitori.network.sync.changes import Changes
 
 
 @pytest.mark.parametrize("failure", [NetworkError("no"), OSError(28, "No space left on device"), KeyError("spec")])

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Collection
 
 from kajitori.api.meta import ObjectKey
-from kajitori.network.refusals import Refusals
+from kajitori.network.sync.rejections import Refusals
 
 KEY = ObjectKey("shop", "a")
 

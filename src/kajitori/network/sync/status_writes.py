@@ -6,7 +6,7 @@ from typing import Generic, NamedTuple, TypeVar
 
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
-from kajitori.network.changes import Changes
+from kajitori.network.sync.changes import Changes
 
 K = TypeVar("K", bound=Hashable)
 Write = Callable[[], Awaitable[bool]]

@@ -4,8 +4,8 @@ import asyncio
 
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import VirtualClock
-from kajitori.network.changes import Changes
-from kajitori.network.writes import Writes
+from kajitori.network.sync.changes import Changes
+from kajitori.network.sync.status_writes import Writes
 
 
 def test_a_refused_write_is_tried_ever_later_and_delays_no_other() -> None:
