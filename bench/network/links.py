@@ -20,11 +20,11 @@ from bench.lib.cluster import Figure
 from kajitori.api.machines import MACHINE_IP
 from kajitori.client.cache import Cache
 from kajitori.kit.clock import SystemClock
-from kajitori.network.cni import CONFLIST, PodNetwork, PodNetworkConfig
-from kajitori.network.host import plan_bridge
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.layout import POD_BRIDGE, ClusterNetwork
-from kajitori.network.pod_routes import PROTOCOL, RouteKeeper, RouteKeeperConfig
+from kajitori.network.podnet.cni import CONFLIST, PodNetwork, PodNetworkConfig
+from kajitori.network.podnet.host import plan_bridge
+from kajitori.network.podnet.pod_routes import PROTOCOL, RouteKeeper, RouteKeeperConfig
 from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig
 from kajitori.network.proxy.rules import RuleConfig

@@ -20,17 +20,17 @@ from kajitori.api.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import Object
 from kajitori.client.cache import Cache
 from kajitori.kit.clock import SystemClock
-from kajitori.network.cni import CONFLIST, PodNetwork, PodNetworkConfig, conflist
-from kajitori.network.host import prepare_host
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.layout import ClusterNetwork
-from kajitori.network.pod_routes import RouteKeeper, RouteKeeperConfig
+from kajitori.network.podnet.cni import CONFLIST, PodNetwork, PodNetworkConfig, conflist
+from kajitori.network.podnet.host import prepare_host
+from kajitori.network.podnet.link_repair import LinkKeeper
+from kajitori.network.podnet.pod_routes import RouteKeeper, RouteKeeperConfig
+from kajitori.network.podnet.removal import remove_all
 from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig
 from kajitori.network.proxy.rules import RuleConfig, compile_rules, compile_service
-from kajitori.network.removal import remove_all
-from kajitori.network.upkeep import LinkKeeper
 from tests.support.cluster.fixed_api import FixedApi, eventually, sh
 from tests.support.cluster.one_node import in_own_namespaces
 

@@ -4,21 +4,21 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.network.cni import conflist, is_pod_bridge, plan_pod_bridge
-from kajitori.network.cni_results import PodResult
 from kajitori.network.family import IPV4, IPV6
-from kajitori.network.firewall import accept_rules, wanted
-from kajitori.network.host import find_hidden, plan_bridge, plan_namespace
-from kajitori.network.host_ports import without_ports
 from kajitori.network.kernel.dropping_chains import DroppingChain
 from kajitori.network.kernel.links import parse_details
 from kajitori.network.kernel.sysctl import parse_learning_links, plan_sysctls
 from kajitori.network.layout import ClusterNetwork
 from kajitori.network.machines import other_machines, trusted_machines
-from kajitori.network.masquerade import masquerade_rules
-from kajitori.network.pod_routes import local_routes, parse_routes, plan_routes, service_routes, tunnel_routes
-from kajitori.network.vxlan import hop_of, plan_device, plan_neighbours
-from kajitori.network.ways import Way
+from kajitori.network.podnet.cni import conflist, is_pod_bridge, plan_pod_bridge
+from kajitori.network.podnet.cni_results import PodResult
+from kajitori.network.podnet.firewall import accept_rules, wanted
+from kajitori.network.podnet.host import find_hidden, plan_bridge, plan_namespace
+from kajitori.network.podnet.host_ports import without_ports
+from kajitori.network.podnet.masquerade import masquerade_rules
+from kajitori.network.podnet.next_hop import Way
+from kajitori.network.podnet.pod_routes import local_routes, parse_routes, plan_routes, service_routes, tunnel_routes
+from kajitori.network.podnet.vxlan import hop_of, plan_device, plan_neighbours
 
 SIX = ClusterNetwork("fd00:10:244::/56", "fd00:10:96::/112", "fd00:10:89::/64")
 BOTH = ClusterNetwork(second=SIX)

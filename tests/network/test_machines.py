@@ -10,15 +10,15 @@ from kajitori.network.family import IPV6
 from kajitori.network.kernel.links import Link
 from kajitori.network.layout import ClusterNetwork
 from kajitori.network.machines import internal_ip_of, machine_of, other_machines, trusted_machines
-from kajitori.network.pod_routes import chosen_ways, local_routes, machine_routes, parse_routes
-from kajitori.network.vxlan import (
+from kajitori.network.podnet.next_hop import Way, parse_ways
+from kajitori.network.podnet.pod_routes import chosen_ways, local_routes, machine_routes, parse_routes
+from kajitori.network.podnet.vxlan import (
     parse_forwarding,
     parse_neighbours,
     plan_device,
     plan_forwarding,
     plan_neighbours,
 )
-from kajitori.network.ways import Way, parse_ways
 
 FIRST = ClusterNetwork()
 JOINED = ClusterNetwork(machine_ip="192.0.2.12")

@@ -1,6 +1,7 @@
 """The addresses that the status of an Ingress shows."""
 
-from kajitori.network.ingress.status import first_address, has_status, wanted_status
+from kajitori.network.ingress.status import has_status, wanted_status
+from kajitori.network.kernel.default_route import first_address
 
 
 def test_the_address_is_one_that_counts_beyond_the_machine() -> None:

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.network import removal
 from kajitori.network.errors import NetworkError
 from kajitori.network.kernel import sysctl
 from kajitori.network.kernel.sysctl_record import FORWARDING, LOCALNET, REDIRECTS
 from kajitori.network.layout import ClusterNetwork
+from kajitori.network.podnet import removal
 
 NETWORK = ClusterNetwork()
 RP_FILTER = "net/ipv4/conf/all/rp_filter"

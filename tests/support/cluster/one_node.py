@@ -38,7 +38,7 @@ from kajitori.kubelet.kubelet import Kubelet
 from kajitori.kubelet.node.purge import purge_node
 from kajitori.kubelet.runtime.containerd import import_archive
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
-from kajitori.network.cni import PodNetwork, PodNetworkConfig
+from kajitori.network.podnet.cni import PodNetwork, PodNetworkConfig
 from kajitori.testing.cluster import ControlPlane
 
 CLONE_NEWNET, CLONE_NEWNS = 0x40000000, 0x00020000

@@ -36,7 +36,7 @@ from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock, within
 from kajitori.kubelet.runtime.containerd import process_exit
 from kajitori.network.errors import NetworkError
-from kajitori.network.host import prepare_host
+from kajitori.network.podnet.host import prepare_host
 from kajitori.sim.node import NAME_PREFIX
 
 READY_LIMIT_S, READY_LOOK_S = 120.0, 0.2

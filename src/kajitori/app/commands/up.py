@@ -277,7 +277,7 @@ def _halt_dropped(layout: Layout, record: ClusterRecord) -> None:
 def _prepare_network(record: ClusterRecord) -> None:
     """Create the bridge and the network namespaces that the node processes enter."""
     from kajitori.network.errors import NetworkError
-    from kajitori.network.host import find_hidden, prepare_host, read_links
+    from kajitori.network.podnet.host import find_hidden, prepare_host, read_links
 
     network = cluster_network(record)
     try:

@@ -40,7 +40,6 @@ from kajitori.kubelet.kubelet import Kubelet
 from kajitori.kubelet.node.machine import outlive_pods
 from kajitori.kubelet.runtime.cgroup_driver import with_cgroup_driver
 from kajitori.kubelet.runtime.containerd import ContainerdError
-from kajitori.network.cni import PodNetwork
 from kajitori.network.dns.clients import ClusterClients
 from kajitori.network.dns.server import DnsServer, DnsServerConfig
 from kajitori.network.dns.service import METRICS_PORT, Announcer
@@ -54,15 +53,16 @@ from kajitori.network.ingress.metrics_port import ENVOY_METRICS_PORT, EnvoyFigur
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.kernel.netns import enter_netns, take_hostname
 from kajitori.network.layout import ClusterNetwork, netns_of
-from kajitori.network.machine_address import MachineAddress
-from kajitori.network.pod_routes import RouteKeeper, RouteKeeperConfig, Tunnel
+from kajitori.network.podnet.cni import PodNetwork
+from kajitori.network.podnet.link_repair import LinkKeeper
+from kajitori.network.podnet.machine_address import MachineAddress
+from kajitori.network.podnet.pod_routes import RouteKeeper, RouteKeeperConfig, Tunnel
+from kajitori.network.podnet.reachability import Reachability
 from kajitori.network.policy.keeper import PolicyKeeper
 from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig, Reports
 from kajitori.network.proxy.rules import RuleConfig
 from kajitori.network.proxy.table import TableConfig
-from kajitori.network.reachability import Reachability
-from kajitori.network.upkeep import LinkKeeper
 from kajitori.serving.port import StatusPort
 
 IMAGES_LIMIT_S = 60.0

@@ -154,8 +154,8 @@ def _has_module(name: str) -> bool:
 def _firewall() -> Finding:
     """Find chains that drop traffic. Nodes let their pods through; only the owner opens ports to other machines."""
     from kajitori.network.errors import NetworkError
-    from kajitori.network.firewalld import is_firewalld
     from kajitori.network.kernel.dropping_chains import dropping_chains
+    from kajitori.network.podnet.firewalld import is_firewalld
 
     if os.geteuid() != 0:
         return Finding("firewall", "not checked, because this needs root")

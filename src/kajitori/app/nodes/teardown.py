@@ -16,7 +16,7 @@ from kajitori.kubelet.node.leftovers import remove_shared_leftovers
 from kajitori.kubelet.node.logind import Logind
 from kajitori.kubelet.node.purge import halt_node, purge_node
 from kajitori.kubelet.pods.log_places import purge_logs
-from kajitori.network.removal import remove_all, remove_node_network
+from kajitori.network.podnet.removal import remove_all, remove_node_network
 
 
 async def stop_node(layout: Layout, record: ClusterRecord, node: str, *, purge: bool) -> None:

@@ -5,9 +5,9 @@ from collections.abc import Collection
 
 from kajitori.network.family import FAMILIES
 from kajitori.network.gateway.addresses import Pool
-from kajitori.network.host import placed
-from kajitori.network.ingress.status import outside_address
 from kajitori.network.kernel.command import ip_batch, run
+from kajitori.network.kernel.default_route import outside_address
+from kajitori.network.podnet.host import placed
 
 
 class Link:

@@ -14,7 +14,8 @@ from kajitori.kit.clock import Clock
 from kajitori.network.family import family_of
 from kajitori.network.ingress.ingress_rules import our_ingresses
 from kajitori.network.ingress.places import OtherPlaces
-from kajitori.network.ingress.status import has_status, outside_address, wanted_status, write_status
+from kajitori.network.ingress.status import has_status, wanted_status, write_status
+from kajitori.network.kernel.default_route import outside_address
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.sync.changes import Changes
 from kajitori.network.sync.status_writes import Writes

@@ -16,11 +16,11 @@ from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPFamily, within
-from kajitori.network.host import read_links
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.kernel.tables.kernel_table import RETIRE_AFTER_S, KernelTable
 from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.machines import internal_ip_of
+from kajitori.network.podnet.host import read_links
 from kajitori.network.proxy.conntrack import forget_stale
 from kajitori.network.proxy.figures import ProxyFigures
 from kajitori.network.proxy.health import ProxyHealth

@@ -192,7 +192,7 @@ def joined_record(
 
 async def refuse_clashing_networks(record: ClusterRecord) -> None:
     """Raises CommandError when this machine has a network of its own with addresses of the cluster."""
-    from kajitori.network.host import find_clash, find_hidden, read_links
+    from kajitori.network.podnet.host import find_clash, find_hidden, read_links
 
     links, network = await read_links(), cluster_network(record)
     if clash := find_clash(links, network) or find_hidden(links, network):

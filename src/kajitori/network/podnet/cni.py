@@ -16,20 +16,20 @@ from kajitori.client.cache import Cache
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.kit.files import replace_file
-from kajitori.network.cni_results import read_results
 from kajitori.network.family import FAMILIES, IPV4, family_of
-from kajitori.network.firewall import open_firewall
-from kajitori.network.host import mac_of, placed, plan_discovery
-from kajitori.network.host_ports import SETTLE_S, HostPorts
 from kajitori.network.kernel.command import ip_batch
 from kajitori.network.kernel.links import Link, observe_links
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.kernel.sysctl import ConnectionTracking, apply_sysctls
 from kajitori.network.layout import CNI_NETWORK, POD_BRIDGE, ClusterNetwork
 from kajitori.network.machines import internal_ip_of, place_of, pod_cidr_of, trusted_machines
-from kajitori.network.masquerade import Masquerade
-from kajitori.network.mtu import fit, machine_mtu, pairs_of_pods
-from kajitori.network.neighbours import close_ipv6
+from kajitori.network.podnet.cni_results import read_results
+from kajitori.network.podnet.firewall import open_firewall
+from kajitori.network.podnet.host import mac_of, placed, plan_discovery
+from kajitori.network.podnet.host_ports import SETTLE_S, HostPorts
+from kajitori.network.podnet.masquerade import Masquerade
+from kajitori.network.podnet.mtu import fit, machine_mtu, pairs_of_pods
+from kajitori.network.podnet.neighbours import close_ipv6
 from kajitori.network.sync.changes import Changes
 
 logger = logging.getLogger(__name__)

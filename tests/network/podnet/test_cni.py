@@ -1,7 +1,7 @@
 import json
 from pathlib import Path
 
-from kajitori.network.cni import CONFLIST, conflist, plan_pod_bridge, write_conflist
+from kajitori.network.podnet.cni import CONFLIST, conflist, plan_pod_bridge, write_conflist
 
 
 def test_the_conflist_gives_addresses_of_the_nodes_range_with_hairpin_and_port_mappings(tmp_path: Path) -> None:

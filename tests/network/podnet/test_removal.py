@@ -1,9 +1,9 @@
 from typing import Any
 
-from kajitori.network.firewall import COMMENT, find_inserted, find_openings
 from kajitori.network.kernel.dropping_chains import DroppingChain, find_dropping
 from kajitori.network.layout import ClusterNetwork
-from kajitori.network.removal import find_tables, plan_hostport_removal, plan_link_removal
+from kajitori.network.podnet.firewall import COMMENT, find_inserted, find_openings
+from kajitori.network.podnet.removal import find_tables, plan_hostport_removal, plan_link_removal
 
 
 def chain(name: str, family: str = "ip", **more: Any) -> dict[str, Any]:

@@ -13,13 +13,13 @@ from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.network.errors import NetworkError
 from kajitori.network.family import FAMILIES
-from kajitori.network.ingress.status import outside_address
+from kajitori.network.kernel.default_route import outside_address
 from kajitori.network.kernel.links import observe_links
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.layout import ClusterNetwork
 from kajitori.network.machines import internal_ip_of, is_on_first, machine_of, place_of
+from kajitori.network.podnet.next_hop import observe_ways
 from kajitori.network.sync.changes import Changes
-from kajitori.network.ways import observe_ways
 
 logger = logging.getLogger(__name__)
 

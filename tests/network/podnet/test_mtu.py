@@ -9,7 +9,7 @@ import pytest
 from kajitori.network.errors import CommandFailed
 from kajitori.network.kernel.links import Link
 from kajitori.network.layout import ClusterNetwork
-from kajitori.network.mtu import Pair, fit, machine_mtu, pairs_of_nodes
+from kajitori.network.podnet.mtu import Pair, fit, machine_mtu, pairs_of_nodes
 
 LINK = Link(is_up=True, addresses=frozenset(), bridge="", translates=False, mtu=1500)
 
@@ -21,7 +21,7 @@ def test_the_tunnel_counts_only_where_a_route_uses_it(
     async def run(*_: str) -> str:
         return routes
 
-    monkeypatch.setattr("kajitori.network.mtu.run", run)
+    monkeypatch.setattr("kajitori.network.podnet.mtu.run", run)
     links = {"kajitori-vxlan": replace(LINK, mtu=1450)}
     assert asyncio.run(machine_mtu(links, ClusterNetwork())) == expected
     assert asyncio.run(machine_mtu({}, ClusterNetwork())) == 1500
@@ -35,7 +35,7 @@ def test_both_ends_change_and_one_that_goes_away_stops_no_other(monkeypatch: pyt
             raise CommandFailed(("ip",), 1, "no such namespace")
         done.extend(f"{netns}: {line}" for line in lines)
 
-    monkeypatch.setattr("kajitori.network.mtu.ip_batch", ip_batch)
+    monkeypatch.setattr("kajitori.network.podnet.mtu.ip_batch", ip_batch)
     links = {"veth1": LINK, "veth2": LINK, "veth3": replace(LINK, mtu=1450), "kajitori-n2": LINK}
     pods = [Pair("veth1", "gone", "eth0"), Pair("veth2", "cni-2", "eth0"), Pair("veth3", "cni-3", "eth0")]
     asyncio.run(fit(links, [*pods, *pairs_of_nodes((1, 2, 3))], 1450))

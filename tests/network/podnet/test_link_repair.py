@@ -10,12 +10,12 @@ from typing import Any
 import pytest
 
 from kajitori.kit.clock import VirtualClock
-from kajitori.network.cni import is_pod_bridge, plan_ports
-from kajitori.network.cni_results import parse_result
-from kajitori.network.host_ports import SETTLE_S, HostPorts, plan_rule_removal, without_ports
 from kajitori.network.kernel.links import Link, parse_details
 from kajitori.network.layout import ClusterNetwork
-from kajitori.network.upkeep import missing_in_namespace, missing_on_host
+from kajitori.network.podnet.cni import is_pod_bridge, plan_ports
+from kajitori.network.podnet.cni_results import parse_result
+from kajitori.network.podnet.host_ports import SETTLE_S, HostPorts, plan_rule_removal, without_ports
+from kajitori.network.podnet.link_repair import missing_in_namespace, missing_on_host
 
 NETWORK = ClusterNetwork()
 BRIDGE = Link(is_up=True, addresses=frozenset({"10.89.0.1/24"}), bridge="", translates=False)
@@ -129,7 +129,7 @@ def test_ports_of_a_pod_that_is_being_removed_are_not_restored(monkeypatch: pyte
         return ""
 
     async def story() -> None:
-        monkeypatch.setattr("kajitori.network.host_ports.run", run)
+        monkeypatch.setattr("kajitori.network.podnet.host_ports.run", run)
         clock = VirtualClock()
         ports = HostPorts(Path("/plugins"), clock)
         assert await ports.keep([pod])

@@ -8,11 +8,11 @@ from collections.abc import Collection, Iterable
 from pathlib import Path
 
 from kajitori.kit.clock import Clock
-from kajitori.network.cni_results import PodResult
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import FAMILIES, IPV4, IPFamily, kernel_families
 from kajitori.network.kernel.command import run
 from kajitori.network.layout import CNI_NETWORK
+from kajitori.network.podnet.cni_results import PodResult
 
 logger = logging.getLogger(__name__)
 

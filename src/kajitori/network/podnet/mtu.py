@@ -9,12 +9,12 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from kajitori.network.cni_results import PodResult
 from kajitori.network.errors import CommandFailed
 from kajitori.network.kernel.command import ip_batch, run
 from kajitori.network.kernel.links import Link
 from kajitori.network.layout import VXLAN_DEVICE, ClusterNetwork, netns_of, uplink_of
-from kajitori.network.pod_routes import PROTOCOL
+from kajitori.network.podnet.cni_results import PodResult
+from kajitori.network.podnet.pod_routes import PROTOCOL
 
 
 class Pair(NamedTuple):

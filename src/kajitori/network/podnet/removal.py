@@ -8,12 +8,8 @@ from ipaddress import ip_interface, ip_network
 from typing import Any
 
 from kajitori.kit.addresses import Network
-from kajitori.network.cni_results import RESULTS
 from kajitori.network.errors import CommandFailed, CommandMissing, NetworkError
 from kajitori.network.family import kernel_families
-from kajitori.network.firewall import close_firewall
-from kajitori.network.host import read_links
-from kajitori.network.host_ports import forget_host_ports
 from kajitori.network.kernel.command import ip_batch, nft, run
 from kajitori.network.kernel.netns import netns_names
 from kajitori.network.kernel.netns_mounts import forget_netns_mount, tidy_netns_mounts
@@ -30,7 +26,11 @@ from kajitori.network.layout import (
     netns_of,
     uplink_of,
 )
-from kajitori.network.pod_routes import PROTOCOL
+from kajitori.network.podnet.cni_results import RESULTS
+from kajitori.network.podnet.firewall import close_firewall
+from kajitori.network.podnet.host import read_links
+from kajitori.network.podnet.host_ports import forget_host_ports
+from kajitori.network.podnet.pod_routes import PROTOCOL
 
 POD_NETNS_PREFIX = "cni-"
 """The prefix of the namespaces that containerd makes for its sandboxes."""

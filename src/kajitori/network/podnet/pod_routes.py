@@ -19,15 +19,15 @@ from kajitori.client.cache import Cache
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.network.family import FAMILIES, IPV4, family_of
-from kajitori.network.host import ways_to_services
 from kajitori.network.kernel.command import ip_batch, run
 from kajitori.network.kernel.links import observe_links
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.layout import VXLAN_DEVICE, ClusterNetwork
 from kajitori.network.machines import internal_ip_of, is_here, machine_of, other_machines, place_of, pod_cidr_of
+from kajitori.network.podnet.host import ways_to_services
+from kajitori.network.podnet.next_hop import USUAL_MTU, Way, observe_ways
+from kajitori.network.podnet.vxlan import OVERHEAD_BYTES, hop_of, keep_entries, plan_device
 from kajitori.network.sync.changes import Changes
-from kajitori.network.vxlan import OVERHEAD_BYTES, hop_of, keep_entries, plan_device
-from kajitori.network.ways import USUAL_MTU, Way, observe_ways
 
 logger = logging.getLogger(__name__)
 

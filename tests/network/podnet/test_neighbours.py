@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
-from kajitori.network import neighbours
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPV6, IPFamily
 from kajitori.network.layout import ClusterNetwork
+from kajitori.network.podnet import neighbours
 
 SIX = ClusterNetwork("fd00:10:244::/56", "fd00:10:96::/112", "fd00:10:89::/64")
 

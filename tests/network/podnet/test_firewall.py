@@ -4,9 +4,9 @@ from typing import Any
 
 import pytest
 
-from kajitori.network.firewall import accept_rules, find_inserted, rule_of, wanted
 from kajitori.network.kernel.dropping_chains import DroppingChain, find_dropping, find_legacy_dropping
 from kajitori.network.layout import ClusterNetwork
+from kajitori.network.podnet.firewall import accept_rules, find_inserted, rule_of, wanted
 
 NETWORK = ClusterNetwork()
 INPUT = DroppingChain("ip", "filter", "INPUT")

@@ -13,7 +13,6 @@ from typing import Any
 
 from kajitori.network.errors import CommandFailed, CommandMissing
 from kajitori.network.family import IPV4, IPFamily, family_of
-from kajitori.network.firewalld import close_firewalld, is_firewalld, open_firewalld
 from kajitori.network.kernel.command import nft, run
 from kajitori.network.kernel.dropping_chains import HOOKS, DroppingChain, dropping_chains, legacy_families
 from kajitori.network.layout import (
@@ -22,6 +21,7 @@ from kajitori.network.layout import (
     VXLAN_PORT,
     ClusterNetwork,
 )
+from kajitori.network.podnet.firewalld import close_firewalld, is_firewalld, open_firewalld
 
 logger = logging.getLogger(__name__)
 

@@ -1,7 +1,7 @@
 from typing import Any
 
 from kajitori.network.layout import ClusterNetwork
-from kajitori.network.pod_routes import PROTOCOL, local_routes, parse_routes, plan_routes, service_routes
+from kajitori.network.podnet.pod_routes import PROTOCOL, local_routes, parse_routes, plan_routes, service_routes
 
 
 def node(name: str, cidr: str, address: str) -> dict[str, Any]:

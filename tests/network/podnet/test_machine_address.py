@@ -11,8 +11,8 @@ from kajitori.api.machines import MACHINE_IP, SERVES_INGRESS
 from kajitori.api.meta import annotations_of, name_of
 from kajitori.client.cache import Cache
 from kajitori.network.layout import ClusterNetwork
-from kajitori.network.machine_address import MachineAddress
-from kajitori.network.ways import Way
+from kajitori.network.podnet.machine_address import MachineAddress
+from kajitori.network.podnet.next_hop import Way
 from kajitori.testing.cluster import ControlPlane
 
 ADDRESSES = {"node-1": "10.89.0.1", "node-2": "10.89.0.2", "joined": "192.0.2.12"}
@@ -30,7 +30,7 @@ class Machine:
         self.default = "10.0.2.15"
         self.ways: dict[str, Way] = {}
         for name in ("outside_address", "observe_ways", "observe_links"):
-            monkeypatch.setattr(f"kajitori.network.machine_address.{name}", getattr(self, f"_{name}"))
+            monkeypatch.setattr(f"kajitori.network.podnet.machine_address.{name}", getattr(self, f"_{name}"))
 
     async def _outside_address(self, family: int) -> str:
         return self.default if family == 4 else "2001:db8::15"

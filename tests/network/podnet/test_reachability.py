@@ -5,7 +5,7 @@ from typing import Any
 
 from kajitori.client.cache import Cache
 from kajitori.network.layout import ClusterNetwork
-from kajitori.network.reachability import EVERY_S, PATIENCE_S, Reachability
+from kajitori.network.podnet.reachability import EVERY_S, PATIENCE_S, Reachability
 from kajitori.testing.cluster import ControlPlane
 
 NETWORK = ClusterNetwork(machine_ip="192.0.2.12")

@@ -6,14 +6,14 @@ from collections.abc import Callable, Collection, Mapping
 
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
-from kajitori.network.host import bridge_addresses, plan_namespace, prepare_host
 from kajitori.network.kernel.command import ip_batch, run
 from kajitori.network.kernel.links import DEFAULT, Link, observe_destinations, observe_links
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.kernel.netns import NETNS_DIRECTORY, is_own
 from kajitori.network.kernel.netns_mounts import tidy_netns_mounts
 from kajitori.network.layout import ClusterNetwork, netns_of, uplink_of
-from kajitori.network.mtu import fit, machine_mtu, pairs_of_nodes
+from kajitori.network.podnet.host import bridge_addresses, plan_namespace, prepare_host
+from kajitori.network.podnet.mtu import fit, machine_mtu, pairs_of_nodes
 from kajitori.network.sync.changes import Changes
 
 logger = logging.getLogger(__name__)

@@ -9,10 +9,10 @@ from collections.abc import Collection, Iterable, Mapping
 from ipaddress import ip_address, ip_network
 from typing import Any
 
-from kajitori.network.host import mac_of, placed
 from kajitori.network.kernel.command import ip_batch, run
 from kajitori.network.kernel.links import Link
 from kajitori.network.layout import VXLAN_DEVICE, VXLAN_PORT
+from kajitori.network.podnet.host import mac_of, placed
 
 VNI = 1
 OVERHEAD_BYTES = {4: 50, 6: 70}

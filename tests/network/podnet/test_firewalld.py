@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.network import firewalld
 from kajitori.network.layout import POD_BRIDGE, ClusterNetwork
+from kajitori.network.podnet import firewalld
 
 NETWORK = ClusterNetwork()
 

@@ -1,6 +1,6 @@
-from kajitori.network.host import find_clash, find_hidden, mac_of, parse_links, plan_bridge, plan_uplink
 from kajitori.network.kernel.sysctl import ConnectionTracking, plan_connection_tracking, plan_sysctls
 from kajitori.network.layout import ClusterNetwork, netns_of
+from kajitori.network.podnet.host import find_clash, find_hidden, mac_of, parse_links, plan_bridge, plan_uplink
 
 NETWORK = ClusterNetwork()
 
