@@ -1,4 +1,4 @@
-"""Writes the table by which the node agent encodes Envoy's resources (`network/ingress/xds/types.json`).
+"""Writes the table by which the node agent encodes Envoy's resources (`network/envoy/xds/types.json`).
 
     uv run --no-project --with xds-protos python checks/envoy_types.py
 

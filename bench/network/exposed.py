@@ -17,15 +17,15 @@ from pathlib import Path
 from bench.lib.cluster import cpu_s, resident_mb
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.kit.clock import SystemClock
-from kajitori.network.ingress.certificates import self_signed
-from kajitori.network.ingress.clusters import assignment
+from kajitori.network.envoy.process.directory import fallback_certificate, prepare
+from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
+from kajitori.network.envoy.resources.certificates import self_signed
+from kajitori.network.envoy.resources.clusters import assignment
+from kajitori.network.envoy.resources.listeners import ListenConfig
+from kajitori.network.envoy.resources.model import Lookup
+from kajitori.network.envoy.xds.feed import Feed
+from kajitori.network.envoy.xds.server import serving
 from kajitori.network.ingress.compiler import Compiler
-from kajitori.network.ingress.config import Lookup
-from kajitori.network.ingress.envoy import Envoy, EnvoyConfig
-from kajitori.network.ingress.folder import fallback_certificate, prepare
-from kajitori.network.ingress.listeners import ListenConfig
-from kajitori.network.ingress.xds.feed import Feed
-from kajitori.network.ingress.xds.server import serving
 
 LISTEN = ListenConfig(("127.0.0.1",))
 ROUNDS = 5

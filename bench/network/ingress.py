@@ -27,8 +27,8 @@ from kajitori.client.cache import Cache
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
+from kajitori.network.envoy.process.envoy import find_envoy
 from kajitori.network.ingress.controller import IngressConfig, IngressController
-from kajitori.network.ingress.envoy import find_envoy
 from kajitori.testing.nursery import Cluster, Nursery
 
 ADDRESS, BEHIND_PORT, NGINX_PORT, BARE_PORT, INGRESS_PORT = "192.0.2.1", 8080, 8081, 8082, 80

@@ -8,17 +8,17 @@ from pathlib import Path
 
 from kajitori.api.meta import ObjectKey
 from kajitori.kit.clock import SystemClock
+from kajitori.network.envoy.control.acceptance import Acceptance
+from kajitori.network.envoy.process.directory import fallback_certificate
+from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
+from kajitori.network.envoy.resources.certificates import self_signed
+from kajitori.network.envoy.resources.listeners import ListenConfig
+from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
+from kajitori.network.envoy.xds.feed import Feed
+from kajitori.network.envoy.xds.server import serving
 from kajitori.network.errors import NetworkError
-from kajitori.network.ingress.certificates import self_signed
 from kajitori.network.ingress.compiler import compile_ingress
-from kajitori.network.ingress.config import EnvoyResources, Lookup
-from kajitori.network.ingress.envoy import Envoy, EnvoyConfig
-from kajitori.network.ingress.folder import fallback_certificate
-from kajitori.network.ingress.judge import Judge
-from kajitori.network.ingress.listeners import ListenConfig
 from kajitori.network.ingress.password_server import Access, PasswordServer, access_in
-from kajitori.network.ingress.xds.feed import Feed
-from kajitori.network.ingress.xds.server import serving
 from verify.differential.echo import LOOPBACK, free_port
 
 _NOTHING = Lookup(lambda _: None, lambda _: (), lambda _: None)
@@ -55,7 +55,7 @@ class LocalEnvoy:
 
     async def _write(self) -> None:
         self._feed.write(self._resources)
-        if await Judge(self._feed, self._directory, self._clock).refused_kinds():
+        if await Acceptance(self._feed, self._directory, self._clock).refused_kinds():
             raise NetworkError(f"Envoy rejects the resources: {dict(self._feed.refused)}")
 
     def _access_of(self, owner: ObjectKey) -> Access | None:

@@ -19,8 +19,8 @@ from urllib.parse import unquote
 
 from kajitori.api.ingresses import NGINX_PREFIX
 from kajitori.api.meta import Object, ObjectKey
+from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.ingress.compiler import compile_ingress
-from kajitori.network.ingress.config import Lookup
 from verify.differential.echo import LOOPBACK, Response, ask, echo_server
 from verify.differential.envoy import local_envoy
 from verify.differential.ingress_cases import BACKENDS, Request, Site, random_request, random_sites

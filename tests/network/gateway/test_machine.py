@@ -3,8 +3,8 @@
 from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey
+from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.gateway.machine import Shared, share_ports
-from kajitori.network.ingress.listeners import ListenConfig
 from tests.support.network.gateways import compiled, gateway, listener, route, world
 from tests.support.network.ingresses import compiled as ingresses
 from tests.support.network.ingresses import ingress, of_rules

@@ -20,12 +20,12 @@ from kajitori.api.resource import Resource
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client
 from kajitori.kit.clock import VirtualClock
+from kajitori.network.envoy.xds.conversation import CERTIFICATES, LISTENERS
 from kajitori.network.gateway.addresses import Pool
 from kajitori.network.gateway.envoy_listeners import LISTENER_PREFIX
 from kajitori.network.gateway.part import GatewayConfig, Gateways
 from kajitori.network.gateway.statuses import Wanted
 from kajitori.network.ingress.controller import IngressConfig, IngressController
-from kajitori.network.ingress.xds.conversation import CERTIFICATES, LISTENERS
 from kajitori.network.sync.single_objects import SingleObjects
 from kajitori.testing.cluster import ControlPlane
 from tests.support.apiserver.included_crds import world

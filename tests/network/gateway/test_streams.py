@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey
-from kajitori.network.ingress.clusters import Upstream, endpoints_of
+from kajitori.network.envoy.resources.clusters import Upstream, endpoints_of
 from tests.support.network.gateways import TO_WEB, compiled, gateway, listener, route, world
 
 PASSING: Object = {"tls": {"mode": "Passthrough"}}

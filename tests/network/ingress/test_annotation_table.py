@@ -5,14 +5,14 @@ from pathlib import Path
 import pytest
 
 from kajitori.api.ingresses import named_by
+from kajitori.network.envoy.resources.listeners import ListenConfig
+from kajitori.network.envoy.resources.model import Lookup
+from kajitori.network.envoy.resources.settings import Settings
 from kajitori.network.ingress import annotation_table as table
 from kajitori.network.ingress.annotation_reader import Reader
 from kajitori.network.ingress.annotation_table import BY_NAME, ENTRIES, Treatment
 from kajitori.network.ingress.annotations import PREFIX, read_settings
 from kajitori.network.ingress.compiler import Compiler
-from kajitori.network.ingress.config import Lookup
-from kajitori.network.ingress.listeners import ListenConfig
-from kajitori.network.ingress.settings import Settings
 from tests.support.network.ingresses import WEB, WEB_SLICE, compiled, ingress, routes_of
 
 DOCUMENTED = """

@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 
 from kajitori.api.meta import Object, ObjectKey
+from kajitori.network.envoy.resources.listeners import ListenConfig
+from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.ingress import compiler
 from kajitori.network.ingress.compiler import Compiler, compile_ingress
-from kajitori.network.ingress.config import Lookup
-from kajitori.network.ingress.listeners import ListenConfig
 from tests.support.network.ingresses import WEB, WEB_SLICE, RandomWorld, ingress
 
 

@@ -9,10 +9,10 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from kajitori.api.networking import INGRESS
 from kajitori.client.interface import PatchType
-from kajitori.network.ingress.access_log import SIZE_MAX
+from kajitori.network.envoy.process.log_rotation import SIZE_MAX
+from kajitori.network.envoy.resources.model import EnvoyResources
+from kajitori.network.envoy.xds.conversation import CLUSTERS, LISTENERS
 from kajitori.network.ingress.compiler import Compiler
-from kajitori.network.ingress.config import EnvoyResources
-from kajitori.network.ingress.xds.conversation import CLUSTERS, LISTENERS
 from tests.support.network.ingress_controller import Bench, during
 from tests.support.network.ingresses import key_pair, tls_secret
 from tests.support.network.still_envoy import StillEnvoy
@@ -137,7 +137,7 @@ def test_a_full_disk_keeps_nothing_from_envoy(tmp_path: Path, monkeypatch: pytes
 
         await bench.stop()
         (tmp_path / "fallback.json").unlink()
-        monkeypatch.setattr("kajitori.network.ingress.folder.replace_file", full)
+        monkeypatch.setattr("kajitori.network.envoy.process.directory.replace_file", full)
         bench.start()
         await bench.add("shop")
         await bench.plane.virtual.advance(5)

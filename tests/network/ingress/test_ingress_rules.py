@@ -4,10 +4,10 @@ import pytest
 
 from kajitori.api.ingresses import class_names
 from kajitori.api.meta import ObjectKey
-from kajitori.network.ingress.clusters import Backend
+from kajitori.network.envoy.resources.clusters import Backend
+from kajitori.network.envoy.resources.rules import Routing, Rule
 from kajitori.network.ingress.ingress_rules import by_age, is_ours, read_ingress
 from kajitori.network.ingress.ingress_rules import route as put_together
-from kajitori.network.ingress.rules import Routing, Rule
 
 WEB, API = Backend("shop", "web", "80"), Backend("shop", "api", "http")
 

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from kajitori.api.meta import ObjectKey
+from kajitori.network.envoy.resources.settings import BasicAuth
 from kajitori.network.ingress.password_server import Access, PasswordServer
 from kajitori.network.ingress.passwords import is_password, read_users
-from kajitori.network.ingress.settings import BasicAuth
 
 APR1 = "$apr1$abcdefgh$bw9gEObk10asetVLiysIZ0"
 

@@ -5,12 +5,12 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.network.ingress.certificates import certificate_resource, self_signed
+from kajitori.network.envoy.process.envoy import find_envoy
+from kajitori.network.envoy.process.validation import refusal, static_bootstrap
+from kajitori.network.envoy.resources.certificates import certificate_resource, self_signed
+from kajitori.network.envoy.resources.listeners import FALLBACK_CERTIFICATE, ListenConfig
+from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.ingress.compiler import compile_ingress
-from kajitori.network.ingress.config import Lookup
-from kajitori.network.ingress.envoy import find_envoy
-from kajitori.network.ingress.listeners import FALLBACK_CERTIFICATE, ListenConfig
-from kajitori.network.ingress.trial import refusal, static_bootstrap
 from tests.support.network.ingresses import RandomWorld
 
 

@@ -8,9 +8,9 @@ import pytest
 
 from kajitori.api.meta import Object
 from kajitori.kit.clock import VirtualClock
+from kajitori.network.envoy.resources.listeners import ListenConfig
+from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
 from kajitori.network.ingress.compiler import compile_ingress
-from kajitori.network.ingress.config import EnvoyResources, Lookup
-from kajitori.network.ingress.listeners import ListenConfig
 from kajitori.network.ingress.resolver import REFRESH_S, Resolver, system_lookup
 from tests.support.network.ingresses import ingress
 

@@ -198,7 +198,7 @@ def test_satisfy(served: Served, satisfy: str, expected: list[int]) -> None:
 
 def test_a_script_that_fails_does_not_open_the_route(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        "kajitori.network.ingress.scripts._text", lambda _: "function envoy_on_request() error('a defect') end"
+        "kajitori.network.envoy.resources.scripts._text", lambda _: "function envoy_on_request() error('a defect') end"
     )
     served.serve(site("/a", auth_url=CHECK), site(name="open"))
     assert [served.ask(path, {"cookie": "user=anna"}).status for path in ("/a", "//a")] == [403, 400]

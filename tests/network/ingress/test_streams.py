@@ -9,8 +9,8 @@ import pytest
 from kajitori.api.core import CONFIG_MAP, EVENT
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.client.interface import PatchType
+from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.network.family import family_of
-from kajitori.network.ingress.clusters import Backend
 from kajitori.network.ingress.stream_ports import reason_against
 from kajitori.network.ingress.streams import PORTS_MAX, Stream, Streams, compile_streams, read_stream
 from tests.support.network.ingress_controller import Bench, during

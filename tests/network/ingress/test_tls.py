@@ -3,8 +3,8 @@
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from kajitori.api.meta import Object
-from kajitori.network.ingress.certificates import certificate_name
-from kajitori.network.ingress.config import EnvoyResources
+from kajitori.network.envoy.resources.certificates import certificate_name
+from kajitori.network.envoy.resources.model import EnvoyResources
 from tests.support.network.ingresses import compiled, ingress, key_pair, tls_secret
 
 KEY = ec.generate_private_key(ec.SECP256R1())

@@ -10,11 +10,11 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.network.envoy.xds.encoding import encode_any
 from kajitori.network.gateway.addresses import Pool, give
 from kajitori.network.gateway.compiler import Compiled, compile_gateways
 from kajitori.network.gateway.model import World
 from kajitori.network.gateway.statuses import Places, statuses
-from kajitori.network.ingress.xds.encoding import encode_any
 from tests.support.network.ingresses import WEB, WEB_SLICE, key_pair, tls_secret
 
 POOL = Pool(IPv4Network("10.89.0.0/24"))

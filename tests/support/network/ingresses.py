@@ -12,11 +12,11 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed448, rsa
 
 from kajitori.api.meta import Object, ObjectKey
+from kajitori.network.envoy.resources.listeners import ListenConfig
+from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
+from kajitori.network.envoy.xds.encoding import encode_any
 from kajitori.network.ingress.annotations import PREFIX
 from kajitori.network.ingress.compiler import compile_ingress
-from kajitori.network.ingress.config import EnvoyResources, Lookup
-from kajitori.network.ingress.listeners import ListenConfig
-from kajitori.network.ingress.xds.encoding import encode_any
 
 
 def key_pair(key: Any, *names: str, passphrase: bytes | None = None) -> tuple[bytes, bytes]:

@@ -5,8 +5,8 @@ import ssl
 from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.ingress.compiler import compile_ingress
-from kajitori.network.ingress.config import Lookup
 from tests.support.network.ingresses import ingress
 from verify.differential.echo import LOOPBACK, Response, ask
 from verify.differential.envoy import LocalEnvoy

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from kajitori.api.meta import Object
-from kajitori.network.ingress.xds.conversation import (
+from kajitori.network.envoy.xds.conversation import (
     CERTIFICATES,
     CLUSTERS,
     ENDPOINTS,
@@ -147,4 +147,4 @@ def put_in_place(monkeypatch: pytest.MonkeyPatch, kind: type[StillEnvoy] = Still
 
     monkeypatch.setattr("kajitori.network.ingress.controller.serving", serving)
     monkeypatch.setattr("kajitori.network.ingress.controller.Envoy", kind)
-    monkeypatch.setattr("kajitori.network.ingress.judge.refusal", judge)
+    monkeypatch.setattr("kajitori.network.envoy.control.acceptance.refusal", judge)

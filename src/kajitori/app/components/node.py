@@ -45,11 +45,11 @@ from kajitori.network.dns.server import DnsServer, DnsServerConfig
 from kajitori.network.dns.service import METRICS_PORT, Announcer
 from kajitori.network.dns.upstream import HostResolvers
 from kajitori.network.dns.zone import ZoneConfig
+from kajitori.network.envoy.process.metrics_port import ENVOY_METRICS_PORT, EnvoyFigures
 from kajitori.network.errors import NetworkError
 from kajitori.network.family import FAMILIES
 from kajitori.network.gateway.part import Gateways
 from kajitori.network.ingress.controller import IngressController
-from kajitori.network.ingress.metrics_port import ENVOY_METRICS_PORT, EnvoyFigures
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.kernel.netns import enter_netns, take_hostname
 from kajitori.network.layout import ClusterNetwork, netns_of

@@ -16,12 +16,12 @@ from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.pods.log_places import SYSTEM_LOGS
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.network.dns.service import METRICS_PORT as DNS_METRICS_PORT
+from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
+from kajitori.network.envoy.process.metrics_port import ENVOY_METRICS_PORT
+from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.gateway.addresses import Pool
 from kajitori.network.gateway.part import GatewayConfig
 from kajitori.network.ingress.controller import IngressConfig
-from kajitori.network.ingress.envoy import Envoy, EnvoyConfig
-from kajitori.network.ingress.listeners import ListenConfig
-from kajitori.network.ingress.metrics_port import ENVOY_METRICS_PORT
 from kajitori.network.kernel.sysctl_record import RECORD
 from kajitori.network.podnet.cni import PodNetworkConfig
 

@@ -10,11 +10,11 @@ from typing import Any
 
 from kajitori.api.go_durations import duration_ns
 from kajitori.api.meta import Object
+from kajitori.network.envoy.resources.clusters import SAFE_RETRIES, Upstream
+from kajitori.network.envoy.resources.filters import CORS, CORS_POLICY_TYPE
+from kajitori.network.envoy.resources.paths import REWRITES
+from kajitori.network.envoy.resources.scripts import ENABLED, LOCATION, PATHS
 from kajitori.network.gateway.model import Condition
-from kajitori.network.ingress.clusters import SAFE_RETRIES, Upstream
-from kajitori.network.ingress.filters import CORS, CORS_POLICY_TYPE
-from kajitori.network.ingress.paths import REWRITES
-from kajitori.network.ingress.scripts import ENABLED, LOCATION, PATHS
 
 Resource = dict[str, Any]
 Find = Callable[[Object], Upstream | Condition]

@@ -6,12 +6,12 @@ from dataclasses import replace
 from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey
+from kajitori.network.envoy.resources.certificates import Certificate
+from kajitori.network.envoy.resources.clusters import Backend, Upstream, cluster, find_upstream
+from kajitori.network.envoy.resources.settings import Settings
 from kajitori.network.gateway.grants import Grants
 from kajitori.network.gateway.model import TCP, UDP, Condition, World
 from kajitori.network.gateway.policies import Policies
-from kajitori.network.ingress.certificates import Certificate
-from kajitori.network.ingress.clusters import Backend, Upstream, cluster, find_upstream
-from kajitori.network.ingress.settings import Settings
 
 Resource = dict[str, Any]
 

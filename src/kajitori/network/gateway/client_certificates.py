@@ -2,10 +2,10 @@
 
 from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.network.envoy.resources.certificates import Certificate, read_certificate
 from kajitori.network.gateway.grants import Grants
 from kajitori.network.gateway.model import RESOLVED, Condition, Listener, World
 from kajitori.network.gateway.policies import read_authorities
-from kajitori.network.ingress.certificates import Certificate, read_certificate
 
 _GATEWAY = kinds.GATEWAY.kind
 

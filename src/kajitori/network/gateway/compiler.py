@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.network.envoy.resources.clusters import Upstream, endpoints_of
 from kajitori.network.gateway.addresses import Given
 from kajitori.network.gateway.attachments import parents_of
 from kajitori.network.gateway.backends import Backends
@@ -17,7 +18,6 @@ from kajitori.network.gateway.listeners import read_entrances
 from kajitori.network.gateway.model import Conditions, Entrance, Lookups, Named, World, age
 from kajitori.network.gateway.route_compiler import Outcome, compile_route
 from kajitori.network.gateway.virtual_hosts import Site
-from kajitori.network.ingress.clusters import Upstream, endpoints_of
 
 Resource = dict[str, Any]
 

@@ -4,13 +4,8 @@ import hashlib
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from kajitori.network.gateway.actions import NOWHERE
-from kajitori.network.gateway.hosts import specificity
-from kajitori.network.gateway.model import HTTP, HTTPS, TCP, TLS, UDP, Entrance, Listener
-from kajitori.network.gateway.route_compiler import Share
-from kajitori.network.gateway.virtual_hosts import Site, owner_of, route_configuration
-from kajitori.network.ingress.listeners import MORE_PREFIX as STAT_PREFIX
-from kajitori.network.ingress.listeners import (
+from kajitori.network.envoy.resources.listeners import MORE_PREFIX as STAT_PREFIX
+from kajitori.network.envoy.resources.listeners import (
     extension,
     http_manager,
     listener,
@@ -18,6 +13,11 @@ from kajitori.network.ingress.listeners import (
     tls_socket,
     udp_proxy,
 )
+from kajitori.network.gateway.actions import NOWHERE
+from kajitori.network.gateway.hosts import specificity
+from kajitori.network.gateway.model import HTTP, HTTPS, TCP, TLS, UDP, Entrance, Listener
+from kajitori.network.gateway.route_compiler import Share
+from kajitori.network.gateway.virtual_hosts import Site, owner_of, route_configuration
 
 Resource = dict[str, Any]
 

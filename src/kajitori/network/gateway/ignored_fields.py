@@ -10,9 +10,9 @@ from typing import Any
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.definitions import SHAPES
 from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.network.envoy.resources.notices import Notice
 from kajitori.network.gateway.compiler import Compiled
 from kajitori.network.gateway.model import World
-from kajitori.network.ingress.notices import Notice
 
 FIELD_IGNORED = "FieldIgnored"
 WITHOUT_EFFECT = {

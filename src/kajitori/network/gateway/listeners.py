@@ -9,10 +9,10 @@ from kajitori.api.errors import BadRequest
 from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey, key_of, labels_of
 from kajitori.api.selectors import from_label_selector
+from kajitori.network.envoy.resources.certificates import read_certificate
 from kajitori.network.gateway.client_certificates import read_own, read_validation
 from kajitori.network.gateway.grants import Grants
 from kajitori.network.gateway.model import KINDS_OF, RESOLVED, UDP, Condition, Entrance, Listener, World, age
-from kajitori.network.ingress.certificates import read_certificate
 
 _GATEWAY, _SET = kinds.GATEWAY.kind, kinds.LISTENER_SET.kind
 _PORT_TAKEN = "ProtocolConflict"

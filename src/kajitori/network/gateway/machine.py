@@ -10,13 +10,13 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from kajitori.api.meta import ObjectKey
+from kajitori.network.envoy.resources.listeners import ListenConfig
+from kajitori.network.envoy.resources.model import EnvoyResources
+from kajitori.network.envoy.resources.routes import NOT_FOUND
 from kajitori.network.gateway.compiler import Compiled
 from kajitori.network.gateway.envoy_listeners import safe_name
 from kajitori.network.gateway.model import HTTP, TLS
 from kajitori.network.gateway.virtual_hosts import MISDIRECTED
-from kajitori.network.ingress.config import EnvoyResources
-from kajitori.network.ingress.envoy_routes import NOT_FOUND
-from kajitori.network.ingress.listeners import ListenConfig
 
 Resource = dict[str, Any]
 

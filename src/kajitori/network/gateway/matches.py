@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from kajitori.api.meta import Object
-from kajitori.network.ingress.patterns import fault_in
+from kajitori.network.envoy.resources.patterns import fault_in
 
 Resource = dict[str, Any]
 Rank = tuple[int, ...]

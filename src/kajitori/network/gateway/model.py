@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey
-from kajitori.network.ingress.certificates import Certificate
+from kajitori.network.envoy.resources.certificates import Certificate
 
 Condition = tuple[str, str, str]
 """Status, reason and message."""

@@ -18,6 +18,12 @@ from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
+from kajitori.network.envoy.control.acceptance import Acceptance
+from kajitori.network.envoy.control.events import NoticeEvents
+from kajitori.network.envoy.control.peers import OtherPlaces
+from kajitori.network.envoy.control.secrets import Secrets
+from kajitori.network.envoy.resources.listeners import ListenConfig
+from kajitori.network.envoy.resources.model import EnvoyResources
 from kajitori.network.gateway.addresses import Given, Pool, give, given_elsewhere
 from kajitori.network.gateway.compiler import Compiled, Compiler, compile_gateways
 from kajitori.network.gateway.envoy_listeners import LISTENER_PREFIX
@@ -27,12 +33,6 @@ from kajitori.network.gateway.listeners import our_gateways
 from kajitori.network.gateway.machine import share_ports
 from kajitori.network.gateway.model import Named, World, age
 from kajitori.network.gateway.statuses import Places, Wanted, statuses
-from kajitori.network.ingress.config import EnvoyResources
-from kajitori.network.ingress.judge import Judge
-from kajitori.network.ingress.listeners import ListenConfig
-from kajitori.network.ingress.places import OtherPlaces
-from kajitori.network.ingress.secrets import Secrets
-from kajitori.network.ingress.teller import Teller
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.sync.bisect import find_refused
 from kajitori.network.sync.changes import Changes
@@ -84,7 +84,7 @@ class Gateways:
         self._tellings = Changes(clock, config.interval_s)
         self._writes = Writes[Named](clock, self._tellings)
         owners = {resource.kind: (resource, informer.get) for resource, informer in self._informers.items()}
-        self._teller = Teller(owners, EventRecorder(client, clock, "kajitori-gateway", config.node_name), clock)
+        self._notice_events = NoticeEvents(owners, EventRecorder(client, clock, "kajitori-gateway", config.node_name), clock)
         self._ignored = IgnoredFields()
         self._compiler = Compiler()
         self._compiled: Compiled | None = None
@@ -206,7 +206,7 @@ class Gateways:
         self._tellings.mark()
         return found
 
-    async def find_refused(self, judge: Judge) -> bool:
+    async def find_refused(self, acceptance: Acceptance) -> bool:
         """Leave out the routes that Envoy refuses, until they change. Returns whether there are any."""
         if self._world is None:
             return False
@@ -219,7 +219,7 @@ class Gateways:
             for name in names:
                 routes.setdefault(name[0], []).append(by_name[name])
             compiled = compile_gateways(replace(world, routes=routes), self._given)
-            return await judge.refusal(_merged(_NOTHING, compiled))
+            return await acceptance.refusal(_merged(_NOTHING, compiled))
 
         blamed = await find_refused(list(by_name), ask)
         for name, reason in blamed.items():
@@ -261,7 +261,7 @@ class Gateways:
         for link in self._links:
             await link.keep(wanted)
         machines = (*(link.machine for link in self._links if link.machine), *await self._others.find())
-        if (again_s := self._teller.tell(self._ignored.notices(world, compiled))) is not None:
+        if (again_s := self._notice_events.report(self._ignored.notices(world, compiled))) is not None:
             self._tellings.mark_in(again_s)
         now = timestamp(self._clock.now())
         changed = statuses(world, compiled, Places(given, machines, whole), now)

@@ -7,9 +7,9 @@ from functools import cached_property
 from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.network.envoy.resources.certificates import read_ca_bundle
+from kajitori.network.envoy.resources.clusters import tls_context
 from kajitori.network.gateway.model import RESOLVED, Condition, Conditions, World, age
-from kajitori.network.ingress.certificates import read_ca_bundle
-from kajitori.network.ingress.clusters import tls_context
 
 Resource = dict[str, Any]
 

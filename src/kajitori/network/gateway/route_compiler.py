@@ -7,14 +7,14 @@ from typing import Any
 
 from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey, key_of, namespace_of
+from kajitori.network.envoy.resources.certificates import Certificate
+from kajitori.network.envoy.resources.clusters import Upstream
 from kajitori.network.gateway.actions import NOWHERE, Action, Place, action_of
 from kajitori.network.gateway.attachments import Parent
 from kajitori.network.gateway.backends import Backends
 from kajitori.network.gateway.matches import grpc_match, http_match
 from kajitori.network.gateway.model import HTTPS, RESOLVED, Condition, Conditions, Listener, age
 from kajitori.network.gateway.virtual_hosts import Order
-from kajitori.network.ingress.certificates import Certificate
-from kajitori.network.ingress.clusters import Upstream
 
 logger = logging.getLogger(__name__)
 

@@ -10,13 +10,13 @@ from dataclasses import dataclass, field
 from itertools import product
 from typing import Any
 
+from kajitori.network.envoy.resources import routes as envoy_routes
+from kajitori.network.envoy.resources.filters import UNDERSCORES
+from kajitori.network.envoy.resources.paths import normalizing_routes
+from kajitori.network.envoy.resources.scripts import DISABLED, SCRIPTS, sources
 from kajitori.network.gateway.hosts import covers, specificity
 from kajitori.network.gateway.matches import Rank
 from kajitori.network.gateway.model import Listener
-from kajitori.network.ingress import envoy_routes
-from kajitori.network.ingress.filters import UNDERSCORES
-from kajitori.network.ingress.paths import normalizing_routes
-from kajitori.network.ingress.scripts import DISABLED, SCRIPTS, sources
 
 Resource = dict[str, Any]
 Order = tuple[Rank, tuple[str, str, str], int, int]

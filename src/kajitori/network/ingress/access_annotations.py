@@ -4,11 +4,18 @@ from dataclasses import replace
 from urllib.parse import parse_qs
 
 from kajitori.api.ingresses import NGINX_PREFIX as PREFIX
+from kajitori.network.envoy.resources.settings import (
+    BackendTls,
+    BasicAuth,
+    ClientAuth,
+    ExternalAuth,
+    RateLimit,
+    Settings,
+)
+from kajitori.network.envoy.resources.variables import filled
 from kajitori.network.ingress import annotation_values as values
 from kajitori.network.ingress.annotation_reader import Reader
-from kajitori.network.ingress.settings import BackendTls, BasicAuth, ClientAuth, ExternalAuth, RateLimit, Settings
 from kajitori.network.ingress.snippets import auth_snippet
-from kajitori.network.ingress.variables import filled
 
 _EVERYBODY = {"0.0.0.0/0", "::/0"}
 _DEPTH_MAX = 99

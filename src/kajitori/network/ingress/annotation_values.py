@@ -5,8 +5,8 @@ from collections.abc import Callable
 from ipaddress import ip_network
 from urllib.parse import urlsplit
 
-from kajitori.network.ingress.patterns import fault_in
-from kajitori.network.ingress.variables import filled, is_constant, template
+from kajitori.network.envoy.resources.patterns import fault_in
+from kajitori.network.envoy.resources.variables import filled, is_constant, template
 
 _BYTES_MAX = 1 << 62
 _UNITS = {"b": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30}

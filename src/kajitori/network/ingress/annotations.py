@@ -9,12 +9,12 @@ from dataclasses import replace
 from difflib import get_close_matches
 
 from kajitori.api.ingresses import NGINX_PREFIX
+from kajitori.network.envoy.resources.settings import Canary, Cors, Settings, Stickiness, cookie_attributes
 from kajitori.network.ingress import annotation_values as values
 from kajitori.network.ingress.access_annotations import with_access
 from kajitori.network.ingress.annotation_reader import Reader
 from kajitori.network.ingress.annotation_table import BY_NAME, Treatment
 from kajitori.network.ingress.foreign import is_for_a_controller, may_restrict_access, sort_foreign
-from kajitori.network.ingress.settings import Canary, Cors, Settings, Stickiness, cookie_attributes
 from kajitori.network.ingress.snippets import Snippet, snippet
 from kajitori.network.ingress.traefik import OF_INGRESS, with_router
 

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Iterator
 from kajitori.api.ingresses import class_names
 from kajitori.api.meta import Object, key_of
 from kajitori.api.networking import INGRESS_CLASS
-from kajitori.network.ingress.notices import NO_CLASS, PARAMETERS, Notice
+from kajitori.network.envoy.resources.notices import NO_CLASS, PARAMETERS, Notice
 
 
 def class_notices(ingresses: Iterable[Object], classes: Collection[Object]) -> Iterator[Notice]:

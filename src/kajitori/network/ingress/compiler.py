@@ -13,15 +13,19 @@ from kajitori.api.core import SECRET
 from kajitori.api.ingresses import class_of
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.networking import DEFAULT_CERTIFICATE
-from kajitori.network.ingress import traefik
-from kajitori.network.ingress.certificates import Certificate, read_certificate
-from kajitori.network.ingress.clusters import ServiceAt, Upstream, assignment, cluster, find_upstream, why_unreachable
-from kajitori.network.ingress.config import EnvoyResources, Lookup
-from kajitori.network.ingress.envoy_routes import Routes
-from kajitori.network.ingress.filters import AUTH_CLUSTER, auth_cluster
-from kajitori.network.ingress.ingress_rules import by_age, read_ingress, read_unserved, route
-from kajitori.network.ingress.listeners import FALLBACK_CERTIFICATE, ListenConfig, listeners
-from kajitori.network.ingress.notices import (
+from kajitori.network.envoy.resources.certificates import Certificate, read_certificate
+from kajitori.network.envoy.resources.clusters import (
+    ServiceAt,
+    Upstream,
+    assignment,
+    cluster,
+    find_upstream,
+    why_unreachable,
+)
+from kajitori.network.envoy.resources.filters import AUTH_CLUSTER, auth_cluster
+from kajitori.network.envoy.resources.listeners import FALLBACK_CERTIFICATE, ListenConfig, listeners
+from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
+from kajitori.network.envoy.resources.notices import (
     ANNOTATION,
     BAD_CERTIFICATE,
     CLOSED,
@@ -30,11 +34,14 @@ from kajitori.network.ingress.notices import (
     Notice,
     closed_notice,
 )
+from kajitori.network.envoy.resources.routes import Routes
+from kajitori.network.envoy.resources.rules import Reading, Routing, Rule
+from kajitori.network.envoy.resources.settings import BasicAuth
+from kajitori.network.ingress import traefik
+from kajitori.network.ingress.ingress_rules import by_age, read_ingress, read_unserved, route
 from kajitori.network.ingress.passing import passed_hosts
 from kajitori.network.ingress.passwords import read_users
 from kajitori.network.ingress.references import References
-from kajitori.network.ingress.rules import Reading, Routing, Rule
-from kajitori.network.ingress.settings import BasicAuth
 from kajitori.network.ingress.tls import choose_certificates, with_client_auth
 
 logger = logging.getLogger(__name__)

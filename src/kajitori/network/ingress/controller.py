@@ -17,32 +17,32 @@ from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
+from kajitori.network.envoy.control.acceptance import Acceptance, short
+from kajitori.network.envoy.control.events import NoticeEvents
+from kajitori.network.envoy.control.secrets import Secrets
+from kajitori.network.envoy.control.source import Source
+from kajitori.network.envoy.process.directory import fallback_certificate, prepare, remove_old_files
+from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
+from kajitori.network.envoy.process.log_rotation import keep_log_small
+from kajitori.network.envoy.process.restarts import keep_alive
+from kajitori.network.envoy.resources.certificates import Certificate, self_signed
+from kajitori.network.envoy.resources.clusters import endpoints_of
+from kajitori.network.envoy.resources.listeners import ListenConfig
+from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
+from kajitori.network.envoy.resources.notices import REFUSED, Notice
+from kajitori.network.envoy.xds.conversation import LISTENERS
+from kajitori.network.envoy.xds.feed import Feed
+from kajitori.network.envoy.xds.server import serving
 from kajitori.network.errors import NetworkError
-from kajitori.network.ingress.access_log import keep_log_small
-from kajitori.network.ingress.certificates import Certificate, self_signed
 from kajitori.network.ingress.classes import class_notices
-from kajitori.network.ingress.clusters import endpoints_of
 from kajitori.network.ingress.compiler import Compiler
-from kajitori.network.ingress.config import EnvoyResources, Lookup
-from kajitori.network.ingress.envoy import Envoy, EnvoyConfig
-from kajitori.network.ingress.folder import fallback_certificate, prepare, remove_old_files
-from kajitori.network.ingress.ingress_rules import our_ingresses
-from kajitori.network.ingress.judge import Judge, short
-from kajitori.network.ingress.listeners import ListenConfig
-from kajitori.network.ingress.notices import REFUSED, Notice
+from kajitori.network.ingress.ingress_rules import by_age, our_ingresses
 from kajitori.network.ingress.password_server import Access, PasswordServer, access_in
 from kajitori.network.ingress.resolver import Resolver
-from kajitori.network.ingress.secrets import Secrets
-from kajitori.network.ingress.source import Source
 from kajitori.network.ingress.status_keeper import StatusKeeper
 from kajitori.network.ingress.stream_ports import LOOK_AGAIN_S, StreamPorts
 from kajitori.network.ingress.streams import Streams
-from kajitori.network.ingress.teller import Teller
-from kajitori.network.ingress.upkeep import keep_alive
-from kajitori.network.ingress.wishes import Wishes
-from kajitori.network.ingress.xds.conversation import LISTENERS
-from kajitori.network.ingress.xds.feed import Feed
-from kajitori.network.ingress.xds.server import serving
+from kajitori.network.ingress.wishes import SpecHashes
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.sync.changes import Changes
 from kajitori.network.sync.rejections import Refusals
@@ -108,7 +108,7 @@ class IngressController:
         self._feed = Feed(clock)
         self._compiler = Compiler()
         self.envoy = Envoy(EnvoyConfig(config.directory, config.listen, node_name=config.node_name), clock)
-        self._judge = Judge(self._feed, config.directory, clock)
+        self._acceptance = Acceptance(self._feed, config.directory, clock)
         self._passwords = PasswordServer(config.directory, self._access_of)
         self._status: StatusKeeper | None = None
         if own := config.status_addresses:
@@ -122,7 +122,7 @@ class IngressController:
             SECRET.kind: (SECRET, self._secrets.get),
         }
         events = EventRecorder(client, clock, "kajitori-ingress", config.node_name)
-        self._teller = Teller(owners, events, clock)
+        self._notice_events = NoticeEvents(owners, events, clock)
         self._resources: EnvoyResources | None = None
         self._moved: set[ObjectKey] = set()
         """Services whose endpoints have changed."""
@@ -229,7 +229,7 @@ class IngressController:
         assert self._resources is not None
         self._rested_at_s = now_s + (1 + _REST) * (self._clock.monotonic() - now_s)
         about_classes = class_notices(self._ingresses.list(), list(self._classes.list()))
-        ask_again_s = self._teller.tell([*self._resources.notices, *self._refused(), *about_classes])
+        ask_again_s = self._notice_events.report([*self._resources.notices, *self._refused(), *about_classes])
         if ask_again_s is not None:
             self._look_again_in(ask_again_s)
         self.ready.set()
@@ -248,7 +248,7 @@ class IngressController:
         """Compile everything anew, and let Envoy have what has changed."""
         self._whole = True
         ours = self._ours()
-        left_out = self._refusals.left_out(Wishes(ours))
+        left_out = self._refusals.left_out(SpecHashes(ours))
         kept = [ingress for ingress in ours if key_of(ingress) not in left_out]
         rejected = [ingress for ingress in ours if key_of(ingress) in left_out]
         streams = self._compile_streams()
@@ -270,19 +270,19 @@ class IngressController:
             return
         ours = self._ours()
         now_s = self._clock.monotonic()
-        wishes = Wishes(ours)
+        wishes = SpecHashes(ours)
         left_out = self._refusals.left_out(wishes)
-        kinds = await self._judge.refused_kinds()
+        kinds = await self._acceptance.refused_kinds()
         if kinds == [LISTENERS] and self._streams.missed(await self.envoy.admin.listeners()):
             self._feed.repeat()
             self._note()
             return
         if kinds:
             kept = [ingress for ingress in ours if key_of(ingress) not in left_out]
-            refused = await self._judge.find_refused(kept, self._compile)
+            refused = await self._acceptance.find_refused(by_age(kept), self._compile)
             for key, reason in refused.items():
                 self._refusals.blame(key, wishes[key], reason, now_s)
-            found = bool(refused) or (self._gateways is not None and await self._gateways.find_refused(self._judge))
+            found = bool(refused) or (self._gateways is not None and await self._gateways.find_refused(self._acceptance))
             self._feed.repeat()
             self._note()
             if not found:
@@ -290,7 +290,7 @@ class IngressController:
                 raise NetworkError(f"Envoy refuses resources, though no Ingress is at fault: {said}")
         for key in self._refusals.due(now_s):
             again = [ingress for ingress in ours if key_of(ingress) not in left_out - {key}]
-            reason = await self._judge.refusal(self._compile(again))
+            reason = await self._acceptance.refusal(self._compile(again))
             if reason:
                 self._refusals.blame(key, wishes[key], reason, now_s)
             else:

@@ -8,10 +8,10 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from kajitori.network.ingress.notices import Notice, closed_notice
-from kajitori.network.ingress.patterns import reason_against
-from kajitori.network.ingress.rules import ACME, Rule
-from kajitori.network.ingress.settings import ClientAuth, Settings
+from kajitori.network.envoy.resources.notices import Notice, closed_notice
+from kajitori.network.envoy.resources.patterns import reason_against
+from kajitori.network.envoy.resources.rules import ACME, Rule
+from kajitori.network.envoy.resources.settings import ClientAuth, Settings
 
 _STRICTNESS = ("optional_no_ca", "optional", "on")
 

@@ -10,16 +10,16 @@ from typing import Any
 
 from kajitori.api.ingresses import NGINX_PREFIX, class_names, class_of
 from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of
+from kajitori.network.envoy.resources.certificates import covers
+from kajitori.network.envoy.resources.clusters import Backend
+from kajitori.network.envoy.resources.notices import ANNOTATION, BAD_PATH, Notice, closed_notice
+from kajitori.network.envoy.resources.paths import canonical
+from kajitori.network.envoy.resources.patterns import literal_start, reason_against
+from kajitori.network.envoy.resources.rules import ACME, Reading, Routing, Rule, TlsEntry
+from kajitori.network.envoy.resources.settings import Settings
 from kajitori.network.ingress.annotations import read_settings
-from kajitori.network.ingress.certificates import covers
-from kajitori.network.ingress.clusters import Backend
 from kajitori.network.ingress.foreign import may_restrict_access
 from kajitori.network.ingress.host_settings import with_aliases, with_host_settings
-from kajitori.network.ingress.notices import ANNOTATION, BAD_PATH, Notice, closed_notice
-from kajitori.network.ingress.paths import canonical
-from kajitori.network.ingress.patterns import literal_start, reason_against
-from kajitori.network.ingress.rules import ACME, Reading, Routing, Rule, TlsEntry
-from kajitori.network.ingress.settings import Settings
 
 
 def is_ours(ingress: Object, classes: frozenset[str]) -> bool:

@@ -5,20 +5,12 @@ only the server's name, so the backend of the shortest path gets all of them.
 """
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
+from kajitori.network.envoy.resources.clusters import Upstream
+from kajitori.network.envoy.resources.notices import ANNOTATION, Notice
+from kajitori.network.envoy.resources.rules import PassedHost, Reading, Rule
 from kajitori.network.ingress.annotations import PREFIX
-from kajitori.network.ingress.clusters import Upstream
-from kajitori.network.ingress.notices import ANNOTATION, Notice
-from kajitori.network.ingress.rules import Reading, Rule
-from kajitori.network.ingress.settings import Settings
-
-
-@dataclass(frozen=True, slots=True)
-class PassedHost:
-    host: str
-    upstream: Upstream
-    settings: Settings
 
 
 def passed_hosts(

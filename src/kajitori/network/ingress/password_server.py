@@ -16,9 +16,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.meta import Object, ObjectKey
-from kajitori.network.ingress.filters import AUTH_SOCKET
+from kajitori.network.envoy.resources.filters import AUTH_SOCKET
+from kajitori.network.envoy.resources.settings import BasicAuth
 from kajitori.network.ingress.passwords import is_password, read_users
-from kajitori.network.ingress.settings import BasicAuth
 
 logger = logging.getLogger(__name__)
 

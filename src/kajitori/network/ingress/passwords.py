@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from functools import lru_cache
 
 from kajitori.api.meta import Object
-from kajitori.network.ingress.settings import BasicAuth
+from kajitori.network.envoy.resources.settings import BasicAuth
 
 _APR1_ALPHABET = "./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 _CHEAP = re.compile(

@@ -8,9 +8,8 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from kajitori.api.meta import Object, ObjectKey
-from kajitori.network.ingress import annotation_values as values
-from kajitori.network.ingress.certificates import read_ca_bundle, read_crl, read_pair
-from kajitori.network.ingress.clusters import (
+from kajitori.network.envoy.resources.certificates import read_ca_bundle, read_crl, read_pair
+from kajitori.network.envoy.resources.clusters import (
     Backend,
     Upstream,
     address_in,
@@ -19,10 +18,11 @@ from kajitori.network.ingress.clusters import (
     outside,
     service_named,
 )
-from kajitori.network.ingress.config import MISSING, Lookup
-from kajitori.network.ingress.listeners import ListenConfig
-from kajitori.network.ingress.settings import ExternalAuth, Header, Settings
-from kajitori.network.ingress.variables import literal
+from kajitori.network.envoy.resources.listeners import ListenConfig
+from kajitori.network.envoy.resources.model import MISSING, Lookup
+from kajitori.network.envoy.resources.settings import ExternalAuth, Header, Settings
+from kajitori.network.envoy.resources.variables import literal
+from kajitori.network.ingress import annotation_values as values
 
 _HEADERS_MAX = 100
 

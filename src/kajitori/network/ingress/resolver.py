@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from kajitori.api.meta import Object
 from kajitori.kit.clock import Clock
-from kajitori.network.ingress.clusters import Upstream, address_in
+from kajitori.network.envoy.resources.clusters import Upstream, address_in
 
 REFRESH_S = 10.0
 _THREADS = 16

@@ -11,9 +11,9 @@ from kajitori.client.cache import Cache
 from kajitori.client.interface import Client
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
+from kajitori.network.envoy.control.peers import OtherPlaces
 from kajitori.network.family import family_of
 from kajitori.network.ingress.ingress_rules import our_ingresses
-from kajitori.network.ingress.places import OtherPlaces
 from kajitori.network.ingress.status import has_status, wanted_status, write_status
 from kajitori.network.kernel.default_route import outside_address
 from kajitori.network.kernel.monitor import KernelChanges

@@ -12,8 +12,8 @@ from kajitori.api.core import CONFIG_MAP
 from kajitori.api.meta import Object, ObjectKey, condition_is, key_of
 from kajitori.client.cache import Cache
 from kajitori.kit.clock import Clock
-from kajitori.network.ingress.free_ports import listen_once
-from kajitori.network.ingress.listeners import ListenConfig
+from kajitori.network.envoy.process.free_ports import listen_once
+from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.ingress.streams import CONFIG_MAPS, TCP, UDP, Stream, Streams, compile_streams
 
 LOOK_AGAIN_S = 10.0

@@ -14,7 +14,7 @@ from kajitori.api.core import CONFIG_MAP
 from kajitori.api.machines import STREAM_PORTS
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.kit.numbers import unsigned
-from kajitori.network.ingress.clusters import (
+from kajitori.network.envoy.resources.clusters import (
     Backend,
     ServiceAt,
     Upstream,
@@ -23,10 +23,10 @@ from kajitori.network.ingress.clusters import (
     find_upstream,
     why_unreachable,
 )
-from kajitori.network.ingress.config import EnvoyResources
-from kajitori.network.ingress.listeners import extension, listener, tcp_proxy, udp_proxy
-from kajitori.network.ingress.notices import PORT, Notice
-from kajitori.network.ingress.settings import Settings
+from kajitori.network.envoy.resources.listeners import extension, listener, tcp_proxy, udp_proxy
+from kajitori.network.envoy.resources.model import EnvoyResources
+from kajitori.network.envoy.resources.notices import PORT, Notice
+from kajitori.network.envoy.resources.settings import Settings
 
 Resource = dict[str, Any]
 

@@ -10,11 +10,11 @@ from enum import IntEnum
 from typing import Any
 
 from kajitori.api.meta import ObjectKey
-from kajitori.network.ingress.certificates import Certificate, covers
-from kajitori.network.ingress.listeners import ServerCertificate
-from kajitori.network.ingress.notices import BAD_CERTIFICATE, Notice
-from kajitori.network.ingress.rules import TlsEntry
-from kajitori.network.ingress.settings import ClientAuth
+from kajitori.network.envoy.resources.certificates import Certificate, covers
+from kajitori.network.envoy.resources.listeners import ServerCertificate
+from kajitori.network.envoy.resources.notices import BAD_CERTIFICATE, Notice
+from kajitori.network.envoy.resources.rules import TlsEntry
+from kajitori.network.envoy.resources.settings import ClientAuth
 
 Resource = dict[str, Any]
 

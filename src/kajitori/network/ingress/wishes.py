@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of
 
 
-class Wishes(Mapping[ObjectKey, str]):
+class SpecHashes(Mapping[ObjectKey, str]):
     """Hashes by Ingress, made when somebody asks: few are ever refused. The status does not count, because we write
     it."""
 

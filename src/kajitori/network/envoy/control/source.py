@@ -1,0 +1,23 @@
+"""Another source of resources for the Envoy that serves Ingresses: the Gateway API."""
+
+from collections.abc import Callable, Collection
+from typing import Protocol
+
+from kajitori.network.envoy.control.acceptance import Acceptance
+from kajitori.network.envoy.resources.model import EnvoyResources
+
+
+class Source(Protocol):
+    async def settled(self, listeners: Collection[str], changed: Callable[[], None]) -> None:
+        """Wait until nothing of these listeners would be lost; call `changed` after that when there is something
+        new."""
+
+    def note(self) -> None:
+        """A Service or certificate that it uses has changed."""
+
+    def added_to(self, resources: EnvoyResources) -> EnvoyResources: ...
+
+    async def find_refused(self, acceptance: Acceptance) -> bool:
+        """Leave out what Envoy refuses. Returns whether there is anything."""
+
+    async def run(self) -> None: ...

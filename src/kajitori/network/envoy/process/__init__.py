@@ -1,0 +1,1 @@
+"""The Envoy process: start, adoption, restarts, its admin interface and validation of configurations."""

@@ -1,0 +1,26 @@
+"""Rotates Envoy's access log."""
+
+import logging
+from pathlib import Path
+
+from kajitori.kit.clock import Clock
+from kajitori.network.envoy.process.admin import Admin
+from kajitori.network.errors import NetworkError
+from kajitori.network.ingress.access_log import LOG_FILE
+
+logger = logging.getLogger(__name__)
+SIZE_MAX = 32 << 20
+LOOK_EVERY_S = 60.0
+
+
+async def keep_log_small(directory: Path, admin: Admin, clock: Clock) -> None:
+    """Move the file aside when it has grown large, in place of the one moved before. Runs until cancelled."""
+    log = directory / LOG_FILE
+    while True:
+        await clock.sleep(LOOK_EVERY_S)
+        try:
+            if log.exists() and log.stat().st_size > SIZE_MAX:
+                log.replace(directory / f"{LOG_FILE}.1")
+                await admin.reopen_logs()
+        except (OSError, NetworkError) as error:
+            logger.warning("the access log of the Ingress stays as it is: %s", error)

@@ -1,0 +1,333 @@
+"""Service ports as Envoy clusters, with their ready endpoints."""
+
+import hashlib
+from collections import defaultdict
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from ipaddress import IPv4Address, IPv6Address, ip_address
+from typing import Any
+
+from kajitori.api.meta import Object, ObjectKey
+from kajitori.network.addresses import is_port
+from kajitori.network.envoy.resources.settings import BackendTls, Settings
+
+Resource = dict[str, Any]
+ServiceAt = Callable[[ObjectKey], Object | None]
+
+FROM_AGENT: Resource = {"ads": {}, "resource_api_version": "V3"}
+"""The source of a resource that the node agent serves to Envoy."""
+BUFFER_BYTES = 1 << 15
+"""The value from Envoy's guide "Configuring Envoy as an edge proxy", so that many slow clients do not fill the
+memory."""
+HEADERS_MAX = 1000
+"""Headers of a request or response; their size is limited too, to 60 KiB."""
+_CONNECT_TIMEOUT_S = 2
+# Less than the keep-alive of common servers (Node.js: 5 s), so that Envoy is the one to close an idle connection.
+_IDLE_TIMEOUT = "4s"
+_LIMITS = {"max_connections": 65536, "max_pending_requests": 65536, "max_requests": 65536, "max_retries": 1024}
+_PROTOCOLS = {
+    "kubernetes.io/h2c": "GRPC",
+    "h2c": "GRPC",
+    "grpc": "GRPC",
+    "https": "HTTPS",
+    "kubernetes.io/wss": "HTTPS",
+}
+_ALIASES_MAX = 5
+_WEIGHTS_SUM = 1 << 31
+"""Envoy allows less than 2^32."""
+_TYPE = "type.googleapis.com/envoy."
+SAFE_RETRIES = "connect-failure,refused-stream,reset-before-request"
+RETRIES: Resource = {
+    "retry_on": SAFE_RETRIES,
+    "num_retries": 4,
+    "retry_back_off": {"base_interval": "0.025s", "max_interval": "0.25s"},
+    "retry_host_predicate": [
+        {
+            "name": "previous_hosts",
+            "typed_config": {"@type": f"{_TYPE}extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate"},
+        }
+    ],
+    "host_selection_retry_max_attempts": 5,
+}
+"""For requests that no pod has seen. They stand in the cluster, because Envoy reads all routes again when one
+changes."""
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Backend:
+    """A port of a Service, by number or by name."""
+
+    namespace: str
+    service: str
+    port: str
+
+
+@dataclass(frozen=True, slots=True)
+class Upstream:
+    """A Service port that exists, and the protocol that it speaks.
+
+    `external` is the name outside the cluster that an ExternalName Service points to; `key` is then `outside(name)`.
+    `fixed_port` is set for such a name, and for a headless Service behind one: they are called at exactly that port.
+    """
+
+    name: str
+    port_name: str
+    number: int
+    protocol: str
+    external: str
+    key: ObjectKey
+    connect_timeout_s: int = _CONNECT_TIMEOUT_S
+    fixed_port: int = 0
+    sends_proxy: bool = False
+    """Whether each connection begins with a header of the PROXY protocol."""
+    shares: tuple[tuple["Upstream", int], ...] = ()
+    """Service ports that share the datagrams, each with its weight. Envoy can weigh clusters for connections only."""
+    hashes: bool = False
+    """Whether the route's hash key chooses the pod."""
+    tls: BackendTls | None = None
+    names_host: bool = False
+    """Whether the request's host is the TLS server name."""
+    may_be_local: bool = False
+    """Whether loopback addresses are allowed, because the port is the Ingress's own."""
+
+    @property
+    def keys(self) -> frozenset[ObjectKey]:
+        """The Services whose pods are asked."""
+        return frozenset(one.key for one, _ in self.shares) or frozenset((self.key,))
+
+
+def find_upstream(
+    backend: Backend, service_at: ServiceAt, settings: Settings | None = None, domain: str = "cluster.local"
+) -> Upstream | str:
+    """The Service port, or a sentence that says why there is none."""
+    settings = settings or Settings()
+    key = ObjectKey(backend.namespace, backend.service)
+    service = service_at(key)
+    if service is None:
+        return f"Service {key} does not exist"
+    spec = service.get("spec") or {}
+    transport = "UDP" if settings.protocol == "UDP" else "TCP"
+    port = _port_of(spec, backend.port, transport)
+    if port is None:
+        return f"Service {key} has no {transport} port {backend.port}"
+    name, external, fixed_port = f"{key}/{port['port']}", "", 0
+    if spec.get("type") == "ExternalName":
+        number = port["targetPort"] if is_port(port.get("targetPort")) else port["port"]
+        target = _follow(key, spec, number, service_at, domain, transport)
+        if isinstance(target, str):
+            return target
+        external, key, behind, fixed_port = target
+        port = {"appProtocol": port.get("appProtocol"), **behind}
+    protocol = settings.protocol or _PROTOCOLS.get((port.get("appProtocol") or "").lower(), "")
+    tls = settings.backend_tls if protocol in ("HTTPS", "GRPCS") else None
+    if settings.protocol:
+        name += f"/{settings.protocol}"
+    if settings.connect_timeout_s:
+        name += f"/{settings.connect_timeout_s}s"
+    if settings.hash_by:
+        name += "/hashed"
+    if tls:
+        name += f"/{hashlib.sha256(repr(tls).encode()).hexdigest()[:16]}"
+    timeout_s = settings.connect_timeout_s or _CONNECT_TIMEOUT_S
+    port_name, hashes = port.get("name") or "", bool(settings.hash_by)
+    return Upstream(
+        name, port_name, port["port"], protocol, external, key, timeout_s, fixed_port, hashes=hashes, tls=tls
+    )
+
+
+def outside(name: str) -> ObjectKey:
+    """The key under which the addresses of a name outside the cluster are found, as those of a Service are."""
+    return ObjectKey("", name)
+
+
+def _port_of(spec: Object, wanted: str, transport: str) -> Object | None:
+    """The port with this number or name. An ExternalName Service may have no ports; then any number is accepted."""
+    for port in spec.get("ports") or ():
+        if wanted in (port.get("name"), str(port["port"])) and (port.get("protocol") or "TCP") == transport:
+            return dict(port)
+    if spec.get("type") == "ExternalName" and wanted.isdecimal() and not spec.get("ports"):
+        return {"port": int(wanted)}
+    return None
+
+
+def _follow(
+    key: ObjectKey, spec: Object, number: int, service_at: ServiceAt, domain: str, transport: str
+) -> tuple[str, ObjectKey, Object, int] | str:
+    """The target of an ExternalName: a name outside, or a Service of this cluster with its port; or why there is
+    none."""
+    for _ in range(_ALIASES_MAX):
+        name = (spec.get("externalName") or "").rstrip(".").lower()
+        inside = service_named(name, domain)
+        if inside is None:
+            if is_own_machine(name):
+                return f"Service {key} points to {name}, the node itself"
+            return name, outside(name), {"port": number}, number
+        service = service_at(inside)
+        if service is None:
+            return f"Service {key} points to Service {inside}, which does not exist"
+        spec = service.get("spec") or {}
+        if spec.get("type") == "ExternalName":
+            continue
+        if spec.get("clusterIP") == "None":
+            return "", inside, {"port": number}, number
+        if port := _port_of(spec, str(number), transport):
+            return "", inside, port, 0
+        return f"Service {inside}, to which {key} points, has no {transport} port {number}"
+    return f"Service {key} points to names that lead in a circle"
+
+
+def service_named(name: str, domain: str = "cluster.local") -> ObjectKey | None:
+    service, dot, rest = name.partition(".")
+    namespace, _, suffix = rest.partition(".")
+    return ObjectKey(namespace, service) if dot and suffix in ("svc", f"svc.{domain}") else None
+
+
+def is_own_machine(name: str) -> bool:
+    """Whether a name or address leads to the node itself. Envoy shares the node's network, and users who may write a
+    Service must not reach what listens on its loopback or on link-local addresses."""
+    if name == "localhost" or name.endswith(".localhost"):
+        return True
+    address = address_in(name)
+    return address is not None and (address.is_loopback or address.is_link_local or address.is_unspecified)
+
+
+def address_in(name: str) -> IPv4Address | IPv6Address | None:
+    try:
+        address = ip_address(name)
+    except ValueError:
+        return None
+    return (address.ipv4_mapped or address) if isinstance(address, IPv6Address) else address
+
+
+def why_unreachable(upstream: Upstream, slices: Iterable[Object]) -> str:
+    """The reason why a name outside the cluster has no address; "" when it has one or is still being resolved."""
+    resolved = list(slices) if upstream.external else []
+    if not resolved or any(_ready_addresses(upstream, resolved)):
+        return ""
+    return f"{upstream.external} {resolved[0].get('error') or 'resolves only to addresses of the node itself'}"
+
+
+def cluster(upstream: Upstream) -> Resource:
+    """An Envoy cluster (envoy.config.cluster.v3.Cluster)."""
+    return _common(upstream) | {"type": "EDS", "eds_cluster_config": {"eds_config": FROM_AGENT}}
+
+
+def tls_context(server_name: str, *, http2: bool, **common: Any) -> Resource:
+    """An UpstreamTlsContext. As a client, Envoy stops at TLS 1.2 by default."""
+    common["tls_params"] = {"tls_maximum_protocol_version": "TLSv1_3"}
+    if http2:
+        common["alpn_protocols"] = ["h2"]
+    kind = f"{_TYPE}extensions.transport_sockets.tls.v3.UpstreamTlsContext"
+    return {"@type": kind, "common_tls_context": common} | ({"sni": server_name} if server_name else {})
+
+
+def _tls(upstream: Upstream, *, http2: bool) -> Resource:
+    tls, common = upstream.tls or BackendTls(), dict[str, Any]()
+    if tls.certificate:
+        pair = {"certificate_chain": {"inline_string": tls.certificate}, "private_key": {"inline_string": tls.key}}
+        common["tls_certificates"] = [pair]
+    if tls.verifies:
+        common["validation_context"] = {
+            "trusted_ca": {"inline_string": tls.ca},
+            "max_verify_depth": tls.depth + 1,
+            "match_typed_subject_alt_names": [{"san_type": "DNS", "matcher": {"exact": tls.name}}],
+        }
+    return tls_context(tls.name if tls.sends_name else upstream.external, http2=http2, **common)
+
+
+def with_endpoints(resource: Resource, endpoints: Resource) -> Resource:
+    """A cluster that has its endpoints in itself."""
+    kept = {name: value for name, value in resource.items() if name != "eds_cluster_config"}
+    inside = {name: value for name, value in endpoints.items() if name != "@type"}
+    return {**kept, "type": "STATIC", "load_assignment": inside}
+
+
+def _common(upstream: Upstream) -> Resource:
+    http2 = upstream.protocol.startswith("GRPC")
+    protocol: Resource = {"http2_protocol_options": {}} if http2 else {"http_protocol_options": {}}
+    options = {
+        "@type": f"{_TYPE}extensions.upstreams.http.v3.HttpProtocolOptions",
+        "common_http_protocol_options": {"idle_timeout": _IDLE_TIMEOUT, "max_headers_count": HEADERS_MAX},
+        "explicit_http_config": protocol,
+        "retry_policy": RETRIES,
+    }
+    if upstream.names_host:
+        options["upstream_http_protocol_options"] = {"auto_sni": True}
+    resource: Resource = {
+        "@type": f"{_TYPE}config.cluster.v3.Cluster",
+        "name": upstream.name,
+        "connect_timeout": f"{upstream.connect_timeout_s}s",
+        "per_connection_buffer_limit_bytes": BUFFER_BYTES,
+        "lb_policy": "RING_HASH" if upstream.hashes else "ROUND_ROBIN",
+        "common_lb_config": {"healthy_panic_threshold": {"value": 0}},
+        "circuit_breakers": {"thresholds": [_LIMITS]},
+        "typed_extension_protocol_options": {
+            f"{_TYPE.partition('/')[2]}extensions.upstreams.http.v3.HttpProtocolOptions": options
+        },
+    }
+    if upstream.protocol in ("HTTPS", "GRPCS"):
+        resource["transport_socket"] = {"name": "tls", "typed_config": _tls(upstream, http2=http2)}
+    if upstream.sends_proxy:
+        resource["transport_socket"] = _proxy_socket()
+    return resource
+
+
+def _proxy_socket() -> Resource:
+    sockets = f"{_TYPE}extensions.transport_sockets"
+    plain = {"name": "raw", "typed_config": {"@type": f"{sockets}.raw_buffer.v3.RawBuffer"}}
+    kind = f"{sockets}.proxy_protocol.v3.ProxyProtocolUpstreamTransport"
+    return {"name": "proxy", "typed_config": {"@type": kind, "config": {"version": "V1"}, "transport_socket": plain}}
+
+
+def assignment(upstream: Upstream, slices: Iterable[Object]) -> Resource:
+    """The ready endpoints (envoy.config.endpoint.v3.ClusterLoadAssignment)."""
+    addresses = sorted(set(_ready_addresses(upstream, slices)))
+    endpoints = [_endpoint(ip, port) for ip, port in addresses]
+    return {
+        "@type": f"{_TYPE}config.endpoint.v3.ClusterLoadAssignment",
+        "cluster_name": upstream.name,
+        "endpoints": [{"lb_endpoints": endpoints}] if endpoints else [],
+    }
+
+
+def endpoints_of(upstream: Upstream, slices_of: Callable[[ObjectKey], Iterable[Object]]) -> Resource:
+    """The same, also for Service ports that share datagrams: each pod gets its part of its Service's weight."""
+    if not upstream.shares:
+        return assignment(upstream, slices_of(upstream.key))
+    unit = _WEIGHTS_SUM // sum(weight for _, weight in upstream.shares)
+    weights: dict[tuple[str, int], int] = defaultdict(int)
+    for one, weight in upstream.shares:
+        addresses = set(_ready_addresses(one, slices_of(one.key)))
+        for address in addresses:
+            weights[address] += max(weight * unit // len(addresses), 1)
+    endpoints = [_endpoint(*address) | {"load_balancing_weight": weight} for address, weight in sorted(weights.items())]
+    return {**assignment(upstream, ()), "endpoints": [{"lb_endpoints": endpoints}] if endpoints else []}
+
+
+def _ready_addresses(upstream: Upstream, slices: Iterable[Object]) -> Iterable[tuple[str, int]]:
+    if upstream.external:
+        found = [ip for piece in slices for entry in piece["endpoints"] for ip in entry["addresses"]]
+        if literal := address_in(upstream.external):
+            found = [str(literal)]
+        yield from ((ip, upstream.fixed_port) for ip in found if _is_permitted(ip, upstream))
+        return
+    for piece in slices:
+        if piece.get("addressType", "IPv4") == "FQDN":
+            continue
+        ports = [upstream.fixed_port] if upstream.fixed_port else _ports(piece, upstream.port_name)
+        for entry in piece.get("endpoints") or ():
+            if (entry.get("conditions") or {}).get("ready") is not False:
+                yield from ((ip, port) for ip in entry.get("addresses") or () for port in ports)
+
+
+def _is_permitted(ip: str, upstream: Upstream) -> bool:
+    return not is_own_machine(ip) or (upstream.may_be_local and ip_address(ip).is_loopback)
+
+
+def _ports(piece: Object, name: str) -> list[int]:
+    found = (port.get("port") for port in piece.get("ports") or () if (port.get("name") or "") == name)
+    return [number for number in found if is_port(number)]
+
+
+def _endpoint(address: str, port: int) -> Resource:
+    return {"endpoint": {"address": {"socket_address": {"address": address, "port_value": port}}}}

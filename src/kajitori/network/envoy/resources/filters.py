@@ -1,0 +1,171 @@
+"""Envoy's HTTP filters: a chain that does next to nothing by itself, and the configuration by which a route enables
+single filters."""
+
+from collections.abc import Iterable
+from ipaddress import ip_network
+from typing import Any
+
+from kajitori.network.envoy.resources.scripts import ENABLED, LOCATION, PATHS, STATE, script_filter
+from kajitori.network.envoy.resources.settings import Settings, Stickiness
+
+Resource = dict[str, Any]
+
+_EXTENSIONS = "type.googleapis.com/envoy.extensions."
+_HTTP = f"{_EXTENSIONS}filters.http."
+CORS, ACCESS, SESSIONS = (f"envoy.filters.http.{name}" for name in ("cors", "rbac", "stateful_session"))
+UNDERSCORES, EXTRACTS, EXEMPT, LIMITS, GATE, BODIES = "underscores", "extracts", "exempt", "limits", "gate", "bodies"
+CORS_POLICY_TYPE = f"{_HTTP}cors.v3.CorsPolicy"
+LIMITS_TYPE = f"{_HTTP}local_ratelimit.v3.LocalRateLimit"
+LIMITED = {"key": ACCESS, "path": [{"key": "exempt_shadow_effective_policy_id"}]}
+"""The metadata that a client has unless it is exempt from rate limits."""
+AUTH_CLUSTER = "passwords"
+AUTH_SOCKET = "passwords.sock"
+_ADMITTED = {"filter": STATE, "path": [{"key": "admitted"}], "value": {"present_match": True}}
+_SUBREQUEST = {"header": {"name": "x-kajitori-subrequest", "present_match": True}}
+_LOOPBACK = ("127.0.0.0/8", "::1/128")
+
+
+def filter_chain() -> list[Resource]:
+    """The order is nginx's: choose the route, limit the rate, check the address, authenticate. No filter after `PATHS`
+    may clear the route cache, because the request has its own path again by then."""
+    # nginx drops such headers too: an application may take X_Forwarded_For for X-Forwarded-For.
+    underscores = {"request_mutations": [{"remove_on_match": {"key_matcher": {"contains": "_"}}}]}
+    return [
+        _filter(UNDERSCORES, f"{_HTTP}header_mutation.v3.HeaderMutation", mutations=underscores),
+        script_filter(PATHS),
+        _optional(EXTRACTS, f"{_HTTP}header_to_metadata.v3.Config", request_rules=[_UNUSED_RULE]),
+        _optional(CORS, f"{_HTTP}cors.v3.Cors"),
+        _optional(EXEMPT, f"{_HTTP}rbac.v3.RBAC"),
+        _optional(LIMITS, LIMITS_TYPE, stat_prefix="ingress"),
+        _optional(ACCESS, f"{_HTTP}rbac.v3.RBAC"),
+        script_filter(LOCATION),
+        _optional(GATE, f"{_HTTP}rbac.v3.RBAC"),
+        _optional(SESSIONS, f"{_HTTP}stateful_session.v3.StatefulSession"),
+        _optional(BODIES, f"{_HTTP}composite.v3.Composite"),
+        _filter("envoy.filters.http.router", f"{_HTTP}router.v3.Router", suppress_envoy_headers=True),
+    ]
+
+
+_UNUSED_RULE = {"header": "x-kajitori-uri", "remove": True, "on_header_present": {"key": "unused", "value": "-"}}
+"""Envoy rejects this filter without a rule."""
+
+
+def _filter(name: str, kind: str, **settings: Any) -> Resource:
+    return {"name": name, "typed_config": {"@type": kind, **settings}}
+
+
+def _optional(name: str, kind: str, **settings: Any) -> Resource:
+    return _filter(name, kind, **settings) | {"disabled": True}
+
+
+def auth_cluster() -> Resource:
+    """The agent's own server, which checks the passwords."""
+    endpoint = {"endpoint": {"address": {"pipe": {"path": f"./{AUTH_SOCKET}"}}}}
+    return {
+        "@type": "type.googleapis.com/envoy.config.cluster.v3.Cluster",
+        "name": AUTH_CLUSTER,
+        "type": "STATIC",
+        "connect_timeout": "1s",
+        "load_assignment": {"cluster_name": AUTH_CLUSTER, "endpoints": [{"lb_endpoints": [endpoint]}]},
+    }
+
+
+def route_filters(settings: Settings) -> Resource:
+    """The `typed_per_filter_config` of a route that leads to a backend."""
+    found: Resource = {}
+    authenticates = bool(settings.auth or settings.external_auth)
+    if limit := settings.rate_limit:
+        found[LIMITS] = ENABLED
+        if limit.exempt:
+            others = _policy("limited", [{"not_id": _from_any(limit.exempt)}])
+            found[EXEMPT] = _rbac(shadow_rules=others, shadow_rules_stat_prefix="exempt_")
+    if not (settings.satisfy_any and authenticates):
+        if settings.allowed or settings.denied:
+            found[ACCESS] = _rbac(rules=_access(settings))
+    elif settings.allowed:
+        found[ACCESS] = _rbac(shadow_rules=_access(settings), shadow_rules_stat_prefix="ranges_")
+    if authenticates or settings.client_auth:
+        found[GATE] = _rbac(rules=_gate(settings))
+    if settings.stickiness:
+        state = {"session_state": _session(settings.stickiness)}
+        found[SESSIONS] = {"@type": f"{_HTTP}stateful_session.v3.StatefulSessionPerRoute", "stateful_session": state}
+    if settings.body_bytes_max:
+        found[BODIES] = _body_limit(settings.body_bytes_max)
+    return found
+
+
+def extracts(rules: Iterable[tuple[str, str, str, str]]) -> Resource:
+    """Each rule is a header, a regular expression, its substitution, and the key under which Lua finds the result."""
+    found = [
+        {
+            "header": header,
+            "remove": header == _UNUSED_RULE["header"],
+            "on_header_present": {
+                "metadata_namespace": STATE,
+                "key": key,
+                "regex_value_rewrite": {"pattern": {"regex": pattern}, "substitution": substitution},
+            },
+        }
+        for header, pattern, substitution, key in rules
+    ]
+    return {"@type": f"{_HTTP}header_to_metadata.v3.Config", "request_rules": found}
+
+
+def connection_filters(settings: Settings) -> list[Resource]:
+    """Filters for connections that are passed through encrypted, so that Envoy cannot read their requests."""
+    if not (settings.allowed or settings.denied):
+        return []
+    rules = _policy("addresses", _ranges(settings))
+    kind = f"{_EXTENSIONS}filters.network.rbac.v3.RBAC"
+    return [_filter("envoy.filters.network.rbac", kind, rules=rules, stat_prefix="ingress_passed")]
+
+
+def _body_limit(bytes_max: int) -> Resource:
+    """The filter for this has no configuration per route, but the composite filter can run one."""
+    size = _filter("body_size_limit", f"{_HTTP}body_size_limit.v3.BodySizeLimit", max_request_bytes=bytes_max)
+    action = _filter("limit", f"{_HTTP}composite.v3.ExecuteFilterAction", typed_config=size)
+    return {"@type": f"{_HTTP}composite.v3.CompositePerRoute", "matcher": {"on_no_match": {"action": action}}}
+
+
+def _rbac(**settings: Any) -> Resource:
+    return {"@type": f"{_HTTP}rbac.v3.RBACPerRoute", "rbac": settings}
+
+
+def _policy(name: str, conditions: list[Resource]) -> Resource:
+    policy = {"permissions": [{"any": True}], "principals": [{"and_ids": {"ids": conditions}}]}
+    return {"action": "ALLOW", "policies": {name: policy}}
+
+
+def _ranges(settings: Settings) -> list[Resource]:
+    """The client's address must be in an allowed range, if there are any, and in no denied one."""
+    found = [_from_any(settings.allowed)] if settings.allowed else []
+    return [*found, {"not_id": _from_any(settings.denied)}] if settings.denied else found
+
+
+def _access(settings: Settings) -> Resource:
+    """A request that Envoy sends to itself for an `auth-url` does not count as one from this machine."""
+    own = {"not_id": {"and_ids": {"ids": [_SUBREQUEST, _from_any(_LOOPBACK)]}}}
+    return _policy("addresses", [*_ranges(settings), *([own] if settings.allowed else ())])
+
+
+def _gate(settings: Settings) -> Resource:
+    """Envoy goes on with a request whose script fails, so access depends on the mark that the script sets last."""
+    conditions: list[Resource] = [{"sourced_metadata": {"metadata_matcher": _ADMITTED}}]
+    if settings.client_auth and (pattern := settings.client_auth.subject_pattern):
+        subject = {"name": "ssl-client-subject-dn", "string_match": {"safe_regex": {"regex": f".*(?:{pattern}).*"}}}
+        conditions.append({"header": subject})
+    return _policy("admitted", conditions)
+
+
+def _from_any(cidrs: Iterable[str]) -> Resource:
+    networks = map(ip_network, cidrs)
+    ids = [{"remote_ip": {"address_prefix": str(one.network_address), "prefix_len": one.prefixlen}} for one in networks]
+    return {"or_ids": {"ids": ids}}
+
+
+def _session(stickiness: Stickiness) -> Resource:
+    cookie: Resource = {"name": stickiness.cookie, "path": stickiness.path or "/", "ttl": f"{stickiness.lifetime_s}s"}
+    if stickiness.attributes:
+        cookie["attributes"] = [{"name": name, "value": value} for name, value in stickiness.attributes]
+    state = {"@type": f"{_EXTENSIONS}http.stateful_session.cookie.v3.CookieBasedSessionState", "cookie": cookie}
+    return {"name": "envoy.http.stateful_session.cookie", "typed_config": state}

@@ -1,0 +1,47 @@
+"""Request paths as nginx matches them.
+
+A route is chosen by the canonical path: escapes decoded, slashes merged, and only the characters that a URL cannot
+contain escaped again. The backend gets the path as it came. Most paths are canonical already; the others first take a
+route on which `lua/paths.lua` has Envoy choose again.
+"""
+
+from collections.abc import Sequence
+from typing import Any
+from urllib.parse import quote, unquote_to_bytes
+
+from kajitori.network.envoy.resources.scripts import ENABLED, PATHS, STATE
+
+Resource = dict[str, Any]
+
+_UNESCAPED = "/!$&'()*+,:;=@[]?#"
+_FIRST_PASS = {"filter": STATE, "path": [{"key": "uri"}], "value": {"present_match": True}, "invert": True}
+_MALFORMED = {"status": 400, "body": {"inline_string": "400: the path of this request is malformed\n"}}
+REWRITES = {"rewrites": True}
+"""The metadata of a route whose action changes the path: it works on the canonical one."""
+
+
+def canonical(path: str) -> str:
+    """The canonical form of a path in a rule."""
+    return quote(unquote_to_bytes(path.encode(errors="replace")), safe=_UNESCAPED)
+
+
+def normalizing_routes(routes: Sequence[Resource], *, decodes: bool) -> list[Resource]:
+    """The routes that go before those of a host; none when the path makes no difference there."""
+    if all(
+        route["match"].get("prefix") == "/" and PATHS not in route.get("metadata", {}).get("filter_metadata", ())
+        for route in routes
+    ):
+        return []
+    # Envoy decides which filters run before the route is chosen again.
+    used = {PATHS, *(name for route in routes for name in route.get("typed_per_filter_config", ()))}
+    common = {
+        "direct_response": _MALFORMED,
+        "metadata": {"filter_metadata": {PATHS: {"normalize": "decode" if decodes else "merge"}}},
+        "typed_per_filter_config": dict.fromkeys(sorted(used), ENABLED),
+    }
+    conditions = [
+        {"name": ":path", "string_match": {"contains": sign}} for sign in (("//", "%") if decodes else ("//",))
+    ]
+    return [
+        {"match": {"prefix": "/", "headers": [one], "dynamic_metadata": [_FIRST_PASS]}, **common} for one in conditions
+    ]

@@ -1,0 +1,205 @@
+"""Routing as an Envoy route configuration (envoy.config.route.v3.RouteConfiguration)."""
+
+import re
+from dataclasses import dataclass, replace
+from typing import Any
+
+from kajitori.network.envoy.resources import cors
+from kajitori.network.envoy.resources.canary import conditions, shares
+from kajitori.network.envoy.resources.certificates import covers
+from kajitori.network.envoy.resources.clusters import Upstream
+from kajitori.network.envoy.resources.filters import LIMITS
+from kajitori.network.envoy.resources.location import Location, redirect_of, set_header
+from kajitori.network.envoy.resources.paths import canonical, normalizing_routes
+from kajitori.network.envoy.resources.patterns import path_pattern
+from kajitori.network.envoy.resources.rate_limits import buckets
+from kajitori.network.envoy.resources.rules import ACME, Routing, Rule
+from kajitori.network.envoy.resources.scripts import DISABLED, SCRIPTS, sources
+
+Resource = dict[str, Any]
+
+ROUTES = "ingress"
+NOT_FOUND = "404: no Ingress has a rule for this host and path\n"
+# Requests with a method that may be repeated (RFC 9110, 9.2.2) are sent again even when the connection breaks
+# meanwhile.
+_IDEMPOTENT = {"name": ":method", "string_match": {"safe_regex": {"regex": "GET|HEAD|OPTIONS|PUT|DELETE"}}}
+_EVERYTHING = {"prefix": "/"}
+_PLAIN_HTTP = {"name": "x-forwarded-proto", "string_match": {"exact": "http"}}
+_HIDDEN_SLASH = {"safe_regex": {"regex": ".*%2[fF].*"}}
+"""An application may take /admin%2Fusers for a path below /admin, whose password Envoy would not ask for. If the same
+people may use all paths, it is passed on unchanged, for package registries and others that need it."""
+_INT64_MAX = (1 << 63) - 1
+_REPEAT = set_header("x-envoy-retry-on", "reset")
+"""Adds to the retries of the cluster. Envoy does not pass it on."""
+UPGRADE = "x-kajitori-upgrade"
+"""The client's `Upgrade` header, while Envoy sees a protocol that it knows (see `listeners.py`)."""
+FORWARDED = {
+    "x-forwarded-for": "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%",
+    "x-forwarded-host": "%REQ(:AUTHORITY)%",
+    "x-forwarded-port": "%DOWNSTREAM_LOCAL_PORT%",
+    "x-forwarded-scheme": "%REQ(X-FORWARDED-PROTO)%",
+    "x-scheme": "%REQ(X-FORWARDED-PROTO)%",
+    "x-real-ip": "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%",
+}
+"""The client's own values of these headers are not passed on, because applications trust them."""
+OFF_FOR_HOSTS = dict.fromkeys((*SCRIPTS, LIMITS), DISABLED)
+"""The filters that the route configuration configures, and that only single routes enable."""
+
+
+def route_configuration(name: str, virtual_hosts: list[Resource], filters: Resource) -> Resource:
+    """A route's own changes of headers come after those for all routes."""
+    upgrade = set_header("upgrade", f"%REQ({UPGRADE})%")
+    return {
+        "@type": "type.googleapis.com/envoy.config.route.v3.RouteConfiguration",
+        "name": name,
+        "ignore_port_in_host_matching": True,
+        "most_specific_header_mutations_wins": True,
+        "virtual_hosts": virtual_hosts,
+        # CGI programs take the header Proxy for their HTTP proxy (httpoxy).
+        "request_headers_to_remove": ["proxy"],
+        "request_headers_to_add": [*(set_header(*header) for header in FORWARDED.items()), upgrade],
+        "typed_per_filter_config": filters,
+    }
+
+
+@dataclass(frozen=True, slots=True)
+class _Known:
+    rules: list[Rule]
+    has_certificate: bool
+    resource: Resource
+
+
+class Routes:
+    """Compiles the route configuration of all Ingresses, and remembers the part of each host. Equal input gives equal
+    output."""
+
+    def __init__(self) -> None:
+        self._known: dict[str, _Known] = {}
+
+    def configuration(
+        self, routing: Routing, *, secure_hosts: frozenset[str] = frozenset(), https_port: int = 443
+    ) -> Resource:
+        """`secure_hosts` have a certificate."""
+        known, self._known = self._known, {}
+        last = [routing.default] if routing.default else []
+        for host, named in routing.by_host().items():
+            rules, has_certificate = [*named, *last], covers(secure_hosts, host)
+            found = known.get(host)
+            # Lists compare their elements by identity first, so an equal host costs next to nothing.
+            if found is None or found.has_certificate != has_certificate or found.rules != rules:
+                compiler = _HostCompiler(host, has_certificate=has_certificate, https_port=https_port)
+                found = _Known(rules, has_certificate, compiler.virtual_host(rules))
+            self._known[host] = found
+        limits = {rule.owner: limit for rule in (*routing.rules, *last) if (limit := rule.settings.rate_limit)}
+        filters = sources() | ({LIMITS: buckets(limits)} if limits else {})
+        return route_configuration(ROUTES, [found.resource for found in self._known.values()], filters)
+
+
+class _HostCompiler:
+    def __init__(self, host: str, *, has_certificate: bool, https_port: int) -> None:
+        self._host = host
+        self._has_certificate = has_certificate
+        self._https_port = https_port
+
+    def virtual_host(self, rules: list[Rule]) -> Resource:
+        routes = [*self._app_root(rules), *(route for rule in rules for route in self._routes(rule))]
+        if not routes or routes[-1]["match"] != _EVERYTHING:
+            routes.append({"match": _EVERYTHING, "direct_response": _direct(404, NOT_FOUND)})
+        routes[:0] = normalizing_routes(routes, decodes=True)
+        if len({rule.settings.guards for rule in rules}) > 1:
+            said = "400: %2F is not accepted in the paths of this host, because their access controls differ\n"
+            routes.insert(0, _answer(_HIDDEN_SLASH, 400, said))
+        name = self._host or "*"
+        return {"name": name, "domains": [name], "routes": routes, "typed_per_filter_config": OFF_FOR_HOSTS}
+
+    def _app_root(self, rules: list[Rule]) -> list[Resource]:
+        """`/` is redirected whichever paths the Ingress has, as in ingress-nginx."""
+        for rule in rules:
+            if rule.settings.app_root and rule.host == self._host and not rule.settings.closed:
+                location, match = Location(rule), _match(replace(rule, path="/", exact=True, pattern=False))
+                return [{"match": match, **location.redirect(302, to=location.text(rule.settings.app_root))}]
+        return []
+
+    def _routes(self, rule: Rule) -> list[Resource]:
+        settings, match = rule.settings, _match(rule)
+        if settings.closed:
+            return [_answer(match, 503, "503: this Ingress is closed; its events have the reason\n")]
+        found = [
+            {"match": _with(match, *headers), **Location(rule, origins).respond({"status": 204})}
+            for headers, origins in (cors.preflights(settings.cors) if settings.cors else ())
+        ]
+        if settings.redirects:
+            return [*found, {"match": match, **redirect_of(rule)}]
+        if self._needs_https(rule):
+            port = f":{self._https_port}" if self._https_port != 443 else ""
+            wanted = {"to": f"https://${{host}}{port}${{request_uri}}", "strips_slash": settings.strips_trailing_slash}
+            found.append({"match": _with(match, _PLAIN_HTTP), **Location(rule).redirect(308, **wanted)})
+        target = rule.target
+        if isinstance(target, str):
+            return [*found, _answer(match, 503, f"503: {target}\n")]
+        if settings.body_bytes_max:
+            too_long = {"start": settings.body_bytes_max + 1, "end": _INT64_MAX}
+            condition = {"name": "content-length", "range_match": too_long}
+            response = Location(rule).respond(_direct(413, "413: the request body is too large\n"))
+            found.append({"match": _with(match, condition), **response})
+        fields = Location(rule).forward()
+        for headers, backends in _backends(rule, target):
+            found += _with_retries({**fields, "match": _with(match, *headers), "route": backends | fields["route"]})
+        return found
+
+    def _needs_https(self, rule: Rule) -> bool:
+        settings = rule.settings
+        if settings.client_auth and settings.client_auth.mode == "on" and not rule.written.startswith(ACME):
+            return True
+        return settings.force_https_redirect or (settings.https_redirect and (self._has_certificate or rule.has_tls))
+
+
+def _answer(match: Resource, status: int, body: str) -> Resource:
+    return {"match": match, "direct_response": _direct(status, body)}
+
+
+def _with(match: Resource, *headers: Resource) -> Resource:
+    return {**match, "headers": [*match.get("headers", ()), *headers]} if headers else match
+
+
+def _match(rule: Rule) -> Resource:
+    match: Resource
+    if rule.pattern:
+        match = {"safe_regex": {"regex": path_pattern(rule.path)}}
+    elif rule.exact:
+        match = {"path": canonical(rule.path)}
+    elif rule.path == "/" or rule.within:
+        match = {"prefix": canonical(rule.path)}
+    else:
+        match = {"path_separated_prefix": canonical(rule.path).rstrip("/")}
+    if rule.ignores_case:
+        match["case_sensitive"] = False
+    if rule.settings.scheme:
+        match = _with(match, {"name": "x-forwarded-proto", "string_match": {"exact": rule.settings.scheme}})
+    if rule.host.startswith("*."):
+        # Envoy's wildcard covers any number of labels, an Ingress's exactly one.
+        pattern = rf"(?i)[^.]+{re.escape(rule.host[1:])}(:\d*)?"
+        match = _with(match, {"name": ":authority", "string_match": {"safe_regex": {"regex": pattern}}})
+    return match
+
+
+def _with_retries(route: Resource) -> list[Resource]:
+    """A route of its own for requests that may be repeated."""
+    headers = [*route.get("request_headers_to_add", ()), _REPEAT]
+    return [{**route, "match": _with(route["match"], _IDEMPOTENT), "request_headers_to_add": headers}, route]
+
+
+def _backends(rule: Rule, target: Upstream) -> list[tuple[list[Resource], Resource]]:
+    """The clusters of an action, with the conditions for them; the last one has none."""
+    other = rule.canary.target if rule.canary else None
+    main: Resource = {"cluster": target.name}
+    if rule.canary is None or rule.canary.settings.canary is None or not isinstance(other, Upstream):
+        return [([], main)]
+    canary = rule.canary.settings.canary
+    found = [([when], {"cluster": other.name} if wanted else main) for when, wanted in conditions(canary)]
+    weighted = shares(canary, target, other)
+    return [*found, ([], {"weighted_clusters": weighted} if weighted else main)]
+
+
+def _direct(status: int, body: str) -> Resource:
+    return {"status": status, "body": {"inline_string": body}}

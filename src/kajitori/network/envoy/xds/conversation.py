@@ -1,0 +1,180 @@
+"""What Envoy is sent, and when: one stream of the delta protocol (envoy.service.discovery.v3).
+
+The order matters. Clusters and their endpoints come first, then the routes and listeners that refer to them; a cluster
+is removed only after the last reference. So a change never sends a request to a cluster that Envoy does not know.
+Further changes wait until Envoy has answered, and then go together.
+"""
+
+import asyncio
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from kajitori.kit.clock import Clock, within
+from kajitori.network.envoy.xds.encoding import TYPE_PREFIX
+
+CLUSTERS = f"{TYPE_PREFIX}envoy.config.cluster.v3.Cluster"
+ENDPOINTS = f"{TYPE_PREFIX}envoy.config.endpoint.v3.ClusterLoadAssignment"
+CERTIFICATES = f"{TYPE_PREFIX}envoy.extensions.transport_sockets.tls.v3.Secret"
+ROUTES = f"{TYPE_PREFIX}envoy.config.route.v3.RouteConfiguration"
+LISTENERS = f"{TYPE_PREFIX}envoy.config.listener.v3.Listener"
+KINDS = (CLUSTERS, ENDPOINTS, CERTIFICATES, ROUTES, LISTENERS)
+ALL_WANTED = frozenset({CLUSTERS, LISTENERS})
+"""Envoy asks for all of these, and for others by name."""
+_WARMING_S = 5.0
+"""How long routes wait for the endpoints of new clusters."""
+
+
+@dataclass(frozen=True, slots=True)
+class Item:
+    """A resource, and its encoded form (google.protobuf.Any)."""
+
+    source: Mapping[str, Any]
+    body: bytes
+    version: str
+
+
+@dataclass(frozen=True, slots=True)
+class Response:
+    kind: str
+    nonce: str
+    items: Mapping[str, Item] = field(default_factory=dict)
+    removed: Collection[str] = ()
+
+
+class Conversation:
+    def __init__(self, present: Mapping[str, Mapping[str, Item]], clock: Clock) -> None:
+        """`present` has the resources by kind and name."""
+        self._clock = clock
+        self._present = present
+        self._wanted: dict[str, set[str]] = {}
+        self._due: dict[str, dict[str, None]] = {kind: {} for kind in KINDS}
+        self._waiting: set[str] = set()
+        """Kinds of which an Envoy that starts awaits a response, even an empty one."""
+        self._gone: dict[str, None] = {}
+        """Clusters to remove once nothing refers to them."""
+        self._unanswered: dict[str, Response] = {}
+        self._warming: set[str] = set()
+        """Clusters that wait for their endpoints in Envoy."""
+        self._warm_at_s = 0.0
+        """When routes wait for these no longer."""
+        self._refused: dict[str, dict[str, str]] = {kind: {} for kind in KINDS}
+        self._news = asyncio.Event()
+        self._count = 0
+        self.is_over = False
+        """Whether Envoy has closed the connection."""
+
+    @property
+    def refused(self) -> Mapping[str, str]:
+        """What Envoy said against the resources of a kind. One may be at fault, or several. Those that it is no longer
+        to have do not count."""
+        found = {}
+        for kind, names in self._refused.items():
+            if reasons := [reason for name, reason in names.items() if name in self._present[kind]]:
+                found[kind] = reasons[0]
+        return found
+
+    @property
+    def pending(self) -> list[str]:
+        """The kinds of which Envoy does not have everything yet."""
+        missing = [kind for kind in KINDS if kind in self._unanswered or kind in self._waiting or self._to_send(kind)]
+        return missing or [kind for kind in KINDS if kind not in self._wanted and kind in ALL_WANTED]
+
+    def note(self, kind: str, names: Iterable[str]) -> None:
+        """These resources are new, changed or removed."""
+        self._owe(kind, names)
+        self._news.set()
+
+    def repeat(self) -> None:
+        """Send again what was refused: the rest of a response may be good."""
+        for kind, names in self._refused.items():
+            self._owe(kind, names)
+            names.clear()
+        self._news.set()
+
+    def hear(self, request: Mapping[str, Any]) -> None:
+        """Take in a request: an answer to a response, a wish for more resources, or both."""
+        kind = request.get("type_url", "")
+        if kind not in KINDS:
+            return
+        sent = self._unanswered.get(kind)
+        if sent and sent.nonce == request.get("response_nonce"):
+            del self._unanswered[kind]
+            self._take_answer(sent, request.get("error_detail"))
+        is_first = kind not in self._wanted
+        wanted = self._wanted.setdefault(kind, set())
+        wanted.difference_update(request.get("resource_names_unsubscribe", ()))
+        asked = request.get("resource_names_subscribe", ())
+        wanted.update(asked)
+        known = request.get("initial_resource_versions", {})
+        if is_first and kind in ALL_WANTED:
+            if not known:
+                self._waiting.add(kind)
+            asked = [*self._present[kind], *(name for name in known if name not in self._present[kind])]
+        present = self._present[kind]
+        self._owe(kind, [name for name in asked if name not in present or known.get(name) != present[name].version])
+        self._news.set()
+
+    async def say(self) -> Response:
+        """The next response. Waits until there is one."""
+        while (response := self._next()) is None:
+            self._news.clear()
+            if not self._warming:
+                await self._news.wait()
+                continue
+            try:
+                await within(self._clock, max(self._warm_at_s - self._clock.monotonic(), 0.0), self._news.wait())
+            except TimeoutError:
+                self._warming.clear()
+        return response
+
+    def _owe(self, kind: str, names: Iterable[str]) -> None:
+        for name in names:
+            is_gone = kind == CLUSTERS and name not in self._present[kind]
+            (self._gone if is_gone else self._due[kind])[name] = None
+
+    def _take_answer(self, sent: Response, error: Mapping[str, Any] | None) -> None:
+        names = (*sent.items, *sent.removed)
+        for name in names:
+            self._refused[sent.kind].pop(name, None)
+        if error:
+            self._refused[sent.kind].update(dict.fromkeys(names, error.get("message", "")))
+        if error or sent.kind == ENDPOINTS:
+            self._warming.difference_update(names)
+
+    def _next(self) -> Response | None:
+        for kind in KINDS:
+            if kind == ROUTES and (self._warming or not self._unanswered.keys().isdisjoint((CLUSTERS, ENDPOINTS))):
+                return None
+            # Envoy answers to a new cluster only when it has the endpoints.
+            if kind not in self._unanswered and ((names := self._to_send(kind)) or kind in self._waiting):
+                self._due[kind].clear()
+                return self._respond(kind, names)
+        gone = [name for name in self._gone if name not in self._present[CLUSTERS]]
+        # An Envoy that connects again may have older routes to them, and asks for clusters first.
+        if not gone or self._unanswered or ROUTES not in self._wanted:
+            return None
+        self._gone.clear()
+        return self._respond(CLUSTERS, gone)
+
+    def _to_send(self, kind: str) -> list[str]:
+        wanted = self._wanted.get(kind)
+        if wanted is None:
+            return []
+        return [name for name in self._due[kind] if kind in ALL_WANTED or name in wanted]
+
+    def _respond(self, kind: str, names: Iterable[str]) -> Response:
+        self._count += 1
+        self._waiting.discard(kind)
+        present = self._present[kind]
+        items = {name: present[name] for name in names if name in present}
+        response = Response(kind, str(self._count), items, [name for name in names if name not in present])
+        if kind == CLUSTERS:
+            followed = [name for name, item in items.items() if item.source.get("type") == "EDS"]
+            if not self._warming:
+                self._warm_at_s = self._clock.monotonic() + _WARMING_S
+            self._warming.update(followed)
+            # Envoy waits for the endpoints of a changed cluster, though it does not ask for them again.
+            self._due[ENDPOINTS].update(dict.fromkeys(followed))
+        self._unanswered[kind] = response
+        return response

@@ -1,0 +1,18 @@
+"""Notices are sent to owners once, and only when a problem lasts."""
+
+from kajitori.api.meta import ObjectKey
+from kajitori.network.envoy.resources.notices import PATIENCE_S, Notice, Notices
+
+NOTICE = Notice(ObjectKey("shop", "a"), "BackendUnavailable", "Service shop/web does not exist")
+
+
+def test_what_is_mended_soon_is_never_told_and_what_lasts_is_told_once() -> None:
+    notices = Notices()
+    assert notices.update([NOTICE], 0) == ([], PATIENCE_S)
+    assert notices.update([], 1) == ([], None)
+    assert notices.update([NOTICE], 2) == ([], PATIENCE_S)
+    assert notices.update([NOTICE], 5) == ([NOTICE], None)
+    assert notices.update([NOTICE], 100) == ([], None)
+    notices.update([], 101)
+    notices.update([NOTICE], 102)
+    assert notices.update([NOTICE], 110) == ([NOTICE], None)

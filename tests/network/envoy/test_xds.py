@@ -1,0 +1,236 @@
+"""What Envoy is sent, in which order, and in which form."""
+
+import asyncio
+import contextlib
+import dataclasses
+import socket
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+from kajitori.kit.clock import Clock, SystemClock, VirtualClock
+from kajitori.network.envoy.process.directory import fallback_certificate, prepare
+from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
+from kajitori.network.envoy.resources.certificates import self_signed
+from kajitori.network.envoy.resources.listeners import ListenConfig
+from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
+from kajitori.network.envoy.xds.conversation import CLUSTERS, ENDPOINTS, KINDS, LISTENERS, ROUTES, Conversation
+from kajitori.network.envoy.xds.encoding import decode, encode
+from kajitori.network.envoy.xds.feed import Feed
+from kajitori.network.envoy.xds.server import serving
+from kajitori.network.ingress.compiler import compile_ingress
+from tests.support.network.ingresses import RandomWorld
+
+CLUSTER = {"@type": CLUSTERS, "type": "EDS"}
+ASSIGNMENT = {"@type": ENDPOINTS}
+TABLE = {"@type": ROUTES, "name": "ingress"}
+ONE = EnvoyResources(
+    listeners=[{"@type": LISTENERS, "name": "http"}],
+    routes={**TABLE, "virtual_hosts": [{"name": "a"}]},
+    clusters={"one": {**CLUSTER, "name": "one"}},
+    endpoints={"one": {**ASSIGNMENT, "cluster_name": "one"}},
+    certificates={},
+)
+OTHER = dataclasses.replace(
+    ONE,
+    routes={**TABLE, "virtual_hosts": [{"name": "b"}]},
+    clusters={"other": {**CLUSTER, "name": "other"}},
+    endpoints={"other": {**ASSIGNMENT, "cluster_name": "other"}},
+)
+
+
+def of(resources: EnvoyResources) -> Feed:
+    feed = Feed(SystemClock())
+    feed.write(resources)
+    return feed
+
+
+async def heard(agent: Conversation, *, refuses: Sequence[str] = ()) -> list[str]:
+    """Answer as Envoy does until nothing more comes: what came, such as "+Cluster one"."""
+    found = []
+    with contextlib.suppress(TimeoutError):
+        while True:
+            response = await asyncio.wait_for(agent.say(), 0.01)
+            kind = response.kind.rpartition(".")[2]
+            found += [f"+{kind} {name}" for name in response.items] + [f"-{kind} {name}" for name in response.removed]
+            answer: dict[str, Any] = {"type_url": response.kind, "response_nonce": response.nonce}
+            if response.kind == CLUSTERS:
+                agent.hear({"type_url": ENDPOINTS, "resource_names_subscribe": list(response.items)})
+            if not set(refuses).isdisjoint(response.items):
+                answer["error_detail"] = {"message": "no"}
+            agent.hear(answer)
+    return found
+
+
+def connected(feed: Feed, known: dict[str, dict[str, str]] | None = None) -> Conversation:
+    agent = feed.converse()
+    for kind in (CLUSTERS, LISTENERS):
+        agent.hear({"type_url": kind, "initial_resource_versions": (known or {}).get(kind, {})})
+    versions = (known or {}).get(ROUTES, {})
+    agent.hear({"type_url": ROUTES, "resource_names_subscribe": ["ingress"], "initial_resource_versions": versions})
+    return agent
+
+
+def test_a_cluster_comes_before_the_routes_to_it_and_goes_after_them() -> None:
+    async def scenario() -> None:
+        feed = of(ONE)
+        agent = connected(feed)
+        first = ["+Cluster one", "+ClusterLoadAssignment one", "+RouteConfiguration ingress", "+Listener http"]
+        assert await heard(agent) == first
+        assert feed.write(OTHER)
+        change = ["+Cluster other", "+ClusterLoadAssignment other", "+RouteConfiguration ingress", "-Cluster one"]
+        assert await heard(agent) == change
+        assert not feed.pending
+        assert not feed.write(dataclasses.replace(OTHER, clusters={"other": {**CLUSTER, "name": "other"}}))
+        assert await heard(agent) == [], "an equal resource is sent again"
+
+    asyncio.run(scenario())
+
+
+def test_a_new_agent_sends_only_what_has_changed() -> None:
+    async def scenario() -> None:
+        before = of(ONE).present
+        known = {kind: {name: item.version for name, item in before[kind].items()} for kind in KINDS}
+        assert await heard(connected(of(ONE), known)) == []
+        assert (await heard(connected(of(OTHER), known)))[-1] == "-Cluster one"
+
+    asyncio.run(scenario())
+
+
+def test_an_envoy_that_connects_again_keeps_clusters_until_it_asks_for_routes() -> None:
+    """It asks for clusters first. Its routes may still lead to one that has gone meanwhile."""
+
+    async def scenario() -> None:
+        agent = of(ONE).converse()
+        known = {"one": of(ONE).present[CLUSTERS]["one"].version, "old": "1"}
+        agent.hear({"type_url": CLUSTERS, "initial_resource_versions": known})
+        assert await heard(agent) == []
+        agent.hear({"type_url": ROUTES, "resource_names_subscribe": ["ingress"]})
+        assert await heard(agent) == ["+RouteConfiguration ingress", "-Cluster old"]
+
+    asyncio.run(scenario())
+
+
+def test_routes_wait_for_a_cluster_without_endpoints_only_for_a_while() -> None:
+    async def scenario(clock: VirtualClock) -> None:
+        feed = Feed(clock)
+        feed.write(ONE)
+        agent = connected(feed)
+        cluster = await agent.say()
+        assert cluster.kind == CLUSTERS
+        agent.hear({"type_url": CLUSTERS, "response_nonce": cluster.nonce})
+        routes = asyncio.ensure_future(agent.say())
+        for _ in range(10):  # other news comes all the time
+            await clock.advance(1)
+            agent.note(ENDPOINTS, ["another"])
+        assert routes.done()
+        assert routes.result().kind == ROUTES
+
+    asyncio.run(scenario(VirtualClock()))
+
+
+def test_changes_reach_both_envoys_while_one_takes_the_place_of_the_other() -> None:
+    async def scenario() -> None:
+        feed = of(ONE)
+        new, old = connected(feed), connected(feed)
+        await heard(new)
+        await heard(old)
+        feed.write(OTHER)
+        assert await heard(old) == await heard(new) != []
+        old.is_over = True
+        feed.write(ONE)
+        assert feed.pending
+        await heard(new)
+        assert not feed.pending
+
+    asyncio.run(scenario())
+
+
+def test_an_envoy_that_starts_hears_that_there_is_nothing() -> None:
+    """It would wait for 15 seconds."""
+
+    async def scenario() -> None:
+        agent = Feed(SystemClock()).converse()
+        agent.hear({"type_url": CLUSTERS})
+        response = await asyncio.wait_for(agent.say(), 1)
+        assert (response.kind, response.items, response.removed) == (CLUSTERS, {}, [])
+
+    asyncio.run(scenario())
+
+
+def test_a_refused_cluster_holds_up_no_route_and_its_companions_are_sent_again() -> None:
+    async def scenario() -> None:
+        both = dataclasses.replace(ONE, clusters={**ONE.clusters, "bad": {**CLUSTER, "name": "bad"}})
+        feed = of(both)
+        agent = connected(feed)
+        assert "+RouteConfiguration ingress" in await heard(agent, refuses=["bad"])
+        assert feed.refused == {CLUSTERS: "no"}
+        feed.repeat()
+        feed.write(ONE)
+        assert "+Cluster one" in await heard(agent)
+        assert feed.refused == {}
+
+    asyncio.run(scenario())
+
+
+def test_refused_routes_are_forgotten_with_their_gateway() -> None:
+    async def scenario() -> None:
+        feed = of(dataclasses.replace(ONE, more_routes={"gateway": {"@type": ROUTES, "name": "gateway"}}))
+        agent = connected(feed)
+        await heard(agent)
+        agent.hear({"type_url": ROUTES, "resource_names_subscribe": ["gateway"]})
+        await heard(agent, refuses=["gateway"])
+        assert feed.refused == {ROUTES: "no"}
+        feed.write(ONE)
+        assert feed.refused == {}
+
+    asyncio.run(scenario())
+
+
+def test_a_message_is_read_as_it_was_written() -> None:
+    request = {
+        "type_url": CLUSTERS,
+        "resource_names_subscribe": ["a", "b"],
+        "initial_resource_versions": {"a": "1"},
+        "error_detail": {"code": 300, "message": "schön"},
+    }
+    kind = "envoy.service.discovery.v3.DeltaDiscoveryRequest"
+    assert decode(kind, encode(kind, request)) == request
+
+
+def test_a_real_envoy_takes_what_random_ingresses_need(tmp_path: Path) -> None:
+    world = RandomWorld(1)
+    with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as two:
+        listen = ListenConfig(("127.0.0.1",), one.getsockname()[1], two.getsockname()[1])
+    lookup = Lookup(world.service, world.slices, world.secret)
+    resources = compile_ingress(world.ingresses(60), lookup, listen)
+
+    async def scenario(clock: Clock) -> None:
+        prepare(tmp_path)
+        feed = Feed(clock)
+        feed.always(fallback_certificate(tmp_path, lambda: self_signed(clock.now())))
+        feed.write(resources)
+        envoy = Envoy(EnvoyConfig(tmp_path, listen, concurrency=1), clock)
+        async with serving(tmp_path, feed.converse):
+            try:
+                await envoy.start()
+                while feed.pending:
+                    await clock.sleep(0.02)
+                assert feed.refused == {}
+                assert set(await envoy.admin.listeners()) == {"http", "https"}
+            finally:
+                await envoy.stop()
+
+    asyncio.run(scenario(SystemClock()))
+
+
+def test_what_cannot_be_encoded_keeps_nothing_else_from_envoy() -> None:
+    feed = Feed(SystemClock())
+    strange = {"name": "strange.test", "domains": ["strange.test"], "unheard_of": 1}
+    hosts = [*ONE.routes["virtual_hosts"], strange]
+    odd = {"bad": {**ONE.clusters["one"], "unheard_of": 1}}
+    feed.write(
+        dataclasses.replace(ONE, routes={**ONE.routes, "virtual_hosts": hosts}, clusters={**odd, **ONE.clusters})
+    )
+    assert list(feed.present[CLUSTERS]) == ["one"]
+    assert feed.present[ROUTES]["ingress"].body == of(ONE).present[ROUTES]["ingress"].body
