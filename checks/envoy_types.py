@@ -17,7 +17,7 @@ from typing import Any
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 
 NETWORK = Path(__file__).parent.parent / "src/kajitori/network"
-TABLE = NETWORK / "ingress/xds/types.json"
+TABLE = NETWORK / "envoy/xds/types.json"
 ROOTS = {
     "envoy.config.cluster.v3": "Cluster",
     "envoy.config.endpoint.v3": "ClusterLoadAssignment",

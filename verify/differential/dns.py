@@ -36,7 +36,7 @@ from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
-from kajitori.network.dns.customs_sources import COREDNS, NAMESPACE
+from kajitori.network.dns.custom_rules_sources import COREDNS, NAMESPACE
 from kajitori.network.dns.server import DnsServer, DnsServerConfig
 from kajitori.testing.nursery import Nursery
 from verify.differential.dns_cases import SERVICES, Case, Query, generate

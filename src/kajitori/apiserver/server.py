@@ -46,7 +46,7 @@ from kajitori.apiserver.store.size import StoreSize
 from kajitori.apiserver.verbs import check_method, has_route, verb_of
 from kajitori.apiserver.watch_cache.cache import BOOKMARK_S, WatchCache
 from kajitori.apiserver.watch_cache.event_expiry import EVENTS_KEPT_S, Expiry
-from kajitori.kit import process_figures
+from kajitori.kit import process_metrics
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.exposition import exposed
 from kajitori.kit.health import ENDPOINTS, Health
@@ -287,7 +287,7 @@ class ApiServer:
         return self.metrics.render(context.headers.get("accept", ""))
 
     async def _service_levels(self, context: RequestContext) -> Response:
-        families = (*process_figures.families(), *self.health.families())
+        families = (*process_metrics.families(), *self.health.families())
         return Response(200, *exposed(families, context.headers.get("accept", "")))
 
     async def _status(self, context: RequestContext) -> Response:

@@ -16,7 +16,7 @@ from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Loop
 from kajitori.controllers.names import QUEUES
 from kajitori.controllers.settings import Settings
-from kajitori.kit import workqueue_figures
+from kajitori.kit import workqueue_metrics
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
 
@@ -73,7 +73,7 @@ class ControllerManager:
             self.controllers.append(controller)
             self._needed[controller.name] = frozenset(self.context.asked)
         queues = {QUEUES.get(loop.name, loop.name): loop.queue for loop in self.controllers}
-        self.context.figures.register(*workqueue_figures.families(queues))
+        self.context.figures.register(*workqueue_metrics.families(queues))
         self._lead = lead
         self._acted = False
         self._clock = clock

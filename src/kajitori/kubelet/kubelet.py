@@ -16,8 +16,8 @@ from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.config import KubeletConfig
-from kajitori.kubelet.figures import AgentFigures, rejection
 from kajitori.kubelet.images.puller import Copy, Images
+from kajitori.kubelet.metrics import AgentFigures, rejection
 from kajitori.kubelet.node.document import allocatable, pods_limits
 from kajitori.kubelet.node.eviction import refusal_under
 from kajitori.kubelet.node.housekeeping import Housekeeping

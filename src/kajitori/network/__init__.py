@@ -1,6 +1,5 @@
-"""The work of a node on packets: pod routes, CNI, Services in nftables, cluster DNS, Ingress on Envoy.
+"""A node's networking: the pod network, Services, cluster DNS, NetworkPolicies, Ingress and the Gateway API.
 
-`proxy` compiles Services, `dns` answers names, `ingress` configures Envoy. `cni` wires pods, `pod_routes` leads to
-those of other nodes, `host` gives this machine's nodes their network, and `upkeep` restores links that others took
-away.
+`podnet` connects pods, `proxy` implements Services and `policy` NetworkPolicies in nftables, and `dns` is the DNS
+server. `ingress` and `gateway` configure the same `envoy`. `kernel` and `sync` are the layers below all of them.
 """

@@ -14,7 +14,7 @@ from dataclasses import replace
 from http import HTTPStatus
 
 from kajitori.api.errors import StatusError
-from kajitori.kit import process_figures
+from kajitori.kit import process_metrics
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.exposition import Figures, exposed
@@ -109,7 +109,7 @@ class StatusPort:
         if request.path == "/metrics":
             return Answer(*self._figures.exposed(accept))
         if request.path == "/metrics/slis":
-            return Answer(*exposed((*process_figures.families(), *self._health.families()), accept))
+            return Answer(*exposed((*process_metrics.families(), *self._health.families()), accept))
         if self._about is not None and (answer := said(self._about, request)) is not None:
             return answer
         if (page := self._pages.get(request.path)) is not None:

@@ -305,7 +305,7 @@ OPEN: Object = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
 )
 def test_an_object_without_declared_fields_is_an_object_all_the_same(schema: Object, value: Any, problem: str) -> None:
     whole: Object = {"type": "object", "properties": {"spec": schema}}
-    kind = Resource(group="e.x", version="v1", kind="Custom", plural="customs", schema=whole)
+    kind = Resource(group="e.x", version="v1", kind="Custom", plural="custom_rules", schema=whole)
     with pytest.raises(StatusError) as caught:
         check_configuration(kind, {"apiVersion": "e.x/v1", "kind": "Custom", "spec": value})
     assert caught.value.message.endswith(problem)
@@ -314,7 +314,7 @@ def test_an_object_without_declared_fields_is_an_object_all_the_same(schema: Obj
 def test_a_map_whose_last_entry_goes_is_empty_and_not_null() -> None:
     """Clients in Rust refuse null for a map."""
     whole: Object = {"type": "object", "properties": {"spec": OPEN}}
-    kind = Resource(group="e.x", version="v1", kind="Custom", plural="customs", schema=whole)
+    kind = Resource(group="e.x", version="v1", kind="Custom", plural="custom_rules", schema=whole)
 
     def body(**endpoints: Object) -> Object:
         return {"apiVersion": "e.x/v1", "kind": "Custom", "metadata": {"name": "c"}, "spec": {"endpoints": endpoints}}
@@ -366,7 +366,7 @@ def test_who_applies_in_another_version_has_one_entry_and_loses_what_is_not_said
 
 def test_nothing_is_applied_to_an_object_that_is_not_of_its_types() -> None:
     schema = {"type": "object", "properties": {"spec": {"type": "object", "properties": {"n": {"type": "integer"}}}}}
-    kind = Resource(group="e.x", version="v1", kind="Custom", plural="customs", namespaced=False, schema=schema)
+    kind = Resource(group="e.x", version="v1", kind="Custom", plural="custom_rules", namespaced=False, schema=schema)
     live = {"apiVersion": "e.x/v1", "kind": "Custom", "metadata": {"name": "a"}, "spec": {"n": "x"}}
     assert untyped(kind, live) == [".spec.n: expected numeric (int or float), got string"]
     assert untyped(kind, {**live, "spec": {"n": 1}}) == []

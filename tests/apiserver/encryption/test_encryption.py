@@ -10,7 +10,7 @@ import pytest
 
 from kajitori.api import core
 from kajitori.apiserver.encryption.configuration import Encryption, read_encryption
-from kajitori.apiserver.encryption.figures import EncryptionFigures
+from kajitori.apiserver.encryption.metrics import EncryptionFigures
 from kajitori.apiserver.encryption.storage import EncryptedStorage
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock

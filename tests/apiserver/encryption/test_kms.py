@@ -17,10 +17,10 @@ from hypothesis import strategies as st
 from kajitori.api import core
 from kajitori.apiserver.encryption.configuration import KmsSettings, read_encryption
 from kajitori.apiserver.encryption.envelope import Seed, Wrapped, packed, unpacked, wrapped
-from kajitori.apiserver.encryption.figures import EncryptionFigures
 from kajitori.apiserver.encryption.kms import KmsProvider
 from kajitori.apiserver.encryption.kms_api import api_pb2 as api
 from kajitori.apiserver.encryption.kms_service import PluginFailed, Status
+from kajitori.apiserver.encryption.metrics import EncryptionFigures
 from kajitori.apiserver.encryption.plugins import kms_providers
 from kajitori.apiserver.encryption.providers import WrongKey
 from kajitori.apiserver.encryption.storage import EncryptedStorage

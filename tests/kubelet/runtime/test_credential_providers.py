@@ -13,8 +13,8 @@ from kajitori.api.resource import Resource
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
 from kajitori.kubelet.config import KubeletConfig
-from kajitori.kubelet.figures import AgentFigures
 from kajitori.kubelet.images.puller import Images
+from kajitori.kubelet.metrics import AgentFigures
 from kajitori.kubelet.object_source import Token
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.kubelet.runtime.credential_provider_config import read_providers

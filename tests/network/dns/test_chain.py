@@ -13,8 +13,8 @@ import pytest
 
 from kajitori.api.meta import ObjectKey
 from kajitori.kit.clock import VirtualClock
-from kajitori.network.dns.customs import Problem
-from kajitori.network.dns.customs_sources import read_customs
+from kajitori.network.dns.custom_rules import Problem
+from kajitori.network.dns.custom_rules_sources import read_custom_rules
 from kajitori.network.dns.responder import Responder
 from kajitori.network.dns.upstream import Unreachable, Upstream, UpstreamConfig
 from kajitori.network.dns.zone import Zone, ZoneConfig
@@ -65,12 +65,15 @@ async def world(text: str, key: str = "a.override") -> AsyncIterator[World]:
         text = text.replace("OTHER_TLS", f"{ADDRESS}:{other.tls_port}").replace("OTHER", f"{ADDRESS}:{other.port}")
         files = {"ca.pem": other.ca, "wrong.pem": host.ca, "home.db": ZONE_FILE}
         data = {key: text} | {name: content for name, content in files.items() if name in text}
-        customs, clock = read_customs({"coredns" if key == "Corefile" else "coredns-custom": data}), VirtualClock()
+        custom_rules, clock = (
+            read_custom_rules({"coredns" if key == "Corefile" else "coredns-custom": data}),
+            VirtualClock(),
+        )
         upstream = Upstream(UpstreamConfig(servers=((ADDRESS, host.port),)), clock)
         responder = Responder(Zone(ZoneConfig(), Services()), upstream, clock)  # type: ignore[arg-type]
-        responder.customize(customs)
+        responder.customize(custom_rules)
         with contextlib.closing(responder):
-            yield World(responder, host, other, customs.problems)
+            yield World(responder, host, other, custom_rules.problems)
 
 
 def template(record: str, *options: str) -> str:

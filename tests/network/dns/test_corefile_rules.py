@@ -7,8 +7,8 @@ import dns.rcode
 import dns.rdatatype
 import pytest
 
-from kajitori.network.dns.customs import Customs, ZoneRules
-from kajitori.network.dns.customs_sources import read_customs
+from kajitori.network.dns.custom_rules import CustomRules, ZoneRules
+from kajitori.network.dns.custom_rules_sources import read_custom_rules
 
 KUBEADM = """\
 .:53 {
@@ -71,9 +71,9 @@ def name(text: str) -> dns.name.Name:
 
 
 def coredns(corefile: str, **files: str) -> ZoneRules:
-    customs = read_customs({"coredns": {"Corefile": corefile, **files}})
-    assert customs.problems == ()
-    return customs.rules_of(dns.name.root)
+    custom_rules = read_custom_rules({"coredns": {"Corefile": corefile, **files}})
+    assert custom_rules.problems == ()
+    return custom_rules.rules_of(dns.name.root)
 
 
 def records(found: Any) -> list[str]:
@@ -82,9 +82,9 @@ def records(found: Any) -> list[str]:
 
 
 def test_kubeadms_corefile_is_taken_as_it_is() -> None:
-    customs = read_customs({"coredns": {"Corefile": KUBEADM}})
-    assert (customs.problems, customs.cluster_ttl_s) == ((), 30)
-    assert customs.rules_of(dns.name.root).caching.success.ttl_s == 30
+    custom_rules = read_custom_rules({"coredns": {"Corefile": KUBEADM}})
+    assert (custom_rules.problems, custom_rules.cluster_ttl_s) == ((), 30)
+    assert custom_rules.rules_of(dns.name.root).caching.success.ttl_s == 30
 
 
 def test_the_files_beside_a_corefile_and_its_snippets_are_read() -> None:
@@ -148,15 +148,15 @@ def test_templates_deny_a_type_and_make_up_addresses() -> None:
 def test_stub_domains_of_kube_dns_hold_until_others_replace_them() -> None:
     stubs = {"stubDomains": '{"acme.test": ["192.0.2.53", "192.0.2.54:5353"]}', "upstreamNameservers": '["192.0.2.1"]'}
 
-    def servers(customs: Customs, asked: str) -> Any:
-        forward = customs.rules_of(dns.name.root).forwards_of(name(asked))[0]
+    def servers(custom_rules: CustomRules, asked: str) -> Any:
+        forward = custom_rules.rules_of(dns.name.root).forwards_of(name(asked))[0]
         return forward.servers
 
-    customs = read_customs({"kube-dns": stubs})
-    assert customs.problems == ()
-    assert servers(customs, "a.acme.test") == (("192.0.2.53", 53), ("192.0.2.54", 5353))
-    assert servers(customs, "example.org") == (("192.0.2.1", 53),)
-    later = read_customs({"kube-dns": stubs, "coredns-custom": {"a.override": "forward . 192.0.2.9"}})
+    custom_rules = read_custom_rules({"kube-dns": stubs})
+    assert custom_rules.problems == ()
+    assert servers(custom_rules, "a.acme.test") == (("192.0.2.53", 53), ("192.0.2.54", 5353))
+    assert servers(custom_rules, "example.org") == (("192.0.2.1", 53),)
+    later = read_custom_rules({"kube-dns": stubs, "coredns-custom": {"a.override": "forward . 192.0.2.9"}})
     assert servers(later, "example.org") == (("192.0.2.9", 53),)
 
 
@@ -185,6 +185,6 @@ def test_stub_domains_of_kube_dns_hold_until_others_replace_them() -> None:
     ],
 )
 def test_a_mistake_is_told_to_the_owner_of_its_map(source: str, data: dict[str, str], word: str) -> None:
-    (problem,) = read_customs({source: data}).problems
+    (problem,) = read_custom_rules({source: data}).problems
     assert problem.source == source
     assert word in problem.text

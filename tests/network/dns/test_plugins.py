@@ -7,7 +7,7 @@ import pytest
 
 from kajitori.apiserver.authn.pki import create_authority
 from kajitori.configuration.support import Support, markdown
-from kajitori.network.dns.customs_sources import read_customs
+from kajitori.network.dns.custom_rules_sources import read_custom_rules
 from kajitori.network.dns.plugins import PLUGINS
 from verify.differential.dns_cases import generate
 from verify.differential.dns_resolvers import Resolver
@@ -45,7 +45,7 @@ def test_the_manual_prints_the_table() -> None:
 def test_everything_unimplemented_is_reported_with_its_reason(name: str) -> None:
     plugin, _, option = name.partition(" ")
     text = f"{plugin} {ARGUMENTS.get(plugin, '')} {{\n{option}\n}}"
-    (problem,) = read_customs({"coredns-custom": {"a.override": text}}).problems
+    (problem,) = read_custom_rules({"coredns-custom": {"a.override": text}}).problems
     assert PLUGINS[name].note in problem.text
     assert problem.closes == (PLUGINS[name].support is Support.REJECTED)
 
@@ -65,7 +65,7 @@ def test_everything_unimplemented_is_reported_with_its_reason(name: str) -> None
     ],
 )
 def test_a_line_without_effect_is_reported(text: str, reported: str) -> None:
-    (problem,) = read_customs({"coredns": {"Corefile": text}}).problems
+    (problem,) = read_custom_rules({"coredns": {"Corefile": text}}).problems
     assert reported in problem.text
 
 
@@ -73,5 +73,5 @@ def test_the_comparison_generates_only_supported_corefiles() -> None:
     ca = create_authority("ca.test", 0).certificate.decode()
     resolvers = [Resolver(number, 5300 + number, 8530 + number, ca) for number in (1, 2, 3)]
     for seed in range(20):
-        problems = read_customs({"coredns": generate(Random(seed), resolvers, "kubeconfig").files}).problems
+        problems = read_custom_rules({"coredns": generate(Random(seed), resolvers, "kubeconfig").files}).problems
         assert [each.text for each in problems if "bind is" not in each.text and "kubeconfig is" not in each.text] == []

@@ -12,7 +12,7 @@ import dns.rrset
 
 from kajitori.api.meta import ObjectKey
 from kajitori.kit.clock import VirtualClock
-from kajitori.network.dns.customs_sources import read_customs
+from kajitori.network.dns.custom_rules_sources import read_custom_rules
 from kajitori.network.dns.responder import Responder, ResponderConfig
 from kajitori.network.dns.transport import Server
 from kajitori.network.dns.upstream import ForwardOptions, Unreachable, Upstream, UpstreamConfig
@@ -197,7 +197,9 @@ def test_the_owners_rules_come_first() -> None:
         hosts = "hosts {\n 192.0.2.7 nas.home\n fallthrough\n}\nrewrite name shop.test web.cluster.local\n"
         moved = "rewrite name old.test new.test\n"
         corp = "corp.test {\n forward . 10.0.0.53\n}\nclosed.test {\n}"
-        bench.responder.customize(read_customs({"coredns-custom": {"a.override": hosts + moved, "b.server": corp}}))
+        bench.responder.customize(
+            read_custom_rules({"coredns-custom": {"a.override": hosts + moved, "b.server": corp}})
+        )
         assert addresses(await bench.ask("nas.home")) == ["192.0.2.7"]
         for name, address in (("shop.test", "10.96.0.7"), ("old.test", "192.0.2.1")):
             response = await bench.ask(name)

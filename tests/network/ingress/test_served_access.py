@@ -8,7 +8,7 @@ import socket
 import pytest
 
 from kajitori.api.meta import Object
-from kajitori.network.ingress.annotations import PREFIX
+from kajitori.network.ingress.annotations.parser import PREFIX
 from tests.support.network.served import Served, at_host, secret, site
 from verify.differential.echo import LOOPBACK
 

@@ -11,9 +11,9 @@ from kajitori.api.meta import ObjectKey
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.exposition import Figures
 from kajitori.kit.http_messages import Answer, Request
-from kajitori.network.proxy.figures import ProxyFigures
 from kajitori.network.proxy.health import LATE_AFTER_S, ProxyHealth
 from kajitori.network.proxy.health_checks import _CheckPort
+from kajitori.network.proxy.metrics import ProxyFigures
 from kajitori.network.proxy.rules import health_check_port
 
 ASKED = Request("GET", "/healthz", {})

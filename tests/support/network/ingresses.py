@@ -15,7 +15,7 @@ from kajitori.api.meta import Object, ObjectKey
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
 from kajitori.network.envoy.xds.encoding import encode_any
-from kajitori.network.ingress.annotations import PREFIX
+from kajitori.network.ingress.annotations.parser import PREFIX
 from kajitori.network.ingress.compiler import compile_ingress
 
 

@@ -8,8 +8,8 @@ from kajitori.api.errors import NotFound
 from kajitori.api.meta import Object
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
-from kajitori.apiserver.admission.figures import AdmissionFigures
 from kajitori.apiserver.admission.matching import is_namespace, namespace_of_request
+from kajitori.apiserver.admission.metrics import AdmissionFigures
 from kajitori.apiserver.admission.versions import Versions, shown_in
 from kajitori.apiserver.admission.webhook_review import admission_request
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Authorizer, Objects, Operation

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from kajitori.api.errors import Forbidden, StatusError
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
-from kajitori.apiserver.admission.step_figures import StepFigures
+from kajitori.apiserver.admission.step_metrics import StepFigures
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
 from kajitori.configuration.section import BadConfiguration
 

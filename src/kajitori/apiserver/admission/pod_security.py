@@ -8,7 +8,7 @@ from kajitori.api.errors import Invalid
 from kajitori.api.field_errors import FieldError, invalid
 from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.api.remembering import keep
-from kajitori.apiserver.admission.figures import AdmissionFigures
+from kajitori.apiserver.admission.metrics import AdmissionFigures
 from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, kind_of, refusal, subject
 from kajitori.apiserver.admission.plugin_settings import PodSecuritySettings
 from kajitori.apiserver.admission.pod_security_standards import BASELINE, LATEST, PRIVILEGED, RESTRICTED, violations

@@ -8,7 +8,7 @@ import orjson
 from kajitori.api import admissionregistration
 from kajitori.api.errors import StatusError
 from kajitori.apiserver.admission.evaluation_context import Surroundings
-from kajitori.apiserver.admission.figures import AdmissionFigures
+from kajitori.apiserver.admission.metrics import AdmissionFigures
 from kajitori.apiserver.admission.plugin import Configured, RestsOn, refusal
 from kajitori.apiserver.admission.policy_matching import Matching, Question
 from kajitori.apiserver.admission.policy_source import PolicySource, is_outside

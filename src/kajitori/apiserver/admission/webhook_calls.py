@@ -10,7 +10,7 @@ import orjson
 from kajitori.api.errors import BadRequest, StatusError
 from kajitori.api.meta import Object
 from kajitori.apiserver.admission.evaluation_context import Scene
-from kajitori.apiserver.admission.figures import DENIED, INTERNAL, UNANSWERED, Asked
+from kajitori.apiserver.admission.metrics import DENIED, INTERNAL, UNANSWERED, Asked
 from kajitori.apiserver.admission.webhook_configurations import Hook
 from kajitori.apiserver.admission.webhook_review import (
     BadAnswer,

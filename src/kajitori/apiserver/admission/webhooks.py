@@ -16,8 +16,8 @@ from kajitori.api.patch.refusals import not_registered
 from kajitori.api.resource import Resource
 from kajitori.api.schema import Undecodable, conform
 from kajitori.apiserver.admission.evaluation_context import Scene, Surroundings, namespace_of, scene_of
-from kajitori.apiserver.admission.figures import INTERNAL
 from kajitori.apiserver.admission.matching import is_configuration
+from kajitori.apiserver.admission.metrics import INTERNAL
 from kajitori.apiserver.admission.plugin import Configured, RestsOn
 from kajitori.apiserver.admission.versions import converted, kind_of_document
 from kajitori.apiserver.admission.webhook_calls import Caller, CallFailed, Deadline, Unanswered, ask, asked_of

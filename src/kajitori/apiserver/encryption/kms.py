@@ -14,8 +14,8 @@ from dataclasses import dataclass, replace
 
 from kajitori.apiserver.encryption.configuration import KmsSettings
 from kajitori.apiserver.encryption.envelope import Seed, Wrapped, key_id_fault, packed, unpacked
-from kajitori.apiserver.encryption.figures import EncryptionFigures
 from kajitori.apiserver.encryption.kms_service import Plugin, PluginFailed
+from kajitori.apiserver.encryption.metrics import EncryptionFigures
 from kajitori.apiserver.encryption.providers import CannotSeal, Locked, WrongKey
 from kajitori.kit.clock import Clock
 

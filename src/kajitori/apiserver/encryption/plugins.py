@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from kajitori.apiserver.encryption.configuration import KmsSettings
-from kajitori.apiserver.encryption.figures import EncryptionFigures
+from kajitori.apiserver.encryption.metrics import EncryptionFigures
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import Clock
 

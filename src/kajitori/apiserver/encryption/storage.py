@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any, Protocol, runtime_checkable
 
 from kajitori.apiserver.encryption.configuration import Encryption, Transformer, Unreadable, sealed_prefix
-from kajitori.apiserver.encryption.figures import EncryptionFigures
+from kajitori.apiserver.encryption.metrics import EncryptionFigures
 from kajitori.apiserver.encryption.providers import CannotSeal, Locked, WrongKey
 from kajitori.apiserver.store.documents import ROOT
 from kajitori.configuration.section import BadConfiguration

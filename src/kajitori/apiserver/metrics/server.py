@@ -8,13 +8,13 @@ from kajitori.apiserver.metrics.requests import Metrics
 from kajitori.apiserver.store.size import StoreSize
 from kajitori.apiserver.watch_cache.cache import WatchCache
 from kajitori.apiserver.watch_cache.kind_cache import HISTORY_EVENTS, KindCache, WatchEvents
-from kajitori.kit import process_figures
+from kajitori.kit import process_metrics
 from kajitori.kit.exposition import Distribution, Family, Labels
 from kajitori.kit.version import build_info
 
 
 def measure(metrics: Metrics, flow: FlowControl, cache: WatchCache, size: StoreSize, version: dict[str, str]) -> None:
-    for family in (*measures.families(flow), *process_figures.families()):
+    for family in (*measures.families(flow), *process_metrics.families()):
         metrics.register(family)
     metrics.gauge("apiserver_storage_size_bytes", "Size of the store on its disk.", size.gauge)
     metrics.gauge(

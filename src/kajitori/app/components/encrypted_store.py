@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.apiserver.encryption.configuration import Encryption, read_encryption
-from kajitori.apiserver.encryption.figures import EncryptionFigures
+from kajitori.apiserver.encryption.metrics import EncryptionFigures
 from kajitori.apiserver.encryption.plugins import kms_providers
 from kajitori.apiserver.encryption.storage import EncryptedStorage
 from kajitori.apiserver.server import ApiServer

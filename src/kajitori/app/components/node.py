@@ -48,7 +48,7 @@ from kajitori.network.dns.zone import ZoneConfig
 from kajitori.network.envoy.process.metrics_port import ENVOY_METRICS_PORT, EnvoyFigures
 from kajitori.network.errors import NetworkError
 from kajitori.network.family import FAMILIES
-from kajitori.network.gateway.part import Gateways
+from kajitori.network.gateway.controller import Gateways
 from kajitori.network.ingress.controller import IngressController
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.kernel.netns import enter_netns, take_hostname
@@ -58,7 +58,7 @@ from kajitori.network.podnet.link_repair import LinkKeeper
 from kajitori.network.podnet.machine_address import MachineAddress
 from kajitori.network.podnet.pod_routes import RouteKeeper, RouteKeeperConfig, Tunnel
 from kajitori.network.podnet.reachability import Reachability
-from kajitori.network.policy.keeper import PolicyKeeper
+from kajitori.network.policy.controller import PolicyKeeper
 from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig, Reports
 from kajitori.network.proxy.rules import RuleConfig

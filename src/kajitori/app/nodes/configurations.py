@@ -20,7 +20,7 @@ from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
 from kajitori.network.envoy.process.metrics_port import ENVOY_METRICS_PORT
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.gateway.addresses import Pool
-from kajitori.network.gateway.part import GatewayConfig
+from kajitori.network.gateway.controller import GatewayConfig
 from kajitori.network.ingress.controller import IngressConfig
 from kajitori.network.kernel.sysctl_record import RECORD
 from kajitori.network.podnet.cni import PodNetworkConfig

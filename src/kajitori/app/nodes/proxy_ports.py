@@ -3,7 +3,7 @@
 import asyncio
 
 from kajitori.client.http import HttpClient
-from kajitori.kit import process_figures
+from kajitori.kit import process_metrics
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Figures
 from kajitori.kit.health import Health
@@ -28,7 +28,7 @@ async def serve_health(reports: Reports, clock: Clock) -> None:
 
 async def serve_figures(reports: Reports, client: HttpClient, clock: Clock) -> None:
     figures = Figures()
-    figures.register(build_info(), *process_figures.families(), *client.families())
+    figures.register(build_info(), *process_metrics.families(), *client.families())
     reports.figures.register(figures)
     await StatusPort(clock, Health(), figures, pages={"/proxyMode": _mode}).run(_THIS_MACHINE, METRICS_PORT)
 

@@ -17,7 +17,7 @@ from kajitori.app.wiring.access import access_of
 from kajitori.cli.interface import CommandError, PartOptions
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import ClusterAccess
-from kajitori.kit import process_figures
+from kajitori.kit import process_metrics
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Figures
 from kajitori.kit.health import Health
@@ -59,7 +59,7 @@ class Status:
     """Further pages by path."""
 
     def __post_init__(self) -> None:
-        self.figures.register(build_info(), *process_figures.families(), *self.client.families())
+        self.figures.register(build_info(), *process_metrics.families(), *self.client.families())
 
     async def serve(self, options: PartOptions, identity: str, settings: PortSettings, clock: Clock) -> None:
         """Serve over TLS until cancelled; `identity` names the part as in `app.prepare`. Raises CommandError."""

@@ -12,8 +12,8 @@ from kajitori.api.selectors import parse_label_selector
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.client.interface import Disconnected
 from kajitori.controllers.autoscaling.behavior import Memory, limit, tolerance_of
-from kajitori.controllers.autoscaling.figures import AutoscalerFigures
 from kajitori.controllers.autoscaling.measuring import Asked, Measured, Measuring, Unmeasured
+from kajitori.controllers.autoscaling.metrics import AutoscalerFigures
 from kajitori.controllers.autoscaling.overlap import Overlap
 from kajitori.controllers.autoscaling.replicas import Scene, Tolerances
 from kajitori.controllers.autoscaling.sources import MetricSources

@@ -13,7 +13,6 @@ from kajitori.api.times import timestamp
 from kajitori.client.interface import Disconnected, WatchEventType
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, own
-from kajitori.controllers.nodes.figures import figures
 from kajitori.controllers.nodes.health import (
     is_evicting,
     is_ready,
@@ -22,6 +21,7 @@ from kajitori.controllers.nodes.health import (
     taints_for,
     wants_eviction,
 )
+from kajitori.controllers.nodes.metrics import figures
 from kajitori.controllers.nodes.zones import Turns, Zones, zone_of
 from kajitori.kit.series import Counter
 

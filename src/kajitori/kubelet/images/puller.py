@@ -14,9 +14,9 @@ from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.kit.token_bucket import TokenBucket
 from kajitori.kubelet.config import KubeletConfig
-from kajitori.kubelet.figures import AgentFigures, image_size
 from kajitori.kubelet.images.pull_records import PullRecords
 from kajitori.kubelet.images.pull_turns import PullTurns, pulls_at_once
+from kajitori.kubelet.metrics import AgentFigures, image_size
 from kajitori.kubelet.object_source import ObjectSource
 from kajitori.kubelet.runtime.credential_providers import CredentialProviders
 from kajitori.kubelet.runtime.credentials import (

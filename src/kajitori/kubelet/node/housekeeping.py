@@ -11,9 +11,9 @@ from kajitori.api.meta import name_of, namespace_of
 from kajitori.api.pods import is_terminal
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.config import KubeletConfig
-from kajitori.kubelet.figures import AgentFigures
 from kajitori.kubelet.images.garbage_collection import ImageCollector, ImageLimits
 from kajitori.kubelet.images.puller import normalise
+from kajitori.kubelet.metrics import AgentFigures
 from kajitori.kubelet.node.disk_limits import disk_directories, excess, is_limited, sizes
 from kajitori.kubelet.node.eviction import (
     DISK_SIGNALS,

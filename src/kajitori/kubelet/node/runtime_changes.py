@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import Callable, Mapping
 
 from kajitori.kit.clock import Clock
-from kajitori.kubelet.figures import AgentFigures
+from kajitori.kubelet.metrics import AgentFigures
 from kajitori.kubelet.node.orphans import Orphans
 from kajitori.kubelet.pods.restart_policy import go_duration
 from kajitori.kubelet.pods.worker import PodWorker

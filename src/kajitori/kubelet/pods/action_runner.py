@@ -25,8 +25,8 @@ from kajitori.kit.clock import within
 from kajitori.kit.mounts import remove_tree
 from kajitori.kubelet.cgroups.driver import end_cgroup, set_cgroup
 from kajitori.kubelet.cgroups.limits import container_resources, pod_cgroup, pod_level_resources
-from kajitori.kubelet.figures import CONTAINER_TYPES
 from kajitori.kubelet.images.puller import ImageProblem
+from kajitori.kubelet.metrics import CONTAINER_TYPES
 from kajitori.kubelet.pods.actions import (
     Action,
     CreateSandbox,

@@ -9,8 +9,8 @@ from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.cgroups.limits import CgroupTraits
 from kajitori.kubelet.config import KubeletConfig
-from kajitori.kubelet.figures import AgentFigures
 from kajitori.kubelet.images.puller import Images
+from kajitori.kubelet.metrics import AgentFigures
 from kajitori.kubelet.pods.objects import WatchedObjects
 from kajitori.kubelet.pods.status import NodeAddress
 from kajitori.kubelet.runtime.interface import DnsConfig, Runtime

@@ -21,7 +21,7 @@ from kajitori.api.meta import Object, annotations_of, namespace_of, uid_of
 from kajitori.client.interface import Disconnected
 from kajitori.configuration.section import BadConfiguration, duration_s
 from kajitori.kit.clock import Clock, within
-from kajitori.kubelet.figures import AgentFigures
+from kajitori.kubelet.metrics import AgentFigures
 from kajitori.kubelet.object_source import ObjectSource
 from kajitori.kubelet.runtime.credential_provider_config import PER_TOKEN, Provider, read_providers
 from kajitori.kubelet.runtime.credentials import BadCredentials, Credential, Origin, Places, is_for, places

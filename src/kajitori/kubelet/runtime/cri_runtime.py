@@ -19,7 +19,7 @@ import grpc.aio
 
 from kajitori.kubelet.cri import events_pb2
 from kajitori.kubelet.cri import runtime_pb2 as pb
-from kajitori.kubelet.figures import AgentFigures
+from kajitori.kubelet.metrics import AgentFigures
 from kajitori.kubelet.runtime.credentials import Credential
 from kajitori.kubelet.runtime.cri_messages import (
     container_config,

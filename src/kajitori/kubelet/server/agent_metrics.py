@@ -8,7 +8,7 @@ from cryptography import x509
 
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.pods import SOURCE
-from kajitori.kit import process_figures
+from kajitori.kit import process_metrics
 from kajitori.kit.exposition import Family, Labels, Sample
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.volume_stats import claims_of
@@ -59,7 +59,7 @@ def agent_families(
         left = "Seconds until the certificate of the node's API ends"
         left_s = certificate_end_s(config.serving_certificate) - now_s
         yield gauge("kubelet_certificate_manager_server_ttl_seconds", left, ({}, left_s))
-    yield from process_figures.families()
+    yield from process_metrics.families()
 
 
 def certificate_end_s(file: Path) -> float:

@@ -7,7 +7,7 @@ from typing import Protocol
 from kajitori.api.meta import Object
 from kajitori.client.interface import Client
 from kajitori.kubelet.config import KubeletConfig
-from kajitori.kubelet.figures import AgentFigures
+from kajitori.kubelet.metrics import AgentFigures
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.interface import Runtime
 

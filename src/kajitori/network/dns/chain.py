@@ -15,9 +15,9 @@ from kajitori.kit.clock import Clock
 from kajitori.network.dns.acl import Action, action_for
 from kajitori.network.dns.answers import ALIASES_MAX, TTL_S, Answer, Name, RdataType
 from kajitori.network.dns.arguments import ROOT, within
-from kajitori.network.dns.customs import Customs, ZoneRules
-from kajitori.network.dns.figures import DnsFigures, rcode_name
+from kajitori.network.dns.custom_rules import CustomRules, ZoneRules
 from kajitori.network.dns.forwards import Forward
+from kajitori.network.dns.metrics import DnsFigures, rcode_name
 from kajitori.network.dns.ready_answers import EVERYTHING, NOTHING, Scope
 from kajitori.network.dns.reverse import is_reverse
 from kajitori.network.dns.rewrites import clamp_ttls, rewrite
@@ -68,8 +68,10 @@ def _failure(plugin: str, rcode: dns.rcode.Rcode = dns.rcode.SERVFAIL) -> Result
 class Chain:
     """Applies one version of the rules."""
 
-    def __init__(self, customs: Customs, zone: Zone, upstream: Upstream, clock: Clock, figures: DnsFigures) -> None:
-        self._customs = customs
+    def __init__(
+        self, custom_rules: CustomRules, zone: Zone, upstream: Upstream, clock: Clock, figures: DnsFigures
+    ) -> None:
+        self._custom_rules = custom_rules
         self._zone = zone
         self._host = upstream
         self._clock = clock
@@ -83,7 +85,7 @@ class Chain:
 
     async def resolve(self, lookup: Lookup) -> Result | None:
         """None if the query is dropped. Raises Unreachable."""
-        rules = self._customs.rules_of(lookup.name)
+        rules = self._custom_rules.rules_of(lookup.name)
         match action_for(rules.acl, lookup.name, lookup.kind, lookup.client):
             case Action.DROP:
                 return None
@@ -160,7 +162,7 @@ class Chain:
 
     async def _forwarded(self, rules: ZoneRules, lookup: Lookup) -> Result:
         forwards = rules.forwards_of(lookup.name)
-        if not forwards and rules.zone == ROOT and self._customs.uses_host_resolvers:
+        if not forwards and rules.zone == ROOT and self._custom_rules.uses_host_resolvers:
             forwards = [_HOST_RESOLVERS]
         if not forwards:
             refuses = rules.is_empty or (rules.files and not rules.forwards)

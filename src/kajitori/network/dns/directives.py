@@ -12,7 +12,7 @@ from kajitori.configuration.support import Support
 from kajitori.network.dns.acl import Action, Policy, read_acl
 from kajitori.network.dns.arguments import ROOT, Line, Zones, read_name, read_number, read_zones, within
 from kajitori.network.dns.corefile import Directive
-from kajitori.network.dns.customs import CacheLimit, Caching, ZoneRules
+from kajitori.network.dns.custom_rules import CacheLimit, Caching, ZoneRules
 from kajitori.network.dns.forwards import Forward, read_forward
 from kajitori.network.dns.hosts import read_hosts
 from kajitori.network.dns.plugins import PLUGINS

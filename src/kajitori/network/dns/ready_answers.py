@@ -5,7 +5,7 @@ from collections import OrderedDict
 from collections.abc import Hashable
 
 from kajitori.api.meta import ObjectKey
-from kajitori.network.dns.figures import kind_name, rcode_name
+from kajitori.network.dns.metrics import kind_name, rcode_name
 from kajitori.network.dns.wire import with_ttl
 
 Scope = ObjectKey | str

@@ -13,9 +13,9 @@ from kajitori.api.meta import ObjectKey
 from kajitori.kit.clock import Clock
 from kajitori.network.dns.answers import TTL_S, Answer
 from kajitori.network.dns.chain import Chain, Lookup
-from kajitori.network.dns.customs import Customs
-from kajitori.network.dns.figures import DnsFigures, kind_name, rcode_name
+from kajitori.network.dns.custom_rules import CustomRules
 from kajitori.network.dns.messages import bare_refusal, refusal, render, rotations, size_max, truncation
+from kajitori.network.dns.metrics import DnsFigures, kind_name, rcode_name
 from kajitori.network.dns.ready_answers import Ready, ReadyAnswers
 from kajitori.network.dns.upstream import Unreachable, Upstream
 from kajitori.network.dns.wire import ttl_places
@@ -48,7 +48,7 @@ class Responder:
         self._clock = clock
         self._config = config or ResponderConfig()
         self._figures = figures or DnsFigures()
-        self._chain = Chain(Customs(), zone, upstream, clock, self._figures)
+        self._chain = Chain(CustomRules(), zone, upstream, clock, self._figures)
         self._has_acl = False
         self._ready = ReadyAnswers(self._config.ready_answers)
 
@@ -61,12 +61,12 @@ class Responder:
         """Objects of this Service have changed, or, without one, others."""
         self._ready.forget(service)
 
-    def customize(self, customs: Customs) -> None:
+    def customize(self, custom_rules: CustomRules) -> None:
         """Follow these rules from now on."""
         self._chain.close()
-        self._chain = Chain(customs, self._zone, self._upstream, self._clock, self._figures)
-        self._has_acl = customs.has_acl
-        self._zone.ttl_s = TTL_S if customs.cluster_ttl_s is None else customs.cluster_ttl_s
+        self._chain = Chain(custom_rules, self._zone, self._upstream, self._clock, self._figures)
+        self._has_acl = custom_rules.has_acl
+        self._zone.ttl_s = TTL_S if custom_rules.cluster_ttl_s is None else custom_rules.cluster_ttl_s
         self._ready.clear()
 
     def close(self) -> None:

@@ -14,10 +14,10 @@ from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, WatchEventType
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.exposition import Figures
-from kajitori.network.dns.customs import Customs
-from kajitori.network.dns.customs_keeper import CustomsKeeper
+from kajitori.network.dns.custom_rules import CustomRules
+from kajitori.network.dns.custom_rules_controller import CustomRulesController
 from kajitori.network.dns.directory import CacheDirectory
-from kajitori.network.dns.figures import DnsFigures
+from kajitori.network.dns.metrics import DnsFigures
 from kajitori.network.dns.query_log import Peer, QueryLog
 from kajitori.network.dns.responder import Responder
 from kajitori.network.dns.transport import Server
@@ -63,11 +63,11 @@ class DnsServer:
         self._config = config
         self._clock = clock
         self._directory = CacheDirectory(cache, own[1].informer(NAMESPACE) if own else None)
-        self._customs = CustomsKeeper(*own, clock, self._customize) if own else None
+        self._custom_rules = CustomRulesController(*own, clock, self._customize) if own else None
         zone, figures = Zone(config.zone, self._directory), DnsFigures()
         upstream = Upstream(config.upstream, clock, config.resolvers)
         self._responder = Responder(zone, upstream, clock, figures=figures)
-        self._rules = Customs()
+        self._rules = CustomRules()
         self._log = QueryLog(clock, config.query_log, lambda name: self._rules.rules_of(name).logs)
         self.figures = Figures()
         figures.register(self.figures, lambda: self._responder.kept)
@@ -84,8 +84,8 @@ class DnsServer:
             await informer.synced()
         unsubscribe = [services.subscribe(self._note_service), slices.subscribe(self._note_slice)]
         unsubscribe += [informer.subscribe(self._note_other) for informer in informers[2:]]
-        if self._customs is not None:
-            unsubscribe.append(await self._customs.begin())
+        if self._custom_rules is not None:
+            unsubscribe.append(await self._custom_rules.begin())
         try:
             async with contextlib.AsyncExitStack() as stack:
                 await self._listen_somewhere(stack)
@@ -128,10 +128,10 @@ class DnsServer:
         except OSError as error:
             raise AddressTaken("cluster DNS", *where, error.strerror or str(error)) from None
 
-    def _customize(self, customs: Customs) -> None:
-        self._rules = customs
-        self._log.switch(customs.has_logs)
-        self._responder.customize(customs)
+    def _customize(self, custom_rules: CustomRules) -> None:
+        self._rules = custom_rules
+        self._log.switch(custom_rules.has_logs)
+        self._responder.customize(custom_rules)
 
     def _note_service(self, _kind: WatchEventType, service: Object, _old: Object | None) -> None:
         self._responder.forget(key_of(service))

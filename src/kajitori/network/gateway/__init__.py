@@ -1,5 +1,5 @@
 """The Gateway API, served by the Envoy that serves Ingresses.
 
-`compiler` turns objects into Envoy's resources and finds what is wrong with each. `part` follows the cluster, hands the
-resources to `network/ingress`, which owns Envoy, and writes every status.
+`compiler` turns objects into Envoy's resources and finds what is wrong with each. `controller` watches the cluster,
+writes every status, and hands the resources to the Ingress controller, which runs Envoy.
 """

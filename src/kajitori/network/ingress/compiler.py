@@ -37,12 +37,12 @@ from kajitori.network.envoy.resources.notices import (
 from kajitori.network.envoy.resources.routes import Routes
 from kajitori.network.envoy.resources.rules import Reading, Routing, Rule
 from kajitori.network.envoy.resources.settings import BasicAuth
-from kajitori.network.ingress import traefik
+from kajitori.network.ingress.annotations import traefik
 from kajitori.network.ingress.ingress_rules import by_age, read_ingress, read_unserved, route
-from kajitori.network.ingress.passing import passed_hosts
 from kajitori.network.ingress.passwords import read_users
 from kajitori.network.ingress.references import References
 from kajitori.network.ingress.tls import choose_certificates, with_client_auth
+from kajitori.network.ingress.tls_passthrough import passed_hosts
 
 logger = logging.getLogger(__name__)
 

@@ -39,10 +39,10 @@ from kajitori.network.ingress.compiler import Compiler
 from kajitori.network.ingress.ingress_rules import by_age, our_ingresses
 from kajitori.network.ingress.password_server import Access, PasswordServer, access_in
 from kajitori.network.ingress.resolver import Resolver
-from kajitori.network.ingress.status_keeper import StatusKeeper
+from kajitori.network.ingress.spec_hashes import SpecHashes
+from kajitori.network.ingress.status_controller import StatusKeeper
 from kajitori.network.ingress.stream_ports import LOOK_AGAIN_S, StreamPorts
 from kajitori.network.ingress.streams import Streams
-from kajitori.network.ingress.wishes import SpecHashes
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.sync.changes import Changes
 from kajitori.network.sync.rejections import Refusals
@@ -282,7 +282,9 @@ class IngressController:
             refused = await self._acceptance.find_refused(by_age(kept), self._compile)
             for key, reason in refused.items():
                 self._refusals.blame(key, wishes[key], reason, now_s)
-            found = bool(refused) or (self._gateways is not None and await self._gateways.find_refused(self._acceptance))
+            found = bool(refused) or (
+                self._gateways is not None and await self._gateways.find_refused(self._acceptance)
+            )
             self._feed.repeat()
             self._note()
             if not found:

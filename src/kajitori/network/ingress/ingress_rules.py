@@ -17,8 +17,8 @@ from kajitori.network.envoy.resources.paths import canonical
 from kajitori.network.envoy.resources.patterns import literal_start, reason_against
 from kajitori.network.envoy.resources.rules import ACME, Reading, Routing, Rule, TlsEntry
 from kajitori.network.envoy.resources.settings import Settings
-from kajitori.network.ingress.annotations import read_settings
-from kajitori.network.ingress.foreign import may_restrict_access
+from kajitori.network.ingress.annotations.foreign import may_restrict_access
+from kajitori.network.ingress.annotations.parser import read_settings
 from kajitori.network.ingress.host_settings import with_aliases, with_host_settings
 
 

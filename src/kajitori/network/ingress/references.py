@@ -22,7 +22,7 @@ from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import MISSING, Lookup
 from kajitori.network.envoy.resources.settings import ExternalAuth, Header, Settings
 from kajitori.network.envoy.resources.variables import literal
-from kajitori.network.ingress import annotation_values as values
+from kajitori.network.ingress.annotations import values as values
 
 _HEADERS_MAX = 100
 

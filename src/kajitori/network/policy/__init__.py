@@ -2,5 +2,5 @@
 
 `documents` reads policies as values, `allowed` adds up those that select one pod, `chains` writes the sum as rules.
 `selections` knows the pods behind every selector, change by change. `rules` joins all of them to the table's content,
-and `keeper` is the service that keeps the kernel equal to it.
+and `controller` reconciles the kernel with it.
 """

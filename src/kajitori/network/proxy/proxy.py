@@ -22,9 +22,9 @@ from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.machines import internal_ip_of
 from kajitori.network.podnet.host import read_links
 from kajitori.network.proxy.conntrack import forget_stale
-from kajitori.network.proxy.figures import ProxyFigures
 from kajitori.network.proxy.health import ProxyHealth
 from kajitori.network.proxy.health_checks import HealthChecks
+from kajitori.network.proxy.metrics import ProxyFigures
 from kajitori.network.proxy.node_ports import addresses_within
 from kajitori.network.proxy.observed import form_of
 from kajitori.network.proxy.rules import RuleConfig, compile_ranges, service_ranges

@@ -1,1 +1,1 @@
-"""What the network controllers share: wake-ups, watches, status writes, and the isolation of rejected objects."""
+"""Tools of the network controllers: wake-ups, watches, status writes, and the isolation of rejected objects."""

@@ -2,7 +2,7 @@
 
 from kajitori.api.meta import Object
 from kajitori.network.envoy.resources.settings import BasicAuth, Settings, Stickiness
-from kajitori.network.ingress.annotations import PREFIX, read_settings
+from kajitori.network.ingress.annotations.parser import PREFIX, read_settings
 from tests.support.network.ingresses import WEB, compiled, ingress, routes_of
 
 

@@ -1,1 +1,1 @@
-"""What the Ingress and Gateway controllers share: Secrets, events, other machines, and Envoy's acceptance."""
+"""Code that the Ingress and Gateway controllers share: Secrets, events, other machines, and Envoy's acceptance."""

@@ -5,8 +5,8 @@ from pathlib import Path
 
 from kajitori.kit.clock import Clock
 from kajitori.network.envoy.process.admin import Admin
+from kajitori.network.envoy.resources.access_log import LOG_FILE
 from kajitori.network.errors import NetworkError
-from kajitori.network.ingress.access_log import LOG_FILE
 
 logger = logging.getLogger(__name__)
 SIZE_MAX = 32 << 20

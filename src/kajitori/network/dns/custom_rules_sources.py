@@ -17,7 +17,7 @@ import orjson
 from kajitori.network.dns.answers import Name
 from kajitori.network.dns.arguments import ROOT, read_name, read_zones, split_port
 from kajitori.network.dns.corefile import Directive, SyntaxMistake, parse
-from kajitori.network.dns.customs import Customs, Problem, ZoneRules
+from kajitori.network.dns.custom_rules import CustomRules, Problem, ZoneRules
 from kajitori.network.dns.directives import restricts, with_directives
 from kajitori.network.dns.forwards import Forward, read_server
 
@@ -31,7 +31,7 @@ _IMPORTED_MAX, _IMPORT_DEPTH_MAX = 1000, 8
 """Limits on the directives that imports add to one key, and on their nesting; beyond them the key is invalid."""
 
 
-def read_customs(maps: Mapping[str, Mapping[str, str]]) -> Customs:
+def read_custom_rules(maps: Mapping[str, Mapping[str, str]]) -> CustomRules:
     """Reads the rules from the ConfigMaps' data, by the names above."""
     zones: dict[Name, ZoneRules] = {ROOT: ZoneRules()}
     problems: list[Problem] = []
@@ -42,7 +42,7 @@ def read_customs(maps: Mapping[str, Mapping[str, str]]) -> Customs:
         zones = reading.merged()
         problems += reading.problems
         uses_host_resolvers &= not (name == COREDNS and ROOT in reading.served)
-    return Customs(zones, tuple(problems), uses_host_resolvers)
+    return CustomRules(zones, tuple(problems), uses_host_resolvers)
 
 
 class _Reading:

@@ -10,13 +10,13 @@ from difflib import get_close_matches
 
 from kajitori.api.ingresses import NGINX_PREFIX
 from kajitori.network.envoy.resources.settings import Canary, Cors, Settings, Stickiness, cookie_attributes
-from kajitori.network.ingress import annotation_values as values
-from kajitori.network.ingress.access_annotations import with_access
-from kajitori.network.ingress.annotation_reader import Reader
-from kajitori.network.ingress.annotation_table import BY_NAME, Treatment
-from kajitori.network.ingress.foreign import is_for_a_controller, may_restrict_access, sort_foreign
-from kajitori.network.ingress.snippets import Snippet, snippet
-from kajitori.network.ingress.traefik import OF_INGRESS, with_router
+from kajitori.network.ingress.annotations import values as values
+from kajitori.network.ingress.annotations.access import with_access
+from kajitori.network.ingress.annotations.foreign import is_for_a_controller, may_restrict_access, sort_foreign
+from kajitori.network.ingress.annotations.reader import Reader
+from kajitori.network.ingress.annotations.snippets import Snippet, snippet
+from kajitori.network.ingress.annotations.table import BY_NAME, Treatment
+from kajitori.network.ingress.annotations.traefik import OF_INGRESS, with_router
 
 PREFIX = NGINX_PREFIX
 _ALLOW_HTTP = "kubernetes.io/ingress.allow-http"

@@ -84,7 +84,9 @@ class Gateways:
         self._tellings = Changes(clock, config.interval_s)
         self._writes = Writes[Named](clock, self._tellings)
         owners = {resource.kind: (resource, informer.get) for resource, informer in self._informers.items()}
-        self._notice_events = NoticeEvents(owners, EventRecorder(client, clock, "kajitori-gateway", config.node_name), clock)
+        self._notice_events = NoticeEvents(
+            owners, EventRecorder(client, clock, "kajitori-gateway", config.node_name), clock
+        )
         self._ignored = IgnoredFields()
         self._compiler = Compiler()
         self._compiled: Compiled | None = None

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from kajitori.apiserver.admission.plugin import name_of_plugin
-from kajitori.apiserver.admission.step_figures import StepFigures
+from kajitori.apiserver.admission.step_metrics import StepFigures
 from kajitori.kit.exposition import Family
 from kajitori.kit.series import Counter, Histogram
 

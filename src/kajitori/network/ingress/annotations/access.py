@@ -13,9 +13,9 @@ from kajitori.network.envoy.resources.settings import (
     Settings,
 )
 from kajitori.network.envoy.resources.variables import filled
-from kajitori.network.ingress import annotation_values as values
-from kajitori.network.ingress.annotation_reader import Reader
-from kajitori.network.ingress.snippets import auth_snippet
+from kajitori.network.ingress.annotations import values as values
+from kajitori.network.ingress.annotations.reader import Reader
+from kajitori.network.ingress.annotations.snippets import auth_snippet
 
 _EVERYBODY = {"0.0.0.0/0", "::/0"}
 _DEPTH_MAX = 99

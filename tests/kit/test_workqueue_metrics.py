@@ -2,7 +2,7 @@
 
 import asyncio
 
-from kajitori.kit import workqueue_figures
+from kajitori.kit import workqueue_metrics
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.exposition import exposition
 from kajitori.kit.workqueue import WorkQueue
@@ -18,7 +18,7 @@ def test_a_queue_tells_how_many_keys_wait_and_for_how_long():
         assert await queue.get() == "a"
         await clock.advance(0.5)
         queue.add_failed("a")
-        return exposition(workqueue_figures.families({"jobs": queue}), False).decode().splitlines()
+        return exposition(workqueue_metrics.families({"jobs": queue}), False).decode().splitlines()
 
     lines = asyncio.run(scenario())
     for line in (

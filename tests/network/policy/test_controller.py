@@ -11,8 +11,8 @@ from kajitori.api.meta import Object
 from kajitori.api.networking import NETWORK_POLICY
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPV6, IPFamily
+from kajitori.network.policy.controller import IDLE_S, PATIENCE_S, PolicyKeeper
 from kajitori.network.policy.enforcement import INTERVAL_S, LEAVING_S, POLICIES_AT_ONCE
-from kajitori.network.policy.keeper import IDLE_S, PATIENCE_S, PolicyKeeper
 from kajitori.network.policy.port_names import LOOK_AFTER_S
 from kajitori.network.policy.table import TABLE
 from kajitori.testing.cluster import ControlPlane

@@ -6,7 +6,7 @@ import pytest
 
 from kajitori.api.networking import INGRESS
 from kajitori.client.cache import Cache
-from kajitori.network.ingress.status_keeper import StatusKeeper
+from kajitori.network.ingress.status_controller import StatusKeeper
 from kajitori.testing.cluster import ControlPlane
 from tests.support.network.ingresses import ingress
 
@@ -27,7 +27,7 @@ def test_an_ingress_shows_where_others_reach_the_machine(
     async def find(family: int) -> str:
         return outside[family]
 
-    monkeypatch.setattr("kajitori.network.ingress.status_keeper.outside_address", find)
+    monkeypatch.setattr("kajitori.network.ingress.status_controller.outside_address", find)
 
     async def main() -> None:
         async with ControlPlane() as plane:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from kajitori.network.envoy.resources.settings import Header, ResponseHeader
-from kajitori.network.ingress import annotation_values as values
+from kajitori.network.ingress.annotations import values as values
 
 _TOKEN = re.compile(r"""\s+|#[^\n]*|(;)|"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s;"'][^\s;]*)""", re.DOTALL)
 _ESCAPED = re.compile(r"""\\(["'\\])""")

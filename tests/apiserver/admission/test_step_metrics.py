@@ -6,7 +6,7 @@ import pytest
 
 from kajitori.api import core
 from kajitori.api.errors import Forbidden
-from kajitori.apiserver.admission.figures import AdmissionFigures
+from kajitori.apiserver.admission.metrics import AdmissionFigures
 from kajitori.apiserver.admission.plugin import Chain, Plugin
 from kajitori.apiserver.admission.pod_security import PodSecurity
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, AdmissionRequest, Operation

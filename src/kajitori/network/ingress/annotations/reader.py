@@ -6,8 +6,8 @@ from functools import partial
 from typing import TypeVar
 
 from kajitori.api.ingresses import NGINX_PREFIX as PREFIX
-from kajitori.network.ingress import annotation_values as values
-from kajitori.network.ingress.annotation_table import BY_NAME
+from kajitori.network.ingress.annotations import values as values
+from kajitori.network.ingress.annotations.table import BY_NAME
 
 T = TypeVar("T")
 _SHOWN_MAX = 60

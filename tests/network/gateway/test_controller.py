@@ -22,8 +22,8 @@ from kajitori.client.interface import Client
 from kajitori.kit.clock import VirtualClock
 from kajitori.network.envoy.xds.conversation import CERTIFICATES, LISTENERS
 from kajitori.network.gateway.addresses import Pool
+from kajitori.network.gateway.controller import GatewayConfig, Gateways
 from kajitori.network.gateway.envoy_listeners import LISTENER_PREFIX
-from kajitori.network.gateway.part import GatewayConfig, Gateways
 from kajitori.network.gateway.statuses import Wanted
 from kajitori.network.ingress.controller import IngressConfig, IngressController
 from kajitori.network.sync.single_objects import SingleObjects
@@ -98,7 +98,7 @@ def test_a_gateway_that_cannot_be_read_stops_no_ingress(tmp_path: Path, monkeypa
         await make(plane, kinds.GATEWAY, gateway(HTTP))
         own = {"metadata": {"name": "k"}, "spec": {"controller": CONTROLLER}}
         await plane.client.create(INGRESS_CLASS, {"apiVersion": INGRESS.api_version, "kind": "IngressClass", **own})
-        monkeypatch.setattr("kajitori.network.gateway.part.give", None)
+        monkeypatch.setattr("kajitori.network.gateway.controller.give", None)
         await make(plane, kinds.HTTP_ROUTE, route("web", hostnames=["a.test"]))
         rule = {"host": "shop.test", "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": BACKEND}]}}
         await make(plane, INGRESS, {"metadata": {"name": "i"}, "spec": {"ingressClassName": "k", "rules": [rule]}})

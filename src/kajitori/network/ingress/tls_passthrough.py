@@ -10,7 +10,7 @@ from dataclasses import replace
 from kajitori.network.envoy.resources.clusters import Upstream
 from kajitori.network.envoy.resources.notices import ANNOTATION, Notice
 from kajitori.network.envoy.resources.rules import PassedHost, Reading, Rule
-from kajitori.network.ingress.annotations import PREFIX
+from kajitori.network.ingress.annotations.parser import PREFIX
 
 
 def passed_hosts(

@@ -1,4 +1,4 @@
-"""A cluster's custom DNS rules, as `customs_sources` reads them and `chain` applies them."""
+"""A cluster's custom DNS rules, as `custom_rules_sources` reads them and `chain` applies them."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -86,7 +86,7 @@ class Problem:
 
 
 @dataclass(frozen=True, slots=True)
-class Customs:
+class CustomRules:
     """Rules by zone; the root zone is always there."""
 
     zones: Mapping[Name, ZoneRules] = field(default_factory=lambda: {ROOT: ZoneRules()})

@@ -10,16 +10,16 @@ from kajitori.client.cache import Cache
 from kajitori.client.events import WARNING, EventRecorder
 from kajitori.client.interface import Client, WatchEventType
 from kajitori.kit.clock import Clock
-from kajitori.network.dns.customs import Customs
-from kajitori.network.dns.customs_sources import NAMES, NAMESPACE, read_customs
+from kajitori.network.dns.custom_rules import CustomRules
+from kajitori.network.dns.custom_rules_sources import NAMES, NAMESPACE, read_custom_rules
 
 logger = logging.getLogger(__name__)
 
 _MESSAGE_MAX = 960
 
 
-class CustomsKeeper:
-    def __init__(self, client: Client, cache: Cache, clock: Clock, changed: Callable[[Customs], None]) -> None:
+class CustomRulesController:
+    def __init__(self, client: Client, cache: Cache, clock: Clock, changed: Callable[[CustomRules], None]) -> None:
         self._maps = {
             name: cache.informer(CONFIG_MAP, namespace=NAMESPACE, field_selector=f"metadata.name={name}")
             for name in NAMES
@@ -45,10 +45,10 @@ class CustomsKeeper:
             self._found.pop(name, None)
         else:
             self._found[name] = found
-        customs = read_customs({each: held.get("data") or {} for each, held in self._found.items()})
-        self._changed(customs)
+        custom_rules = read_custom_rules({each: held.get("data") or {} for each, held in self._found.items()})
+        self._changed(custom_rules)
         for closes, reason in ((True, "RulesRejected"), (False, "RulesIgnored")):
-            texts = [each.text for each in customs.problems if each.source == name and each.closes == closes]
+            texts = [each.text for each in custom_rules.problems if each.source == name and each.closes == closes]
             if texts:
                 message = "; ".join(dict.fromkeys(texts))
                 logger.warning("ConfigMap %s/%s: %s", NAMESPACE, name, message)

@@ -5,7 +5,7 @@ import re
 from collections.abc import Container, Mapping
 
 from kajitori.api.ingresses import NGINX_PREFIX
-from kajitori.network.ingress import annotation_values as values
+from kajitori.network.ingress.annotations import values as values
 
 TRAEFIK = "traefik.ingress.kubernetes.io/"
 _CONTROLLERS = re.compile(

@@ -9,9 +9,9 @@ from dataclasses import replace
 
 from kajitori.api.meta import Object, annotations_of, key_of
 from kajitori.network.envoy.resources.settings import Settings, Stickiness, cookie_attributes
-from kajitori.network.ingress.annotation_reader import Reader
-from kajitori.network.ingress.annotation_values import token
-from kajitori.network.ingress.foreign import TRAEFIK, sort_foreign
+from kajitori.network.ingress.annotations.foreign import TRAEFIK, sort_foreign
+from kajitori.network.ingress.annotations.reader import Reader
+from kajitori.network.ingress.annotations.values import token
 
 _ENTRY_POINTS, _TLS = OF_INGRESS = (f"{TRAEFIK}router.entrypoints", f"{TRAEFIK}router.tls")
 _SERVICE = f"{TRAEFIK}service."

@@ -8,10 +8,10 @@ from kajitori.api.ingresses import named_by
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.envoy.resources.settings import Settings
-from kajitori.network.ingress import annotation_table as table
-from kajitori.network.ingress.annotation_reader import Reader
-from kajitori.network.ingress.annotation_table import BY_NAME, ENTRIES, Treatment
-from kajitori.network.ingress.annotations import PREFIX, read_settings
+from kajitori.network.ingress.annotations import table as table
+from kajitori.network.ingress.annotations.parser import PREFIX, read_settings
+from kajitori.network.ingress.annotations.reader import Reader
+from kajitori.network.ingress.annotations.table import BY_NAME, ENTRIES, Treatment
 from kajitori.network.ingress.compiler import Compiler
 from tests.support.network.ingresses import WEB, WEB_SLICE, compiled, ingress, routes_of
 
@@ -86,7 +86,7 @@ def test_an_invalid_value_closes_the_ingress_or_is_reported() -> None:
 
 
 def test_the_manual_prints_the_table() -> None:
-    page = (Path(__file__).parents[3] / "docs/ingress-annotations.md").read_text()
+    page = (Path(__file__).parents[4] / "docs/ingress-annotations.md").read_text()
     assert table.markdown() in page, "run ./run reference"
 
 

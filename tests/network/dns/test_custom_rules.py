@@ -7,8 +7,8 @@ import dns.rdatatype
 import pytest
 
 from kajitori.network.dns.corefile import Directive, SyntaxMistake, parse
-from kajitori.network.dns.customs import Customs, ZoneRules
-from kajitori.network.dns.customs_sources import read_customs
+from kajitori.network.dns.custom_rules import CustomRules, ZoneRules
+from kajitori.network.dns.custom_rules_sources import read_custom_rules
 from kajitori.network.dns.rewrites import rewrite
 
 
@@ -16,14 +16,14 @@ def name(text: str) -> dns.name.Name:
     return dns.name.from_text(text)
 
 
-def custom(data: dict[str, str]) -> Customs:
-    return read_customs({"coredns-custom": data})
+def custom(data: dict[str, str]) -> CustomRules:
+    return read_custom_rules({"coredns-custom": data})
 
 
 def override(text: str) -> ZoneRules:
-    customs = custom({"mine.override": text})
-    assert customs.problems == ()
-    return customs.rules_of(dns.name.root)
+    custom_rules = custom({"mine.override": text})
+    assert custom_rules.problems == ()
+    return custom_rules.rules_of(dns.name.root)
 
 
 def test_a_corefile_has_blocks_words_and_comments() -> None:
@@ -50,12 +50,14 @@ def test_a_mistake_names_its_line(text: str) -> None:
 
 
 def test_a_zone_of_its_own_has_its_own_resolvers() -> None:
-    customs = custom({"corp.server": "corp.test:53 {\n  errors\n  cache 60\n  forward . 10.0.0.53 10.0.0.54:5353\n}"})
-    rules = customs.rules_of(name("db.corp.test"))
+    custom_rules = custom(
+        {"corp.server": "corp.test:53 {\n  errors\n  cache 60\n  forward . 10.0.0.53 10.0.0.54:5353\n}"}
+    )
+    rules = custom_rules.rules_of(name("db.corp.test"))
     (forward,) = rules.forwards_of(name("db.corp.test"))
     assert forward.servers == (("10.0.0.53", 53), ("10.0.0.54", 5353))
     assert rules.caching.success.ttl_s == 60
-    assert customs.rules_of(name("other.test")).forwards == ()
+    assert custom_rules.rules_of(name("other.test")).forwards == ()
 
 
 def test_the_longest_zone_forwards_and_exceptions_do_not() -> None:
@@ -102,7 +104,7 @@ def test_own_hosts_are_known_in_both_directions() -> None:
 
 
 def test_what_makes_no_sense_is_told_and_the_rest_holds() -> None:
-    customs = custom(
+    custom_rules = custom(
         {
             "a.override": "autopath @kubernetes\ndns64 {\n}\nrewrite class CH IN\nforward home.test 10.0.0.1\nhosts",
             "b.server": "x.test {",
@@ -110,15 +112,15 @@ def test_what_makes_no_sense_is_told_and_the_rest_holds() -> None:
             "notes": "",
         }
     )
-    assert [problem.text.partition(":")[0] for problem in customs.problems] == [
+    assert [problem.text.partition(":")[0] for problem in custom_rules.problems] == [
         *(f"a.override, line {line}" for line in (1, 2, 4)),
         "b.server is ignored",
         "c.server",
         "c.server",
         "notes is ignored",
     ]
-    assert len(customs.rules_of(dns.name.root).forwards) == 1
-    assert Customs().rules_of(name("x.test")) == ZoneRules()
+    assert len(custom_rules.rules_of(dns.name.root).forwards) == 1
+    assert CustomRules().rules_of(name("x.test")) == ZoneRules()
 
 
 def test_what_is_written_down_is_chosen_by_name_and_outcome() -> None:
@@ -128,6 +130,6 @@ def test_what_is_written_down_is_chosen_by_name_and_outcome() -> None:
     assert (second.format, second.classes) == ("{name} {rcode}", {"all"})
     assert third.format.endswith('{duration} "{>opcode}"')
     assert custom({"a.server": "corp.test {\n  log\n}"}).has_logs
-    assert not Customs().has_logs
+    assert not CustomRules().has_logs
     (problem,) = custom({"a.override": "log {\n  class slow\n}"}).problems
     assert "success, denial, error, all" in problem.text
