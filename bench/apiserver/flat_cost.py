@@ -21,7 +21,9 @@ from bench.lib.curve import draw
 from kajitori.api.meta import Object
 from kajitori.api.registry import Registry
 from kajitori.apiserver.extension import ADMIN
-from kajitori.apiserver.requests.types import Query, Request, Sink
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import Sink
+from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.server import ApiServer
 from kajitori.kit.clock import SystemClock
 from kajitori.storage.interface import Put, Storage

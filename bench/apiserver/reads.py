@@ -26,7 +26,8 @@ from kajitori.apiserver.http.protocol import Application, HttpConnection
 from kajitori.apiserver.http.sink import SharedChunk
 from kajitori.apiserver.requests.info import request_info
 from kajitori.apiserver.requests.interfaces import Attributes, Credentials
-from kajitori.apiserver.requests.types import Headers, Request, RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Headers, Request, RequestContext
 from kajitori.apiserver.rest import reading
 from kajitori.apiserver.server import ApiServer
 

@@ -13,7 +13,8 @@ import orjson
 from kajitori.api.meta import Object
 from kajitori.apiserver import wiring
 from kajitori.apiserver.authn import pki_files
-from kajitori.apiserver.requests.types import Query, Request
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.rest.deleting import PARALLEL_DELETES
 from kajitori.testing.cluster import ControlPlane
 from kajitori.testing.requests import ADMIN

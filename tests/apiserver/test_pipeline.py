@@ -12,7 +12,9 @@ from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.pipeline import credentials_of
 from kajitori.apiserver.requests.info import request_info
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes, User, Verdict
-from kajitori.apiserver.requests.types import Query, Request, Response
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Request
 
 JANE = User("jane", ("system:authenticated",))
 

@@ -3,7 +3,8 @@
 import asyncio
 
 from kajitori.apiserver.requests.interfaces import User
-from kajitori.apiserver.requests.types import Query, Request
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.start_checks import LOOP_OF, WRITTEN, start_checks
 from kajitori.kit.clock import SystemClock
 from kajitori.testing.secured import secured_server

@@ -19,7 +19,9 @@ import pytest
 
 from kajitori.api import core
 from kajitori.apiserver.authn.service_accounts import LEEWAY_S
-from kajitori.apiserver.requests.types import Query, Request, Response
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Request
 from tests.support.apiserver import new_objects
 from tests.support.apiserver.world import DAY_S, World, binding, within, world
 

@@ -11,7 +11,8 @@ import orjson
 from kajitori.apiserver import wiring
 from kajitori.apiserver.authz.settings import AuthorizationSettings, Webhook
 from kajitori.apiserver.requests.interfaces import User
-from kajitori.apiserver.requests.types import Query, Request
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.server import ApiServer
 from kajitori.kit.clock import SystemClock
 from kajitori.testing.requests import ADMIN

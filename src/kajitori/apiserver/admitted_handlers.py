@@ -18,7 +18,9 @@ from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.plugin import Configured, run_mutating
 from kajitori.apiserver.pods.evictions import EVICTION
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
-from kajitori.apiserver.requests.types import JSON, Handler, HandlerKey, Query, RequestContext, Response
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import JSON, Response
+from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.metadata import SYSTEM_FIELDS
 from kajitori.apiserver.rest.options import write_options
 from kajitori.apiserver.rest.unstored import is_dry_run, read_posted

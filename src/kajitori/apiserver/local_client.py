@@ -8,7 +8,9 @@ from urllib.parse import unquote
 
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.requests.interfaces import User
-from kajitori.apiserver.requests.types import Query, Request, Response, Sink, Source
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import Response, Sink, Source
+from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.server import ApiServer
 from kajitori.client.verbs import WireClient
 from kajitori.client.wire import Answer, read_all

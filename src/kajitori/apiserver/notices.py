@@ -4,8 +4,9 @@ from collections.abc import Coroutine, Sequence
 from typing import Any
 
 from kajitori.apiserver.http.protocol import Application
+from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
 from kajitori.apiserver.requests.responses import with_warnings
-from kajitori.apiserver.requests.types import CONNECTION_TAKEN, Request, Response
+from kajitori.apiserver.requests.types import Request
 
 CLIENTS_MAX = 100
 """The user agents that are remembered; further ones are not warned."""

@@ -26,9 +26,10 @@ from kajitori.apiserver.requests.info import LONG_SUBRESOURCES, RequestInfo, att
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Credentials, User, Verdict, decided
 from kajitori.apiserver.requests.pretty_json import indented, read_by_people
 from kajitori.apiserver.requests.refusals import forbidden
+from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
 from kajitori.apiserver.requests.responses import status_response, with_warnings
 from kajitori.apiserver.requests.timeout import check_timeout
-from kajitori.apiserver.requests.types import CONNECTION_TAKEN, Headers, Request, RequestContext, Response, Sender
+from kajitori.apiserver.requests.types import Headers, Request, RequestContext, Sender
 from kajitori.kit.clock import Clock
 from kajitori.storage.interface import TooLarge, Unanswered, Unavailable
 

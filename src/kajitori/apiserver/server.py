@@ -35,8 +35,9 @@ from kajitori.apiserver.pipeline import Pipeline
 from kajitori.apiserver.requests.info import RequestInfo
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.requests.refusals import method_not_allowed, no_such_resource
+from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.responses import NOT_A_PATH, json_response
-from kajitori.apiserver.requests.types import Handler, Request, RequestContext, Response
+from kajitori.apiserver.requests.types import Handler, Request, RequestContext
 from kajitori.apiserver.rest.backend import Backend
 from kajitori.apiserver.rest.copies import Copies
 from kajitori.apiserver.rest.objects import ObjectStore

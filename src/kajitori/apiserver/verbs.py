@@ -7,8 +7,9 @@ from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.info import RequestInfo
 from kajitori.apiserver.requests.negotiation import accepted, accepted_as_object, encode_document
 from kajitori.apiserver.requests.refusals import method_not_allowed, no_such_resource
+from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.responses import stored_response
-from kajitori.apiserver.requests.types import RequestContext, Response
+from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest import creating, deleting, patching, reading, scaling, updating
 from kajitori.apiserver.rest.backend import Backend
 from kajitori.apiserver.rest.deletion_options import DeleteOptions, delete_options

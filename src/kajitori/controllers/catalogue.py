@@ -3,6 +3,7 @@
 from kajitori.controllers.autoscaling.controller import HorizontalPodAutoscalerController
 from kajitori.controllers.bootstrap_tokens import BootstrapSigner, BootstrapTokenCleaner
 from kajitori.controllers.certificates import SigningRequestCleaner
+from kajitori.controllers.controller import Factory
 from kajitori.controllers.cronjob.controller import CronJobController
 from kajitori.controllers.daemonset.controller import DaemonSetController
 from kajitori.controllers.deployment.controller import DeploymentController
@@ -27,7 +28,6 @@ from kajitori.controllers.nodes.roles import NodeRoleController
 from kajitori.controllers.nodes.ttl import NodeTtlController
 from kajitori.controllers.replicaset import ReplicaSetController, ReplicationControllerController
 from kajitori.controllers.resource_claims import ClaimReleaseController, PodClaimController
-from kajitori.controllers.run import Factory
 from kajitori.controllers.service_cidrs import ServiceCidrController
 from kajitori.controllers.stale_disruptions import StaleDisruptionController
 from kajitori.controllers.statefulset.controller import StatefulSetController

@@ -5,7 +5,7 @@ import contextlib
 import logging
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass
-from typing import ClassVar, Generic, TypeVar
+from typing import Any, ClassVar, Generic, TypeVar
 
 from kajitori.api.errors import AlreadyExists, Conflict, Forbidden, NotFound, StatusError
 from kajitori.api.meta import Object, ObjectKey, controller_of, key_of, namespace_of
@@ -165,3 +165,6 @@ def is_namespace_terminating(error: Exception) -> bool:
         return False
     causes = (error.details or {}).get("causes") or ()
     return any(cause.get("reason") == "NamespaceTerminating" for cause in causes)
+
+
+Factory = Callable[[Context], Loop[Any]]

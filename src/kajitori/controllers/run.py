@@ -13,14 +13,13 @@ from kajitori.client.informer import Trim
 from kajitori.client.interface import Client
 from kajitori.controllers.accounts import ACCOUNTS
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import Loop
+from kajitori.controllers.controller import Factory, Loop
 from kajitori.controllers.names import QUEUES
 from kajitori.controllers.settings import Settings
 from kajitori.kit import workqueue_metrics
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
 
-Factory = Callable[[Context], Loop[Any]]
 Lead = Callable[[Callable[[], Awaitable[None]]], Awaitable[None]]
 """Runs the given function whenever this process is the leader, and cancels it when leadership is lost."""
 

@@ -3,8 +3,40 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from kajitori.controllers.autoscaling.settings import AutoscalingSettings
-from kajitori.controllers.nodes.zones import EvictionRates
+STABILIZATION_S = 300.0
+
+
+@dataclass(frozen=True, slots=True)
+class Starting:
+    """Rules for pods that are starting: the CPU that they use then says nothing about their load."""
+
+    cpu_s: float = 300.0
+    """For this time after a pod's start, a sample counts only if it begins after the pod became ready."""
+    first_ready_s: float = 30.0
+    """A pod whose unready condition dates from within this time after its start has never been ready."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AutoscalingSettings:
+    period_s: float = 15.0
+    stabilization_s: float = STABILIZATION_S
+    """How long to wait before shrinking, unless an autoscaler sets its own time."""
+    tolerance: float = 0.1
+    own_tolerances: bool = True
+    """Whether autoscalers may set their own tolerances."""
+    starting: Starting = field(default_factory=Starting)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class EvictionRates:
+    """Rates in nodes per second."""
+
+    normal: float = 0.1
+    secondary: float = 0.01
+    """The rate in a large zone that is partly disrupted; in a small one no node's pods are evicted then."""
+    large_zone: int = 50
+    """Zones with more nodes than this are large."""
+    unhealthy_share: float = 0.55
 
 
 @dataclass(frozen=True, slots=True)

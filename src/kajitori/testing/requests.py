@@ -5,7 +5,8 @@ import orjson
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.interfaces import Attributes, User
-from kajitori.apiserver.requests.types import Query, Request, RequestContext
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.types import Request, RequestContext
 
 ADMIN = User("kubernetes-admin", ("system:masters", "system:authenticated"))
 

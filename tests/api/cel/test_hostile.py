@@ -7,10 +7,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kajitori.api.cel.errors import CelError, CompileError, CostExceeded
+from kajitori.api.cel.json_values import plain
 from kajitori.api.cel.kubernetes import kubernetes_environment
 from kajitori.api.cel.program import compile
 from kajitori.api.cel.types import DYN, INT, STRING, list_of
-from kajitori.api.cel.values import plain
 
 ENVIRONMENT = kubernetes_environment({"self": DYN, "ints": list_of(INT), "text": STRING})
 VARIABLES = {"self": {"a": 1, "b": [1, "x", None], "c": {"d": 1.5}}, "ints": list(range(100)), "text": "x" * 5000}

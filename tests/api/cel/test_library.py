@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from kajitori.api.cel.errors import CompileError, EvaluationError
+from kajitori.api.cel.json_values import plain
 from kajitori.api.cel.kubernetes import kubernetes_environment
 from kajitori.api.cel.library.authorizer import AUTHORIZER, Answer, Answers, Authorizer, Query, decided
 from kajitori.api.cel.mutation import MUTATION_TYPES, misnamed
 from kajitori.api.cel.program import compile
-from kajitori.api.cel.values import plain
 
 Evaluate = Callable[[str], Any]
 

@@ -25,7 +25,9 @@ from kajitori.apiserver.http.listener import HttpServer
 from kajitori.apiserver.http.tls import server_context
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
-from kajitori.apiserver.requests.types import Query, Request, Response
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.server import ApiServer
 from kajitori.apiserver.store.documents import encode, key_in_store
 from kajitori.kit.clock import SystemClock

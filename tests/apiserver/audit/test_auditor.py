@@ -14,7 +14,9 @@ from kajitori.apiserver.audit.sinks import Entry, Losses
 from kajitori.apiserver.extension import ADMIN, Extension
 from kajitori.apiserver.requests.info import request_info
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Attributes, Credentials, User, Verdict
-from kajitori.apiserver.requests.types import Query, Request, RequestContext, Response, Sink
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import Response, Sink
+from kajitori.apiserver.requests.types import Request, RequestContext
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.cluster import ControlPlane
 

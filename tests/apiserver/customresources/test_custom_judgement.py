@@ -7,7 +7,8 @@ import pytest
 from kajitori.api.go_text import go_text
 from kajitori.api.resource import ScalePaths
 from kajitori.api.schema import structural
-from kajitori.api.schema.embedded import coerce
+from kajitori.api.schema.conform import conform_definition
+from kajitori.api.schema.embedded_objects import coerce
 from kajitori.apiserver.customresources.validation import CustomValidation
 
 SCALE = ScalePaths(spec_replicas="spec.size.now", status_replicas="status.size", selector="status.selector")
@@ -60,12 +61,12 @@ def test_objects_inside_say_what_they_are_and_have_metadata() -> None:
     met: list[Any] = []
     assert structural.prune(schema, obj, met) == []
     assert len(met) == 1
-    assert coerce(schema, obj) == ["spec[0].metadata.unknown"]
+    assert coerce(schema, obj, conform_definition) == ["spec[0].metadata.unknown"]
     assert obj["spec"][0]["metadata"] == {"labels": {"a b": "c"}}
     found = [error.field for error in CustomValidation(schema).validate(obj)]
     assert found == ["spec[0].apiVersion", "spec[0].kind", "spec[0].metadata.labels"]
     with pytest.raises(ValueError, match=r"spec\[0\].kind: Invalid value: 3: must be a string"):
-        coerce(schema, {"spec": [{"kind": 3}]})
+        coerce(schema, {"spec": [{"kind": 3}]}, conform_definition)
 
 
 def test_a_change_of_the_status_is_judged_by_the_statuss_schema_alone() -> None:

@@ -10,7 +10,8 @@ from kajitori.api.core import COMPONENT_STATUS
 from kajitori.api.errors import BadRequest, MethodNotAllowed, NotFound
 from kajitori.apiserver.discovery.component_status import ComponentStatuses
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes
-from kajitori.apiserver.requests.types import Query, Request, RequestContext
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.types import Request, RequestContext
 
 
 async def _refused() -> str:

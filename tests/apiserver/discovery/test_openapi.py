@@ -5,7 +5,9 @@ import pytest
 
 from kajitori.api.registry import Registry
 from kajitori.apiserver.discovery.openapi import PROTOBUF, OpenApi, chosen
-from kajitori.apiserver.requests.types import Headers, Query, Request, RequestContext, Response
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Headers, Request, RequestContext
 from kajitori.kit.clock import VirtualClock
 
 APPS = "/openapi/v3/apis/apps/v1"

@@ -9,7 +9,8 @@ import yaml
 from kajitori.api.core import CONFIG_MAP
 from kajitori.apiserver.discovery.statusz import About
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes
-from kajitori.apiserver.requests.types import Query, Request, RequestContext
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.types import Request, RequestContext
 from kajitori.kit.clock import VirtualClock
 
 MAPS = "/api/v1/namespaces/default/configmaps"

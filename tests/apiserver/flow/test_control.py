@@ -11,7 +11,7 @@ from kajitori.api.flowcontrol import FLOW_SCHEMA, PRIORITY_LEVEL_CONFIGURATION
 from kajitori.apiserver.bootstrap.flowcontrol import flow_control
 from kajitori.apiserver.flow.control import WAIT_S_MAX, FlowControl
 from kajitori.apiserver.requests.interfaces import Attributes, User
-from kajitori.apiserver.requests.types import Query
+from kajitori.apiserver.requests.query import Query
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
 

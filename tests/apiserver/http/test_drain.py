@@ -3,7 +3,7 @@
 import asyncio
 
 from kajitori.apiserver.http.listener import HttpServer
-from kajitori.apiserver.requests.types import Response
+from kajitori.apiserver.requests.response import Response
 from kajitori.kit.clock import VirtualClock
 
 

@@ -13,7 +13,7 @@ from kajitori.apiserver.http.head_cache import RepeatedHeads
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.protocol import HttpConnection
 from kajitori.apiserver.http.sink import SharedChunk
-from kajitori.apiserver.requests.types import Response
+from kajitori.apiserver.requests.response import Response
 from kajitori.kit.clock import VirtualClock
 
 LIMITS = Limits(header_bytes_max=512, body_bytes_max=1024, pipelined_max=4)

@@ -9,7 +9,8 @@ import uvloop
 
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.listener import HttpServer
-from kajitori.apiserver.requests.types import CONNECTION_TAKEN, Request, Response
+from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
+from kajitori.apiserver.requests.types import Request
 from kajitori.kit.clock import SystemClock, VirtualClock
 
 LIMITS = Limits(header_bytes_max=2048, body_bytes_max=4096, pipelined_max=2, write_buffer_bytes=1024)

@@ -6,7 +6,7 @@ import stat
 import uvloop
 
 from kajitori.apiserver.http.listener import HttpServer
-from kajitori.apiserver.requests.types import Response
+from kajitori.apiserver.requests.response import Response
 from kajitori.kit.clock import SystemClock
 
 

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 
 from kajitori.apiserver.http.sink import PENDING_BYTES_MAX, ResponseSink, SharedChunk
-from kajitori.apiserver.requests.types import Response
+from kajitori.apiserver.requests.response import Response
 
 
 class Connection:

@@ -18,7 +18,7 @@ from kajitori.apiserver.http import ciphers
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.listener import HttpServer
 from kajitori.apiserver.http.tls import KeyPair, ServingTls, TlsSettings, server_context
-from kajitori.apiserver.requests.types import Response
+from kajitori.apiserver.requests.response import Response
 from kajitori.client.authorities import trusting
 from kajitori.kit.clock import SystemClock
 

@@ -7,7 +7,9 @@ from kajitori.apiserver.flow.queues import QueueShape
 from kajitori.apiserver.metrics.requests import Metrics
 from kajitori.apiserver.requests.info import request_info
 from kajitori.apiserver.requests.interfaces import Attributes, User
-from kajitori.apiserver.requests.types import Query, Request, Response
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.server import ApiServerConfig
 from kajitori.kit.exposition import Distribution, Family, exposition
 

@@ -12,7 +12,9 @@ from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.listener import HttpServer
 from kajitori.apiserver.metrics.requests import Metrics
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, User, Verdict
-from kajitori.apiserver.requests.types import Query, Request, Response
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Request
 from kajitori.kit.clock import SystemClock
 from kajitori.testing.cluster import ControlPlane
 

@@ -1,8 +1,8 @@
 import pytest
 
 from kajitori.apiserver.http import encoding
+from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.responses import with_warnings
-from kajitori.apiserver.requests.types import Response
 
 
 def warned(*texts: str) -> list[str]:

@@ -9,7 +9,7 @@ import orjson
 import pytest
 
 from kajitori.apiserver.admission.plugin import Chain
-from kajitori.apiserver.requests.types import Response
+from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.rest.copies import Copies
 from tests.support.apiserver.world import World, within
 

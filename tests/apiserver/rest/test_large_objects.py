@@ -13,7 +13,8 @@ from kajitori.api.patch import strategic
 from kajitori.api.schema import duplicate_fields, strict_messages
 from kajitori.api.schema.structural_validation import ERRORS_MAX, validate
 from kajitori.api.selectors import parse_label_selector
-from kajitori.apiserver.requests.types import Query, Request
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.store.documents import STORED_BYTES_MAX, encode
 from kajitori.testing.cluster import ControlPlane
 

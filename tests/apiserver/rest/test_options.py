@@ -3,7 +3,7 @@
 import pytest
 
 from kajitori.api.errors import BadRequest, Invalid
-from kajitori.apiserver.requests.types import Query
+from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.rest.deletion_options import delete_options
 from kajitori.apiserver.rest.options import patch_options, write_options
 

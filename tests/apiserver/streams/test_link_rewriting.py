@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kajitori.apiserver.requests.types import Response
+from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.streams.link_rewriting import TAG_BYTES_MAX, Links
 from kajitori.apiserver.streams.proxies import through_proxy
 

@@ -7,7 +7,7 @@ import pytest
 
 from kajitori.api import core, discovery
 from kajitori.api.errors import BadRequest, NotFound, ServiceUnavailable, StatusError
-from kajitori.apiserver.requests.types import Response
+from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.streams.proxies import is_global_unicast, parse_proxy_name
 from tests.support.apiserver.fake_node import World, answering, body_of
 

@@ -10,7 +10,8 @@ import pytest
 from kajitori.api import core
 from kajitori.api.errors import BadRequest, Forbidden, StatusError
 from kajitori.apiserver.requests.interfaces import Attributes, User
-from kajitori.apiserver.requests.types import Request, RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Request, RequestContext
 from kajitori.apiserver.streams.kubelets import Kubelets
 from kajitori.apiserver.streams.pods import check_log_options, container_of
 from kajitori.apiserver.streams.resource_metrics import ResourceMetrics

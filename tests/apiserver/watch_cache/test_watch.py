@@ -11,7 +11,9 @@ import pytest
 from kajitori.api.core import CONFIG_MAP, POD
 from kajitori.api.errors import Expired, StatusError, Timeout
 from kajitori.apiserver.extension import ADMIN
-from kajitori.apiserver.requests.types import Query, Request, Sink
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import Sink
+from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.watch_cache import broadcast
 from kajitori.apiserver.watch_cache import kind_cache as kinds
 from kajitori.client.cache import Cache

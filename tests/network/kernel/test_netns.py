@@ -7,7 +7,10 @@ import sys
 
 import pytest
 
-TAKE = "import socket; from kajitori.network.kernel.netns import take_hostname as t; t('node-7'); print(socket.gethostname())"
+TAKE = (
+    "import socket; from kajitori.network.kernel.netns import take_hostname as t;"
+    "t('node-7'); print(socket.gethostname())"
+)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root")

@@ -13,7 +13,9 @@ from kajitori.api import core
 from kajitori.apiserver.authn import pki, pki_files
 from kajitori.apiserver.authz.union import PrivilegedGroup
 from kajitori.apiserver.requests.interfaces import Attributes
-from kajitori.apiserver.requests.types import CONNECTION_TAKEN, Query, Request, RequestContext, Response
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
+from kajitori.apiserver.requests.types import Request, RequestContext
 from kajitori.apiserver.streams.kubelets import Kubelets
 from kajitori.apiserver.streams.pods import PodStreams
 from kajitori.apiserver.streams.proxies import Proxies, is_global_unicast

@@ -17,6 +17,7 @@ from kajitori.api.remembering import keep
 from kajitori.api.resource import Resource
 from kajitori.api.schema import decode_errors, scalars, structural
 from kajitori.api.schema.decode_errors import Place, path_of
+from kajitori.api.schema.embedded_objects import coerce
 from kajitori.api.schema.nodes import (
     ANY,
     BOOL,
@@ -190,10 +191,8 @@ def _conform_custom(resource: Resource, schema: Object, obj: Object) -> list[str
     inside: list[Object] = []
     unknown += sorted(structural.prune(schema, obj, inside))
     if inside:
-        from kajitori.api.schema.embedded import coerce  # imported late, because few kinds have embedded objects
-
         try:
-            unknown += coerce(schema, obj)
+            unknown += coerce(schema, obj, conform_definition)
         except ValueError as error:
             raise decode_errors.refuse(resource.kind, resource.version, str(error)) from None
     return unknown

@@ -7,8 +7,9 @@ from collections.abc import Iterator
 from typing import Any
 
 from kajitori.api.cel.costs import OBJECT_LIMIT
+from kajitori.api.cel.json_values import plain
 from kajitori.api.cel.mutation import misnamed
-from kajitori.api.cel.values import Opaque, StructValue, plain
+from kajitori.api.cel.values import Opaque, StructValue
 from kajitori.api.errors import InternalError, ServiceUnavailable, StatusError
 from kajitori.api.expressions.compiled import MUTATED, PATCHES, Composition, Expression, compile_expression
 from kajitori.api.expressions.evaluation import OutOfBudget

@@ -8,7 +8,8 @@ from kajitori.api.errors import ServiceUnavailable, StatusError
 from kajitori.api.meta import Object, condition_is
 from kajitori.apiserver.aggregation.identity import AGGREGATOR, identity_headers, without_identity
 from kajitori.apiserver.requests.interfaces import Objects
-from kajitori.apiserver.requests.types import RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.streams.relay import relay
 from kajitori.apiserver.streams.service_addresses import ServiceAddresses
 from kajitori.apiserver.streams.tunnel import forwarded_headers, pass_through, wants_upgrade

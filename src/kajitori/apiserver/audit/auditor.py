@@ -17,8 +17,10 @@ from kajitori.apiserver.audit.sinks import Entry, Sink
 from kajitori.apiserver.metrics.requests import Metrics
 from kajitori.apiserver.requests.info import RequestInfo, attributes_of, is_long_running
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict
-from kajitori.apiserver.requests.types import CONNECTION_TAKEN, Query, Request, Response, Source
-from kajitori.apiserver.requests.types import Sink as ChunkSink
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response, Source
+from kajitori.apiserver.requests.response import Sink as ChunkSink
+from kajitori.apiserver.requests.types import Request
 from kajitori.kit.clock import Clock
 from kajitori.kit.randomness import BlockRandom, new_uid
 

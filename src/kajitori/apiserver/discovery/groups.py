@@ -13,7 +13,8 @@ from kajitori.api.resource import Resource
 from kajitori.apiserver.aggregation.priorities import Priority, default_priority
 from kajitori.apiserver.requests.negotiation import Accepted, Form, accepted_of_discovery, encode_document
 from kajitori.apiserver.requests.refusals import method_not_allowed
-from kajitori.apiserver.requests.types import RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import RequestContext
 
 Versions = Callable[[], Mapping[tuple[str, str], Object]]
 """APIVersionDiscovery documents of versions that other servers serve, by group and version. They replace our own."""

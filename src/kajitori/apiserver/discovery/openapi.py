@@ -15,7 +15,8 @@ from kajitori.api.openapi import Document, in_protobuf
 from kajitori.api.openapi import OpenApi as Documents
 from kajitori.api.registry import Registry
 from kajitori.apiserver.requests.conditional import served
-from kajitori.apiserver.requests.types import JSON, RequestContext, Response
+from kajitori.apiserver.requests.response import JSON, Response
+from kajitori.apiserver.requests.types import RequestContext
 from kajitori.kit.clock import Clock
 
 DOCUMENT_BYTES = 2 << 20

@@ -4,7 +4,8 @@ from collections.abc import Sequence
 
 import orjson
 
-from kajitori.apiserver.requests.types import RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import RequestContext
 from kajitori.kit.clock import Clock
 from kajitori.serving import about
 from kajitori.serving.about import FLAGS, STATUS

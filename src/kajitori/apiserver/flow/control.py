@@ -24,7 +24,7 @@ from kajitori.apiserver.flow.queues import Waiting, deal
 from kajitori.apiserver.flow.retry_after import RetryAfter
 from kajitori.apiserver.flow.tally import Tally
 from kajitori.apiserver.requests.interfaces import Attributes, Objects
-from kajitori.apiserver.requests.types import Query
+from kajitori.apiserver.requests.query import Query
 from kajitori.kit.clock import Clock, Timer
 from kajitori.kit.numbers import unsigned
 

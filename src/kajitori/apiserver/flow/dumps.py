@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 
 from kajitori.apiserver.flow.control import FlowControl
-from kajitori.apiserver.requests.types import Response
+from kajitori.apiserver.requests.response import Response
 
 PREFIX = "/debug/api_priority_and_fairness"
 _LEVELS = (

@@ -8,7 +8,7 @@ from http import HTTPStatus
 
 import orjson
 
-from kajitori.apiserver.requests.types import Response
+from kajitori.apiserver.requests.response import Response
 
 GZIP_MIN_BYTES = 128 * 1024
 """Smaller bodies are not compressed: sending them takes less time than compressing them (upstream's threshold)."""

@@ -18,7 +18,9 @@ from kajitori.apiserver.http.request_reader import RequestReader, RequestRules
 from kajitori.apiserver.http.sink import ResponseSink, SharedChunk
 from kajitori.apiserver.http.tls import verified_chain
 from kajitori.apiserver.http.transport import as_streams, keep_alive
-from kajitori.apiserver.requests.types import CONNECTION_TAKEN, Query, Request, Response
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
+from kajitori.apiserver.requests.types import Request
 from kajitori.kit.clock import Clock, Timer
 
 log = logging.getLogger(__name__)

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Protocol
 
 from kajitori.apiserver.http.encoding import chunk
-from kajitori.apiserver.requests.types import Response, Sink
+from kajitori.apiserver.requests.response import Response, Sink
 
 log = logging.getLogger(__name__)
 

@@ -8,7 +8,7 @@ from bisect import bisect_left
 
 from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.info import RequestInfo
-from kajitori.apiserver.requests.types import Response
+from kajitori.apiserver.requests.response import Response
 from kajitori.kit.exposition import Distribution, Family, Figures, Labels
 from kajitori.kit.series import Counter
 

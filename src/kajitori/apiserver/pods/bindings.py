@@ -9,7 +9,8 @@ from kajitori.api.meta import Object, is_deleting, labels_of, name_of, set_condi
 from kajitori.api.times import timestamp
 from kajitori.apiserver.admission.assigned_pods import shared_labels
 from kajitori.apiserver.requests.interfaces import Objects
-from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.metadata import SYSTEM_FIELDS
 from kajitori.apiserver.rest.unstored import is_dry_run, only, read_part, success
 from kajitori.kit.clock import Clock

@@ -11,7 +11,8 @@ from kajitori.api.selectors import from_label_selector
 from kajitori.api.times import timestamp
 from kajitori.apiserver.authz.node import node_of
 from kajitori.apiserver.requests.interfaces import Objects
-from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.unstored import is_dry_run, only, read_part, success
 from kajitori.kit.clock import Clock
 

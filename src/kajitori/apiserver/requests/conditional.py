@@ -6,7 +6,8 @@ import re
 from calendar import timegm
 from email.utils import formatdate, parsedate
 
-from kajitori.apiserver.requests.types import RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import RequestContext
 
 _TAG = re.compile(r'\s*(W/)?("[^"]*")\s*(?:,|$)')
 _RANGE = re.compile(r"bytes=\s*(\d{0,18})\s*-\s*(\d{0,18})\s*$", re.ASCII)

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from kajitori.api.errors import StatusError
 from kajitori.api.selectors import parse_field_selector
 from kajitori.apiserver.requests.interfaces import Attributes, User
-from kajitori.apiserver.requests.types import Query
+from kajitori.apiserver.requests.query import Query
 
 _VERBS = {"POST": "create", "GET": "get", "HEAD": "get", "PUT": "update", "PATCH": "patch", "DELETE": "delete"}
 _NAMESPACE_SUBRESOURCES = ("status", "finalize")

@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import orjson
 
-from kajitori.apiserver.requests.types import JSON, Request, Response
+from kajitori.apiserver.requests.response import JSON, Response
+from kajitori.apiserver.requests.types import Request
 
 _READ_BYTES_MAX = 16 << 20
 """Nobody reads more, and to lay it out would hold up everybody else."""

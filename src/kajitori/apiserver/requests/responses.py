@@ -10,7 +10,7 @@ import orjson
 
 from kajitori.api.errors import NotAcceptable, StatusError
 from kajitori.apiserver.requests.negotiation import Accepted, accepted_as_object, encode_document
-from kajitori.apiserver.requests.types import Response
+from kajitori.apiserver.requests.response import Response
 
 _PLAIN = Accepted()
 NOT_A_PATH = Response(

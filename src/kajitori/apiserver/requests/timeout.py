@@ -2,7 +2,7 @@
 
 from kajitori.api.errors import BadRequest
 from kajitori.api.go_durations import duration_ns
-from kajitori.apiserver.requests.types import Query
+from kajitori.apiserver.requests.query import Query
 
 
 def check_timeout(query: Query) -> None:

@@ -1,13 +1,11 @@
 """The audit trail of a request, as the parts on its way see it."""
 
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from kajitori.api.meta import Object
+from kajitori.apiserver.requests.info import RequestInfo
 from kajitori.apiserver.requests.interfaces import User, Verdict
-
-if TYPE_CHECKING:  # both hold a trail
-    from kajitori.apiserver.requests.info import RequestInfo
-    from kajitori.apiserver.requests.types import Response
+from kajitori.apiserver.requests.response import Response
 
 
 class Trail(Protocol):
@@ -19,7 +17,7 @@ class Trail(Protocol):
     def shows_bodies(self) -> bool:
         """Whether more of a body will be looked at than its metadata."""
 
-    def received(self, user: User, info: "RequestInfo") -> bool:
+    def received(self, user: User, info: RequestInfo) -> bool:
         """Whether the request is logged; if not, the trail ends here."""
 
     def impersonated(self, user: User, constraint: str) -> None: ...
@@ -32,4 +30,4 @@ class Trail(Protocol):
 
     def panicked(self, error: Exception) -> None: ...
 
-    def ended(self, response: "Response", info: "RequestInfo") -> "Response": ...
+    def ended(self, response: Response, info: RequestInfo) -> Response: ...

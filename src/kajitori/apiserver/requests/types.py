@@ -1,50 +1,15 @@
-"""Requests, responses and streams, as the HTTP layer, the pipeline and the handlers exchange them."""
+"""Requests, as the HTTP layer, the pipeline and the handlers exchange them."""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple, Protocol
-from urllib.parse import parse_qsl
 
 from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes, Credentials, User
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.trail import Trail
-
-JSON = "application/json"
-
-
-class Query:
-    """The query string, decoded on first use; most requests have none."""
-
-    __slots__ = ("_values", "text")
-
-    def __init__(self, text: str = "") -> None:
-        self.text = text
-        self._values: dict[str, list[str]] | None = None
-
-    @property
-    def values(self) -> Mapping[str, list[str]]:
-        if self._values is None:
-            values: dict[str, list[str]] = {}
-            for name, value in parse_qsl(self.text, keep_blank_values=True):
-                values.setdefault(name, []).append(value)
-            self._values = values
-        return self._values
-
-    def get(self, name: str, default: str = "") -> str:
-        if not self.text:
-            return default
-        found = self.values.get(name)
-        return found[0] if found else default
-
-    def all(self, name: str) -> list[str]:
-        return list(self.values.get(name, ())) if self.text else []
-
-    def flag(self, name: str) -> bool:
-        """`watch`, `watch=1`, `watch=any` are true; absent, `0` and `false` are not."""
-        if not self.text or name not in self.values:
-            return False
-        return self.values[name][0].lower() not in ("0", "false")
 
 
 class Headers(dict[str, str]):
@@ -162,53 +127,6 @@ class RequestContext:
             self.request.trail.started(101)
         return await self.request.connection.take()
 
-
-class Sink(Protocol):
-    """Where a push source writes. `write` sends one chunk; `writable` is False while the peer is slow."""
-
-    @property
-    def writable(self) -> bool: ...
-
-    def write(self, chunk: bytes) -> None: ...
-
-    def write_all(self, chunks: Sequence[bytes]) -> None:
-        """Several, which other sinks are given too, as the same object."""
-        for chunk in chunks:
-            self.write(chunk)
-
-    def end(self) -> None: ...
-
-
-class Source(Protocol):
-    """A body pushed chunk by chunk as things happen, without a task: `start` once, `resume` whenever the sink has
-    become writable again, `stop` when the peer has gone or the server drains."""
-
-    def start(self, sink: Sink) -> None: ...
-
-    def resume(self) -> None: ...
-
-    def stop(self) -> None: ...
-
-
-@dataclass(slots=True)
-class Response:
-    """An answer: `body`, or a `stream` of chunks pulled from an iterator, or a `source` that pushes them."""
-
-    status: int = 200
-    body: bytes = b""
-    content_type: str = JSON
-    headers: tuple[tuple[str, str], ...] = ()
-    stream: AsyncIterator[bytes] | None = None
-    source: Source | None = None
-    lines: bytes = b""
-    """More headers, as they stand on the wire. The pipeline sets them on every answer, shared ones too, in the step in
-    which it is written."""
-    end: bytes = b""
-    """Sent after `body`: the final newline of a stored object, which is not copied for it."""
-
-
-CONNECTION_TAKEN = Response(status=101)
-"""Returned by a handler that has taken the connection: nothing more is written."""
 
 Handler = Callable[[RequestContext], Awaitable[Response]]
 

@@ -13,7 +13,7 @@ import orjson
 from kajitori.api.errors import InternalError, StatusError
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import FieldSelector
-from kajitori.apiserver.requests.types import Sink, Source
+from kajitori.apiserver.requests.response import Sink, Source
 from kajitori.apiserver.rest import conversion
 from kajitori.apiserver.store.documents import revised
 from kajitori.apiserver.watch_cache.entry import ADDED, DELETED, MODIFIED, CachedEvent, event_line

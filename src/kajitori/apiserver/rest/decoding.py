@@ -15,7 +15,8 @@ from kajitori.api.remembering import keep
 from kajitori.api.resource import Resource
 from kajitori.api.schema import conform, duplicate_fields, strict_error, strict_messages
 from kajitori.apiserver.requests.negotiation import Malformed, decode_body
-from kajitori.apiserver.requests.types import JSON, RequestContext
+from kajitori.apiserver.requests.response import JSON
+from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest.options import IGNORE, STRICT, WARN
 from kajitori.kit.syntax_errors import literal, not_an_object
 

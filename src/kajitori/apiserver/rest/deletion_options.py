@@ -9,7 +9,7 @@ from kajitori.api.meta import Object
 from kajitori.api.patch.refusals import not_registered
 from kajitori.api.schema import Undecodable, conform_definition
 from kajitori.apiserver.requests.negotiation import decode_body
-from kajitori.apiserver.requests.types import Query
+from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.rest.options import dry_run_errors, integer_of
 from kajitori.kit.syntax_errors import literal, not_an_object
 

@@ -7,7 +7,7 @@ from kajitori.api.errors import BadRequest, Invalid
 from kajitori.api.field_errors import FieldError, forbidden, not_supported, required
 from kajitori.api.meta import Object
 from kajitori.api.metadata import field_manager_errors
-from kajitori.apiserver.requests.types import Query
+from kajitori.apiserver.requests.query import Query
 
 STRICT, WARN, IGNORE = "Strict", "Warn", "Ignore"
 _VALIDATIONS = (IGNORE, WARN, STRICT)

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 import orjson
 
 from kajitori.api.protobuf import encode_event
-from kajitori.apiserver.requests.types import Sink, Source
+from kajitori.apiserver.requests.response import Sink, Source
 
 CONTENT_TYPE = "application/vnd.kubernetes.protobuf;stream=watch"
 

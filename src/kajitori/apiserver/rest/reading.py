@@ -10,8 +10,9 @@ from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_field_selector, parse_label_selector
 from kajitori.apiserver.requests.negotiation import Accepted, Form, accepted, accepted_of_watch
+from kajitori.apiserver.requests.response import Response, Source
 from kajitori.apiserver.requests.responses import stored_response
-from kajitori.apiserver.requests.types import RequestContext, Response, Source
+from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest import conversion, protobuf_watch
 from kajitori.apiserver.rest.backend import Backend, in_version, not_found
 from kajitori.apiserver.rest.continuation import Position, decode_token, encode_token

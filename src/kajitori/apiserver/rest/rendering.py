@@ -9,8 +9,8 @@ from kajitori.api.errors import NotAcceptable
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.negotiation import Accepted, Form, encode_document
+from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.responses import stored_response
-from kajitori.apiserver.requests.types import Response
 from kajitori.apiserver.rest.backend import in_version
 from kajitori.apiserver.rest.table import check_included, table_of
 from kajitori.apiserver.store.documents import head_of, stored_resource

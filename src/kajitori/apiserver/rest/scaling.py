@@ -16,7 +16,8 @@ from kajitori.api.resource import Resource, ScalePaths
 from kajitori.api.selectors import from_label_selector, from_label_set
 from kajitori.api.times import timestamp
 from kajitori.apiserver.requests.negotiation import accepted
-from kajitori.apiserver.requests.types import RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest.audit_body import tell_audit
 from kajitori.apiserver.rest.backend import Backend
 from kajitori.apiserver.rest.changes import Change, Facade

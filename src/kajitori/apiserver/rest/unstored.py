@@ -10,7 +10,8 @@ from kajitori.api.times import timestamp
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.requests.negotiation import accepted_as_object, encode_document
 from kajitori.apiserver.requests.refusals import method_not_allowed
-from kajitori.apiserver.requests.types import RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest.audit_body import tell_audit
 from kajitori.apiserver.rest.decoding import decode_object
 from kajitori.apiserver.rest.identity import check_namespace

@@ -10,7 +10,8 @@ from kajitori.api.selectors import FieldRequirement, parse_field_selector, parse
 from kajitori.apiserver.authz.rbac import RbacAuthorizer, aggregated
 from kajitori.apiserver.authz.rules import Rule, compact
 from kajitori.apiserver.requests.interfaces import Attributes, Authorizer, User, Verdict, decided
-from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.unstored import answer, only, read_posted
 from kajitori.kit.clock import Clock
 

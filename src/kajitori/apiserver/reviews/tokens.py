@@ -9,7 +9,8 @@ from kajitori.api.times import timestamp
 from kajitori.apiserver.authn.chain import AuthenticatorChain
 from kajitori.apiserver.authn.service_accounts import NotHeld
 from kajitori.apiserver.authn.user_info import user_info
-from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.unstored import answer, only, read_posted
 from kajitori.kit.clock import Clock
 

@@ -6,7 +6,8 @@ import orjson
 
 from kajitori.apiserver.authn.keyring import Keyring
 from kajitori.apiserver.requests.refusals import no_such_resource
-from kajitori.apiserver.requests.types import Handler, RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Handler, RequestContext
 from kajitori.apiserver.rest.unstored import only
 
 CONFIGURATION, KEYS = "/.well-known/openid-configuration", "/openid/v1/jwks"

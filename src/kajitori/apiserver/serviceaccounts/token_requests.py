@@ -12,7 +12,8 @@ from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp
 from kajitori.apiserver.authn.service_accounts import TokenIssuer
 from kajitori.apiserver.requests.interfaces import Authorizer, Objects
-from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.metadata import SYSTEM_FIELDS
 from kajitori.apiserver.rest.unstored import answer, only, read_posted
 from kajitori.apiserver.serviceaccounts.node_tokens import ANOTHER_UID, NodeTokens

@@ -9,7 +9,8 @@ import asyncio
 import contextlib
 
 from kajitori.api.errors import BadRequest, StatusError
-from kajitori.apiserver.requests.types import CONNECTION_TAKEN, RequestContext, Response
+from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
+from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.streams.dial_errors import dial_words
 from kajitori.apiserver.streams.protocol_bridge import TUNNELLED, V4, RemoteCommand, Wire
 from kajitori.apiserver.streams.tunnel import Ends, not_dialled, upgraded

@@ -12,8 +12,10 @@ from kajitori.api.errors import BadRequest, Forbidden, InternalError, NotFound, 
 from kajitori.api.machines import SIMULATED
 from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.apiserver.requests.interfaces import Authorizer, Objects, Verdict, decided
+from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.refusals import forbidden
-from kajitori.apiserver.requests.types import Handler, HandlerKey, Query, RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.unstored import only
 from kajitori.apiserver.streams import websocket_messages
 from kajitori.apiserver.streams.bridge_io import translate

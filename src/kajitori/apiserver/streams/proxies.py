@@ -14,7 +14,8 @@ from kajitori.api import core
 from kajitori.api.errors import BadRequest, NotFound, ServiceUnavailable
 from kajitori.api.meta import Object
 from kajitori.apiserver.requests.interfaces import Objects
-from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.streams.kubelets import Kubelets
 from kajitori.apiserver.streams.link_rewriting import Links
 from kajitori.apiserver.streams.relay import relay

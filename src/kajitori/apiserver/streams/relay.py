@@ -3,7 +3,7 @@
 from collections.abc import AsyncIterator, Mapping
 
 from kajitori.api.errors import InternalError, ServiceUnavailable
-from kajitori.apiserver.requests.types import Response
+from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.streams.dial_errors import dial_words
 from kajitori.client.connection import Address, Connection, encode_head
 from kajitori.client.idle_connections import IdleConnections

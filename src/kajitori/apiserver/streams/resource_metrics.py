@@ -15,7 +15,8 @@ from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_label_selector
 from kajitori.api.times import timestamp
 from kajitori.apiserver.requests.interfaces import Objects
-from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext, Response
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.unstored import answer, only
 from kajitori.kit.clock import Clock, within
 

@@ -9,7 +9,8 @@ from typing import NamedTuple
 import orjson
 
 from kajitori.api.errors import BadRequest
-from kajitori.apiserver.requests.types import CONNECTION_TAKEN, RequestContext, Response
+from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
+from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.streams.protocol_bridge import V4, V5
 from kajitori.apiserver.streams.spdy import SpdyError, SpdyServerSession
 from kajitori.apiserver.streams.websocket import (

@@ -10,7 +10,8 @@ import socket
 from collections.abc import Mapping
 
 from kajitori.api.errors import StatusError
-from kajitori.apiserver.requests.types import CONNECTION_TAKEN, RequestContext, Response
+from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
+from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.streams.dial_errors import dial_words
 from kajitori.apiserver.streams.relay import handed_on
 from kajitori.client.connection import KEEPALIVE, Address, encode_head

@@ -12,7 +12,8 @@ from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, 
 from typing import Any, NamedTuple
 
 from kajitori.api.errors import BadRequest
-from kajitori.apiserver.requests.types import CONNECTION_TAKEN, RequestContext, Response, Sink, Source
+from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response, Sink, Source
+from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.streams.tunnel import is_token, wants_upgrade
 from kajitori.apiserver.streams.websocket import (
     NORMAL,

@@ -6,7 +6,7 @@ import orjson
 
 from kajitori.api.errors import Expired
 from kajitori.api.resource import Resource
-from kajitori.apiserver.requests.types import Sink
+from kajitori.apiserver.requests.response import Sink
 from kajitori.apiserver.watch_cache.broadcast import Line, plain_line
 from kajitori.apiserver.watch_cache.cache import WatchCache
 from kajitori.apiserver.watch_cache.entry import CachedEvent, event_line

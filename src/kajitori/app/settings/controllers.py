@@ -14,11 +14,8 @@ from kajitori.app.wiring.status_port import PortSettings
 from kajitori.cli.controllers_options import CONCURRENT
 from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration
-from kajitori.controllers.autoscaling.replicas import Starting
-from kajitori.controllers.autoscaling.settings import AutoscalingSettings
 from kajitori.controllers.names import Choice
-from kajitori.controllers.nodes.zones import EvictionRates
-from kajitori.controllers.settings import Settings
+from kajitori.controllers.settings import AutoscalingSettings, EvictionRates, Settings, Starting
 
 log = logging.getLogger("kajitori.app")
 

@@ -24,8 +24,9 @@ import orjson
 from kajitori.api.errors import BadRequest, Expired
 from kajitori.apiserver.http.protocol import Application, HttpConnection
 from kajitori.apiserver.requests.info import RequestInfo, request_info
+from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
 from kajitori.apiserver.requests.responses import json_response, status_response
-from kajitori.apiserver.requests.types import CONNECTION_TAKEN, Handler, Request, RequestContext, Response
+from kajitori.apiserver.requests.types import Handler, Request, RequestContext
 from kajitori.app.test_cluster.fault_rules import ERRORS, Rule, read_rule
 from kajitori.app.test_cluster.open_watch import OpenWatch
 from kajitori.app.test_cluster.requests import UNDISTURBED

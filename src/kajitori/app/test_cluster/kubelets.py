@@ -10,7 +10,7 @@ from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.pods import node_name
 from kajitori.apiserver.requests.hooks import RestHooks
 from kajitori.apiserver.requests.interfaces import Objects
-from kajitori.apiserver.requests.types import Query
+from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.streams.scripted_exec import Result
 from kajitori.configuration.section import BadConfiguration
 from kajitori.sim.behaviour import KEY, NAME, NAMESPACE, Behaviour, behaviour_of, read_rules

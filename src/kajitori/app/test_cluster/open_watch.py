@@ -7,7 +7,8 @@ import orjson
 
 from kajitori.api.errors import StatusError
 from kajitori.apiserver.requests.info import RequestInfo
-from kajitori.apiserver.requests.types import JSON, Request, Response, Sink, Source
+from kajitori.apiserver.requests.response import JSON, Response, Sink, Source
+from kajitori.apiserver.requests.types import Request
 from kajitori.kit.clock import Clock, Timer
 
 HELD_MAX = 1024

@@ -6,8 +6,8 @@ from dataclasses import dataclass, field, replace
 
 from kajitori.api import quantity
 from kajitori.api.meta import Object
+from kajitori.controllers.settings import STABILIZATION_S
 
-STABILIZATION_S = 300.0
 _UP: Object = {
     "stabilizationWindowSeconds": 0,
     "selectPolicy": "Max",

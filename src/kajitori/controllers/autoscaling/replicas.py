@@ -6,12 +6,13 @@ such a way that they never reinforce the change of size that the others ask for.
 
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from kajitori.api import quantity
 from kajitori.api.meta import Object, condition_of, is_deleting, name_of
 from kajitori.api.pods import is_ready, is_sidecar, phase
 from kajitori.api.times import parse_timestamp
+from kajitori.controllers.settings import Starting
 
 REPLICAS_MAX = (1 << 31) - 1
 
@@ -45,16 +46,6 @@ class Tolerances:
 
 
 @dataclass(frozen=True, slots=True)
-class Starting:
-    """Rules for pods that are starting: the CPU that they use then says nothing about their load."""
-
-    cpu_s: float = 300.0
-    """For this time after a pod's start, a sample counts only if it begins after the pod became ready."""
-    first_ready_s: float = 30.0
-    """A pod whose unready condition dates from within this time after its start has never been ready."""
-
-
-@dataclass(frozen=True, slots=True)
 class Scene:
     """The input of a proposal, apart from the metric. `pods` are those that the target's selector finds."""
 
@@ -62,7 +53,7 @@ class Scene:
     pods: Sequence[Object]
     now_s: float
     tolerances: Tolerances = Tolerances()
-    starting: Starting = Starting()
+    starting: Starting = field(default_factory=Starting)
 
 
 @dataclass(frozen=True, slots=True)

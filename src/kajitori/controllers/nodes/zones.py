@@ -12,6 +12,7 @@ from enum import StrEnum
 
 from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.controllers.nodes.health import is_ready
+from kajitori.controllers.settings import EvictionRates
 
 EXCLUDED = "node.kubernetes.io/exclude-disruption"
 _REGIONS = ("topology.kubernetes.io/region", "failure-domain.beta.kubernetes.io/region")
@@ -24,18 +25,6 @@ class State(StrEnum):
     NORMAL = "Normal"
     PARTIAL = "PartialDisruption"
     FULL = "FullDisruption"
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class EvictionRates:
-    """Rates in nodes per second."""
-
-    normal: float = 0.1
-    secondary: float = 0.01
-    """The rate in a large zone that is partly disrupted; in a small one no node's pods are evicted then."""
-    large_zone: int = 50
-    """Zones with more nodes than this are large."""
-    unhealthy_share: float = 0.55
 
 
 @dataclass(slots=True)

@@ -1,0 +1,55 @@
+"""Responses, whole or streamed."""
+
+from collections.abc import AsyncIterator, Sequence
+from dataclasses import dataclass
+from typing import Protocol
+
+JSON = "application/json"
+
+
+class Sink(Protocol):
+    """Where a push source writes. `write` sends one chunk; `writable` is False while the peer is slow."""
+
+    @property
+    def writable(self) -> bool: ...
+
+    def write(self, chunk: bytes) -> None: ...
+
+    def write_all(self, chunks: Sequence[bytes]) -> None:
+        """Several, which other sinks are given too, as the same object."""
+        for chunk in chunks:
+            self.write(chunk)
+
+    def end(self) -> None: ...
+
+
+class Source(Protocol):
+    """A body pushed chunk by chunk as things happen, without a task: `start` once, `resume` whenever the sink has
+    become writable again, `stop` when the peer has gone or the server drains."""
+
+    def start(self, sink: Sink) -> None: ...
+
+    def resume(self) -> None: ...
+
+    def stop(self) -> None: ...
+
+
+@dataclass(slots=True)
+class Response:
+    """An answer: `body`, or a `stream` of chunks pulled from an iterator, or a `source` that pushes them."""
+
+    status: int = 200
+    body: bytes = b""
+    content_type: str = JSON
+    headers: tuple[tuple[str, str], ...] = ()
+    stream: AsyncIterator[bytes] | None = None
+    source: Source | None = None
+    lines: bytes = b""
+    """More headers, as they stand on the wire. The pipeline sets them on every answer, shared ones too, in the step in
+    which it is written."""
+    end: bytes = b""
+    """Sent after `body`: the final newline of a stored object, which is not copied for it."""
+
+
+CONNECTION_TAKEN = Response(status=101)
+"""Returned by a handler that has taken the connection: nothing more is written."""
