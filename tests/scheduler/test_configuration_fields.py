@@ -34,7 +34,7 @@ def test_every_field_of_upstream_has_a_class_in_the_manual() -> None:
         ({"parallelism": 4, "clientConnection": {"qps": 5}}, ["parallelism", "clientConnection.qps"]),
         ({"profiles": [{"plugins": {"preScore": {"disabled": [{"name": "*"}]}}}]}, ["profiles[0].plugins.preScore"]),
         (configured("NodeResourceFit", scoringStrategy={}), ["profiles[0].pluginConfig[0].args"]),
-        (configured("DynamicResources", filterTimeout="1s"), ["profiles[0].pluginConfig[0].args"]),
+        (configured("DynamicResources", filterTimeout="1s"), ["profiles[0].pluginConfig[0].args.filterTimeout"]),
     ],
 )
 def test_fields_without_effect_are_reported(fields: dict[str, Any], places: list[str]) -> None:

@@ -8,6 +8,8 @@ from kajitori.api.meta import Object, controller_of, key_of, name_of, uid_of
 
 FINALIZER = "resource.kubernetes.io/delete-protection"
 CONSUMERS_MAX = 256
+CLASS_RESOURCE_PREFIX = "deviceclass.resource.kubernetes.io/"
+"""Followed by the name of a DeviceClass, an extended resource for devices of that class."""
 FAILED_PREPARE = "FailedPrepareDynamicResources"
 
 

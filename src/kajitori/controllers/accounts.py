@@ -6,6 +6,7 @@ ACCOUNTS = {
     "cronjob-controller": "cronjob-controller",
     "daemonset-controller": "daemon-set-controller",
     "deployment-controller": "deployment-controller",
+    "device-taint-eviction-controller": "device-taint-eviction-controller",
     "disruption-controller": "disruption-controller",
     "endpoint-controller": "endpoint-controller",
     "endpoint-slice-controller": "endpointslice-controller",

@@ -7,6 +7,7 @@ from kajitori.controllers.controller import Factory
 from kajitori.controllers.cronjob.controller import CronJobController
 from kajitori.controllers.daemonset.controller import DaemonSetController
 from kajitori.controllers.deployment.controller import DeploymentController
+from kajitori.controllers.device_taints import DeviceTaintEvictionController
 from kajitori.controllers.discovery import DiscoveryController
 from kajitori.controllers.disruption import DisruptionController
 from kajitori.controllers.endpoints.endpointslice import EndpointSliceController
@@ -43,6 +44,7 @@ LOOPS: dict[str, tuple[Factory, ...]] = {
     "cronjob-controller": (CronJobController,),
     "daemonset-controller": (DaemonSetController,),
     "deployment-controller": (DeploymentController,),
+    "device-taint-eviction-controller": (DeviceTaintEvictionController,),
     "disruption-controller": (DisruptionController, StaleDisruptionController),
     "endpoints-controller": (EndpointsController,),
     "endpointslice-controller": (EndpointSliceController,),

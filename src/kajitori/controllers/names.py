@@ -14,6 +14,7 @@ ALIASES = {
     "cronjob-controller": "cronjob",
     "daemonset-controller": "daemonset",
     "deployment-controller": "deployment",
+    "device-taint-eviction-controller": "",
     "disruption-controller": "disruption",
     "endpoints-controller": "endpoint",
     "endpointslice-controller": "endpointslice",
@@ -53,7 +54,6 @@ ALIASES = {
 
 ABSENT = {
     "cloud-node-lifecycle-controller": "cloud-node-lifecycle",
-    "device-taint-eviction-controller": "",
     "kube-apiserver-serving-clustertrustbundle-publisher-controller": "",
     "node-route-controller": "route",
     "persistentvolume-attach-detach-controller": "attachdetach",

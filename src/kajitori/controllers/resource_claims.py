@@ -20,14 +20,13 @@ from kajitori.api.meta import (
     uid_of,
 )
 from kajitori.api.pods import is_terminal, node_name
+from kajitori.api.resource_claims import CONSUMERS_MAX, FINALIZER, as_consumer, claim_references
 from kajitori.controllers.context import BY_CONTROLLER, Context
 from kajitori.controllers.controller import Controller, Source, mapped, own
 
 OF_POD = "resource.kubernetes.io/pod-claim-name"
-FINALIZER = "resource.kubernetes.io/delete-protection"
 BY_TEMPLATE = "templates of claims of pods"
 BY_CLAIM = "resource claims of pod"
-CONSUMERS_MAX = 256
 _BASE_LENGTH_MAX = 57
 """The maximum length of a name before its random suffix; the whole name may have 63 characters."""
 
@@ -50,12 +49,7 @@ def names_given(pod: Object) -> dict[str, str]:
 
 
 def claims_of(pod: Object) -> list[ObjectKey]:
-    named = [c["resourceClaimName"] for c in pod["spec"].get("resourceClaims") or () if c.get("resourceClaimName")]
-    given = [name for name in names_given(pod).values() if name]
-    # The scheduler creates this claim for devices that are requested as extended resources.
-    extended = (pod.get("status") or {}).get("extendedResourceClaimStatus")
-    made = [extended["resourceClaimName"]] if extended else []
-    return [ObjectKey(namespace_of(pod), name) for name in (*named, *given, *made)]
+    return [ObjectKey(namespace_of(pod), each.name) for each in claim_references(pod) if each.name]
 
 
 def make_claim(pod: Object, name: str, template: Object) -> Object:
@@ -155,7 +149,7 @@ class ClaimReleaseController(Controller):
         status = claim.get("status") or {}
         reserved = status.get("reservedFor") or []
         left = [consumer for consumer in reserved if not await self._is_gone(key.namespace, consumer)]
-        if status.get("allocation"):
+        if status.get("allocation") is not None:
             left += self._unreserved(claim, left)[: max(0, CONSUMERS_MAX - len(left))]
         if not left and (reserved or is_deleting(claim)):
             claim = await self._free(claim)
@@ -169,7 +163,7 @@ class ClaimReleaseController(Controller):
         """References to pods that use the claim, and were bound by their `nodeName`."""
         known, owner = {consumer["uid"] for consumer in reserved}, controller_of(claim) or {}
         return [
-            {"resource": "pods", "name": name_of(pod), "uid": uid_of(pod)}
+            as_consumer(pod)
             for pod in self.pods.by_index(BY_CLAIM, str(key_of(claim)))
             if node_name(pod)
             and not is_deleting(pod)
@@ -194,7 +188,7 @@ class ClaimReleaseController(Controller):
     async def _free(self, claim: Object) -> Object:
         """Free an unused claim: first remove the scheduler's allocation, then the finalizer that protects it."""
         finalizers = list(claim["metadata"].get("finalizers") or ())
-        dropped = {"reservedFor", "allocation"} if FINALIZER in finalizers else {"reservedFor"}
+        dropped = {"reservedFor", "allocation", "devices"} if FINALIZER in finalizers else {"reservedFor"}
         status = {field: value for field, value in (claim.get("status") or {}).items() if field not in dropped}
         claim = await self.writes.update_status(RESOURCE_CLAIM, claim, status)
         if FINALIZER not in finalizers:

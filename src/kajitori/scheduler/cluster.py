@@ -119,6 +119,8 @@ class Cluster:
     """The objects of each watched kind."""
     wake: Callable[[Event], None] = lambda _: None
     """Requeues the waiting pods that the event may help."""
+    now: Callable[[], float] = lambda: 0.0
+    """Seconds since the epoch, on the scheduler's clock."""
     trackers: dict[type[Tracker], Any] = field(default_factory=dict)
 
     def objects(self, resource: Resource) -> Store:

@@ -292,6 +292,8 @@ class Handle:
     clock: Clock
     writes: asyncio.Semaphore
     """Held while the client writes: it bounds the number of concurrent requests to the server."""
+    progress: Callable[[PodView, str, str], None] = lambda _pod, _reason, _message: None
+    """Records a Normal event for a pod, with a reason and a message."""
 
 
 class Permit(Plugin):

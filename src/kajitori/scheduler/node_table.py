@@ -24,6 +24,7 @@ UNKNOWN = -2
 NO_PODS = 2**31
 """Higher than any priority."""
 _FIRST_ROWS = 64
+_UNLIMITED = 2**62
 _SPARE_IDS = 1024
 """Ids of values that no node has any more; beyond this number the values of a label are numbered anew."""
 LABELS_MAX = 256
@@ -60,6 +61,8 @@ class NodeTable:
         self.host_ports: list[set[HostPort]] = [set() for _ in range(_FIRST_ROWS)]
         self.claim_users: Counter[ObjectKey] = Counter()
         """The number of pods on nodes that use each PersistentVolumeClaim."""
+        self.delegated: frozenset[str] = frozenset()
+        """Extended resources that a DeviceClass provides on nodes that do not report them."""
         self._row_of: dict[str, int] = {}
         self._row_of_pod: dict[str, int] = {}
         self._free = list(range(_FIRST_ROWS - 1, -1, -1))
@@ -101,6 +104,11 @@ class NodeTable:
         """Zeros for a resource that no node has. Asking creates no column, because pods may ask for any name."""
         found = self.allocatable.get(resource)
         return self.column() if found is None else found
+
+    def limit_of(self, resource: str) -> Column:
+        """Like `allocatable_of`, but unlimited on nodes where the device allocator decides instead."""
+        column = self.allocatable_of(resource)
+        return np.where(column > 0, column, _UNLIMITED) if resource in self.delegated else column
 
     def requested_of(self, resource: str) -> Column:
         found = self.requested.get(resource)

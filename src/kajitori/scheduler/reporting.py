@@ -29,6 +29,9 @@ class Reporter:
         message = f"Successfully assigned {pod.namespace}/{pod.name} to {node}"
         self._recorder.event(pod.document, NORMAL, "Scheduled", message, action="Binding")
 
+    def progress(self, pod: PodView, reason: str, message: str) -> None:
+        self._recorder.event(pod.document, NORMAL, reason, message, action="Scheduling")
+
     async def failed(self, pod: PodView, message: str, reason: str, nominated_node: str) -> None:
         """Record an event each time, but write the status only when it changes."""
         self._recorder.event(pod.document, WARNING, "FailedScheduling", _cut(message), action="Scheduling")

@@ -18,7 +18,7 @@ Amounts = tuple[tuple[str, int], ...]
 
 
 def _fits(nodes: NodeTable, resource: str, asked: int, rows: Rows | int) -> Mask:
-    result: Mask = nodes.requested_of(resource)[rows] + asked <= nodes.allocatable_of(resource)[rows]
+    result: Mask = nodes.requested_of(resource)[rows] + asked <= nodes.limit_of(resource)[rows]
     return result
 
 
@@ -47,14 +47,14 @@ class ResourceFilter(Filter):
         def at(row: int) -> bool:
             return bool(nodes.alive[row]) and all(_fits(nodes, resource, amount, row) for resource, amount in asked)
 
-        return nodes.remember((self.name, "filter", asked), compute, at)
+        return nodes.remember((self.name, "filter", asked, nodes.delegated), compute, at)
 
     def helped_by(self, pod: PodView, event: Event, cluster: Cluster) -> bool:
         """Less important pods on the node may be evicted, so that only its whole size must suffice."""
         row = cluster.nodes.row(event.node)
         if row is None or cluster.nodes.least_priority[row] >= pod.priority:
             return passes_now(self, pod, event, cluster)
-        return all(cluster.nodes.allocatable_of(r)[row] >= asked for r, asked in self.asked(pod))
+        return all(cluster.nodes.limit_of(r)[row] >= asked for r, asked in self.asked(pod))
 
     def alike(self, pod: PodView) -> Hashable:
         return self.asked(pod), pod.priority
@@ -73,7 +73,7 @@ class ResourceFilter(Filter):
         helped = refused.copy()
         for resource, asked in self.asked(pod):
             if resource != "pods":
-                helped &= cluster.nodes.allocatable_of(resource) >= asked
+                helped &= cluster.nodes.limit_of(resource) >= asked
         return helped
 
 
@@ -85,7 +85,7 @@ class FreeResources:
         self.allowed = allowed
         self._alone = not pod.claims
         self._asked = filter_.asked(pod)
-        self._columns = [(nodes.allocatable_of(r), nodes.requested_of(r)) for r, _ in self._asked]
+        self._columns = [(nodes.limit_of(r), nodes.requested_of(r)) for r, _ in self._asked]
 
     def decides_among(self, promised: Iterable[PodView]) -> bool:
         """Whether these pods would only use resources: they neither keep others away nor share volumes with the pod."""

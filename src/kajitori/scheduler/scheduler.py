@@ -73,7 +73,7 @@ class Scheduler:
         self._cluster = self.core.cluster
         self._bindings: dict[str, asyncio.Task[None]] = {}
         self._watches = Watches(cache, self.core, self._cancel_binding)
-        self._handle = Handle(self._cluster, client, cache, clock, asyncio.Semaphore(WRITES_AT_ONCE))
+        self._handle = Handle(self._cluster, client, cache, clock, asyncio.Semaphore(WRITES_AT_ONCE), self._progress)
         self._extenders = [Extender(settings, clock) for settings in extenders]
         self._binder = Binder(self._handle, self._extenders)
         self._reporters = {
@@ -199,6 +199,9 @@ class Scheduler:
         self._tasks.discard(task)
         self._writing.discard(task)
         self._may_continue.set()
+
+    def _progress(self, pod: PodView, reason: str, message: str) -> None:
+        self._reporters[pod.scheduler].progress(pod, reason, message)
 
     def _cancel_binding(self, uid: str) -> None:
         if task := self._bindings.pop(uid, None):

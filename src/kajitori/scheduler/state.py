@@ -59,6 +59,7 @@ class SchedulerState:
             volume_attachments=stores[storage.VOLUME_ATTACHMENT],
             budgets=stores[policy.POD_DISRUPTION_BUDGET],
             stores=stores,
+            now=clock.now,
         )
         hints = QueueHints(profiles, cluster)
         self.queue = SchedulingQueue(

@@ -5,16 +5,20 @@ the limits of ResourceSlices. Source: CELDeviceSelector of resource.k8s.io/v1.
 """
 
 from dataclasses import replace
-from functools import cache
+from functools import cache, lru_cache
+from typing import Any
 
 from kajitori.api.cel import types
 from kajitori.api.cel.environment import Environment
-from kajitori.api.cel.errors import CompileError
+from kajitori.api.cel.errors import CompileError, EvaluationError
 from kajitori.api.cel.estimates import estimate
 from kajitori.api.cel.kubernetes import kubernetes_environment
-from kajitori.api.cel.program import compile
+from kajitori.api.cel.library.kubernetes import Quantity, parse_semver
+from kajitori.api.cel.program import Program, compile
 from kajitori.api.cel.types import Declared, Field, Type, map_of, opaque
 from kajitori.api.field_errors import FieldError, forbidden, invalid, too_long
+from kajitori.api.meta import Object
+from kajitori.api.quantity import parse
 
 _EXPRESSION_BYTES_MAX, _COST_MAX = 10 * 1024, 1_000_000
 _ENTRIES_MAX, _DOMAIN_BYTES_MAX, _NAME_BYTES_MAX, _VALUE_BYTES_MAX = 32, 63, 32, 64
@@ -59,6 +63,42 @@ def selector_error(path: str, source: str) -> FieldError | None:
     if estimate(program.tree, DEVICE).most > _COST_MAX:
         return forbidden(path, "too complex, exceeds cost limit")
     return None
+
+
+class _ByDomain(dict[str, dict[str, Any]]):
+    """An unknown domain is an empty map, so that a selector can test for an attribute of any driver."""
+
+    def __missing__(self, domain: str) -> dict[str, Any]:
+        return {}
+
+
+def device_variable(driver: str, device: Object) -> dict[str, Any]:
+    """The value of `device` for an entry of a ResourceSlice."""
+    attributes, capacity = _ByDomain(), _ByDomain()
+    for name, attribute in (device.get("attributes") or {}).items():
+        domain, _, short = name.rpartition("/")
+        for kind, value in attribute.items():
+            attributes.setdefault(domain or driver, {})[short] = parse_semver(value) if kind == "version" else value
+    for name, entry in (device.get("capacity") or {}).items():
+        domain, _, short = name.rpartition("/")
+        capacity.setdefault(domain or driver, {})[short] = Quantity(parse(entry["value"]))
+    shared = bool(device.get("allowMultipleAllocations"))
+    return {"driver": driver, "attributes": attributes, "capacity": capacity, "allowMultipleAllocations": shared}
+
+
+@lru_cache(maxsize=256)
+def _program(source: str) -> Program:
+    return compile(source, _environment())
+
+
+def evaluate_selector(source: str, device: dict[str, Any]) -> tuple[bool, int]:
+    """Whether the expression selects the device, and the cost of finding out. Raises CelError."""
+    result = _program(source).run({"device": device}, _COST_MAX)
+    if result.error is not None:
+        raise result.error
+    if not isinstance(result.value, bool):
+        raise EvaluationError(f"CEL result {result.value} could not be converted to bool")
+    return result.value, result.cost
 
 
 def _full_name(found: Type) -> str:

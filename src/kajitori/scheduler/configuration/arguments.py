@@ -11,6 +11,7 @@ from kajitori.api.meta import Object
 from kajitori.configuration.section import Section
 from kajitori.scheduler.framework import Plugin
 from kajitori.scheduler.plugins import PLUGINS
+from kajitori.scheduler.plugins.devices import DynamicResources
 from kajitori.scheduler.plugins.node import NodeAffinity
 from kajitori.scheduler.plugins.pod_affinity import InterPodAffinity
 from kajitori.scheduler.plugins.preemption import DefaultPreemption
@@ -151,6 +152,14 @@ def _volumes(section: Section) -> VolumeBinding:
     return VolumeBinding(_within(section, "bindTimeoutSeconds", 600, 0, 2**31 - 1))
 
 
+def _devices(section: Section) -> DynamicResources:
+    _only(section, "bindingTimeout", "filterTimeout")
+    timeout_s = section.seconds("bindingTimeout", 600.0)
+    if timeout_s < 1:
+        raise section.error("bindingTimeout", "must be at least 1s")
+    return DynamicResources(timeout_s)
+
+
 def _node_affinity(section: Section) -> NodeAffinity:
     added = _only(section, "addedAffinity").section("addedAffinity")
     required, preferred = (f"{when}DuringSchedulingIgnoredDuringExecution" for when in ("required", "preferred"))
@@ -222,6 +231,7 @@ def _default_constraints(section: Section) -> Iterator[Object]:
 
 _MAKERS: dict[str, Callable[[Section], Plugin]] = {
     BalancedAllocation.name: _balanced,
+    DynamicResources.name: _devices,
     InterPodAffinity.name: _pod_affinity,
     DefaultPreemption.name: _preemption,
     VolumeBinding.name: _volumes,

@@ -22,7 +22,7 @@ FIELDS: dict[str, Entry] = {
         *("acceptContentTypes", "contentType", "qps", "burst", "delayCacheUntilActive"),
         *("enableProfiling", "enableContentionProfiling"),
     ),
-    **ignored("nodes have no devices", "DynamicResourcesArgs"),
+    **ignored("the search for devices is bounded by steps, not by time", "DynamicResourcesArgs.filterTimeout"),
     **rejected("needs the feature gate StorageCapacityScoring, which is off", "VolumeBindingArgs.shape"),
 }
 _MATCHING = {"percentageOfNodesToScore": 100, "delayCacheUntilActive": False}
@@ -42,3 +42,5 @@ def ignored_fields(document: Section) -> Iterator[str]:
         name = each.text("name")
         if name not in CONFIGURABLE and ":" not in name and each.section("args").fields:
             yield f"{each.at('args')} (no plugin {name} takes arguments here)"
+        if name == "DynamicResources" and each.section("args").text("filterTimeout", "10s") != "10s":
+            yield each.section("args").at("filterTimeout")

@@ -1,90 +1,138 @@
-"""Pods that claim devices (dynamic resource allocation, KEP-4381).
-
-Nodes cannot prepare devices yet, so a pod that asks for devices never runs: it waits, and its status says for what.
-"""
+"""Allocates devices to a pod's ResourceClaims (dynamic resource allocation, KEP-4381). See `scheduler.devices`."""
 
 import random
-from collections.abc import Iterator
 
 import numpy as np
 
-from kajitori.api.dynamic_resources import DEVICE_CLASS, RESOURCE_CLAIM
-from kajitori.api.meta import Object, ObjectKey, is_deleting
-from kajitori.api.resource import Resource
+from kajitori.api.meta import key_of
+from kajitori.api.resource_claims import ClaimProblem, consumers_of
+from kajitori.scheduler.devices.allocator import NO_FIT
+from kajitori.scheduler.devices.claim_writes import ClaimWriter
+from kajitori.scheduler.devices.inventory import DeviceInventory
+from kajitori.scheduler.devices.pod_claims import PodClaims, claim_keys, find_claims
 from kajitori.scheduler.framework import (
     Change,
     Cluster,
     Decision,
     Event,
-    Filter,
     Filtering,
+    Handle,
+    NodeFilter,
     PostFilter,
+    PreBind,
     PreEnqueue,
     Remedy,
-    Tracker,
+    Reserve,
+    Score,
+    Scores,
     Unschedulable,
+    scaled,
 )
 from kajitori.scheduler.node_table import Mask
 from kajitori.scheduler.pod_view import PodView
 
 
-class _DeviceEvents(Tracker):
-    watches = (RESOURCE_CLAIM, DEVICE_CLASS)
-
-    def object_changed(self, resource: Resource, old: Object | None, new: Object | None) -> Event:
-        return Event(Change.DEVICES, "ResourceClaimUpdate")
-
-
-class DynamicResources(PreEnqueue, Filter, PostFilter):
+class DynamicResources(PreEnqueue, NodeFilter, PostFilter, Score, Reserve, PreBind):
     name = "DynamicResources"
-    trackers = (_DeviceEvents,)
-    refusal = "cannot allocate all claims"
+    trackers = (DeviceInventory,)
+    refusal = NO_FIT
     wakes_on = Change.DEVICES | Change.NODE
+    weight = 2
+
+    def __init__(self, binding_timeout_s: float = 600.0) -> None:
+        self._binding_timeout_s = binding_timeout_s
 
     def holds_back(self, pod: PodView, cluster: Cluster) -> str:
-        """Hold a pod back until the claims that it names exist."""
-        for name in _claims_named(pod):
-            claim = cluster.objects(RESOURCE_CLAIM).get(ObjectKey(pod.namespace, name))
-            if claim is None:
-                return f'resourceclaim.resource.k8s.io "{name}" not found'
-            if is_deleting(claim):
-                return f'resourceclaim "{name}" is being deleted'
+        """Hold a pod back until its claims exist."""
+        if not pod.spec.get("resourceClaims"):
+            return ""
+        inventory = cluster.tracker(DeviceInventory)
+        try:
+            find_claims(pod, inventory)
+        except ClaimProblem as problem:
+            inventory.await_claims(claim_keys(pod))
+            return str(problem)
         return ""
 
     def filter(self, pod: PodView, cluster: Cluster) -> Mask | None:
-        if not pod.spec.get("resourceClaims"):
-            return None
-        for name in _claims_named(pod):
-            claim = cluster.objects(RESOURCE_CLAIM).get(ObjectKey(pod.namespace, name)) or {}
-            for request, device_class in _classes_asked(claim):
-                if ObjectKey("", device_class) not in cluster.objects(DEVICE_CLASS):
-                    raise Unschedulable(f"request {request}: device class {device_class} does not exist")
-        return np.zeros(cluster.nodes.rows, bool)
+        delegated = cluster.nodes.delegated
+        wants_devices = pod.spec.get("resourceClaims") or (delegated and not delegated.isdisjoint(pod.requests))
+        if (wants_devices or _has_extended_claim(pod)) and self.name not in pod.state:
+            inventory = cluster.tracker(DeviceInventory)
+            try:
+                pod.state[self.name] = PodClaims(pod, inventory, self._binding_timeout_s, cluster.now())
+            except ClaimProblem as problem:
+                inventory.await_claims(claim_keys(pod))
+                raise Unschedulable(str(problem)) from None
+        return None
+
+    def checks(self, pod: PodView, cluster: Cluster) -> bool:
+        return self.name in pod.state
+
+    def filter_node(self, pod: PodView, row: int, cluster: Cluster) -> str:
+        claims: PodClaims = pod.state[self.name]
+        return claims.try_node(row)
+
+    def helped_by(self, pod: PodView, event: Event, cluster: Cluster) -> bool:
+        if event.claim is None:
+            return True
+        return event.claim in claim_keys(pod) or not cluster.nodes.delegated.isdisjoint(pod.requests)
 
     def remedy(
         self, pod: PodView, refusal: Decision, cluster: Cluster, profile: Filtering, rng: random.Random
     ) -> Remedy:
+        """Deallocate a claim that ties the pod to nodes where it does not fit, unless another pod uses the claim."""
         if self.name in refusal.unasked:
             # Upstream's message for a plugin that was not asked before; people search for these words.
             return Remedy("not found", final=True)
-        looked = pod.spec.get("resourceClaims") and not refusal.outright
-        return Remedy("still not schedulable" if looked else "no new claims to deallocate")
+        claims: PodClaims | None = pod.state.get(self.name)
+        if claims is None:
+            return Remedy("no new claims to deallocate")
+        cluster.tracker(DeviceInventory).await_claims(claim_keys(pod))
+        unused = (c for c in claims.unavailable.values() if all(each["uid"] == pod.uid for each in consumers_of(c)))
+        if claim := next(unused, None):
+            message = "deallocation of ResourceClaim completed"
+            return Remedy(message, action=lambda handle: ClaimWriter(pod, handle).deallocate(claim))
+        if leftover := claims.leftover:
+            cluster.tracker(DeviceInventory).await_claims([key_of(leftover)])
+            message = "deletion of ResourceClaim completed"
+            return Remedy(message, action=lambda handle: ClaimWriter(pod, handle).delete(leftover))
+        return Remedy("still not schedulable")
+
+    def score(self, pod: PodView, cluster: Cluster, feasible: Mask) -> Scores | None:
+        claims: PodClaims | None = pod.state.get(self.name)
+        if claims is None or not claims.has_alternatives:
+            return None
+        raw = np.zeros(cluster.nodes.rows)
+        raw[feasible] = [claims.preference(row) for row in feasible.nonzero()[0].tolist()]
+        return scaled(raw, feasible)
+
+    def reserve(self, pod: PodView, node: str, cluster: Cluster) -> None:
+        if self.name in pod.state:
+            try:
+                pod.state[self.name].assume(cluster.nodes.row(node))
+            except ClaimProblem as problem:
+                raise Unschedulable(str(problem)) from None
+
+    def unreserve(self, pod: PodView, node: str, cluster: Cluster) -> None:
+        cluster.tracker(DeviceInventory).pod_released(pod.uid)
+
+    def concerns(self, pod: PodView, node: str, cluster: Cluster) -> bool:
+        return self.name in pod.state
+
+    async def pre_bind(self, pod: PodView, node: str, handle: Handle) -> None:
+        writer = ClaimWriter(pod, handle)
+        try:
+            await writer.store(pod.state[self.name])
+            if writer.must_wait:
+                message = f"waiting for binding conditions for device on node {node}"
+                handle.progress(pod, "BindingConditionsPending", message)
+            await writer.wait_for_devices(self._binding_timeout_s)
+        except Exception:
+            await writer.undo()
+            raise
 
 
-def _claims_named(pod: PodView) -> Iterator[str]:
-    """Names of the claims in the pod's specification, and of those that were made for it from templates."""
-    made = (pod.document.get("status") or {}).get("resourceClaimStatuses") or ()
-    from_templates = {status["name"]: status.get("resourceClaimName") for status in made}
-    for claim in pod.spec.get("resourceClaims") or ():
-        name = claim.get("resourceClaimName") or from_templates.get(claim["name"])
-        if name:
-            yield name
-
-
-def _classes_asked(claim: Object) -> Iterator[tuple[str, str]]:
-    """The name of each request or alternative, and the DeviceClass that it asks for."""
-    for request in ((claim.get("spec") or {}).get("devices") or {}).get("requests") or ():
-        if exactly := request.get("exactly"):
-            yield request["name"], exactly.get("deviceClassName", "")
-        for alternative in request.get("firstAvailable") or ():
-            yield f"{request['name']}/{alternative['name']}", alternative.get("deviceClassName", "")
+def _has_extended_claim(pod: PodView) -> bool:
+    """An earlier attempt may have left one, for a class that is gone by now."""
+    return "extendedResourceClaimStatus" in (pod.document.get("status") or ())

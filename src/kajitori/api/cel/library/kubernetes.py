@@ -150,7 +150,7 @@ def _normalized(text: str) -> str:
     return ".".join(parts)
 
 
-def _semver(text: str, normalize: bool = False) -> Semver:
+def parse_semver(text: str, normalize: bool = False) -> Semver:
     match = _SEMVER.fullmatch(_normalized(text) if normalize else text) if len(text) <= 1024 else None
     if match is None or any(len(match[number]) > 19 for number in (1, 2, 3)):
         raise EvaluationError(
@@ -164,7 +164,7 @@ def _semver(text: str, normalize: bool = False) -> Semver:
 
 def _is_semver(text: str, normalize: bool = False) -> bool:
     try:
-        _semver(text, normalize)
+        parse_semver(text, normalize)
     except EvaluationError:
         return False
     return True
@@ -172,8 +172,8 @@ def _is_semver(text: str, normalize: bool = False) -> bool:
 
 _VERSION = "kubernetes.Semver"
 SEMVERS: tuple[Overload, ...] = (
-    plain("semver", f"string -> {_VERSION}", _semver),
-    plain("semver", f"string, bool -> {_VERSION}", _semver),
+    plain("semver", f"string -> {_VERSION}", parse_semver),
+    plain("semver", f"string, bool -> {_VERSION}", parse_semver),
     plain("isSemver", "string -> bool", _is_semver),
     plain("isSemver", "string, bool -> bool", _is_semver),
     member("isGreaterThan", f"{_VERSION}, {_VERSION} -> bool", lambda one, other: one > other),

@@ -1,0 +1,91 @@
+"""Extended resources that a DeviceClass backs (KEP-5004). The scheduler creates one claim for all of a pod's."""
+
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
+
+from kajitori.api.meta import Object, annotations_of, controller_of, name_of, namespace_of, uid_of
+from kajitori.api.pods import is_sidecar
+from kajitori.api.quantity import value
+from kajitori.api.resource_claims import CLASS_RESOURCE_PREFIX
+
+ANNOTATION = "resource.kubernetes.io/extended-resource-claim"
+
+
+class ExtendedClaim(NamedTuple):
+    document: Object
+    """Not yet created. Its UID is that of the pod."""
+    mappings: list[Object]
+    """The pod's `status.extendedResourceClaimStatus.requestMappings`."""
+
+
+def classes_by_resource(classes: Iterable[Object]) -> dict[str, str]:
+    """If several classes name one resource, the newest wins, then the first by name."""
+    found = {}
+    by_name = sorted(classes, key=name_of, reverse=True)
+    for each in sorted(by_name, key=lambda each: each["metadata"].get("creationTimestamp") or ""):
+        found[CLASS_RESOURCE_PREFIX + name_of(each)] = name_of(each)
+        if resource := (each.get("spec") or {}).get("extendedResourceName"):
+            found[resource] = name_of(each)
+    return found
+
+
+def extended_claim_owner(claim: Object) -> str:
+    """The UID of the pod for whose extended resources the claim was created; "" for other claims."""
+    return str((controller_of(claim) or {}).get("uid", "")) if annotations_of(claim).get(ANNOTATION) == "true" else ""
+
+
+def extended_claim(pod: Object, classes: Mapping[str, str]) -> ExtendedClaim:
+    """`classes` maps the resources to claim to their DeviceClasses."""
+    requests: list[Object] = []
+    mappings: list[Object] = []
+    for resource in sorted(classes):
+        counts, uses = _requests(pod["spec"], resource)
+        exactly = {"deviceClassName": classes[resource], "allocationMode": "ExactCount"}
+        requests += [{"name": name, "exactly": exactly | {"count": count}} for name, count in counts.items()]
+        mappings += [{"containerName": user, "resourceName": resource, "requestName": name} for user, name in uses]
+    owner = {"apiVersion": "v1", "kind": "Pod", "name": name_of(pod), "uid": uid_of(pod), "controller": True}
+    metadata = {
+        "name": f"{name_of(pod)}-extended-resources-",
+        "namespace": namespace_of(pod),
+        "uid": uid_of(pod),
+        "ownerReferences": [owner],
+        "annotations": {ANNOTATION: "true"},
+    }
+    return ExtendedClaim(
+        {"metadata": metadata, "spec": {"devices": {"requests": sorted(requests, key=lambda each: each["name"])}}},
+        mappings,
+    )
+
+
+def _requests(spec: Object, resource: str) -> tuple[dict[str, int], list[tuple[str, str]]]:
+    """The count of each request, and the pairs of container and request.
+
+    An init container borrows the devices of containers that start after it. Devices that it still lacks form one more
+    request, which all init containers share.
+    """
+    inits = spec.get("initContainers") or []
+    lasting: dict[int, tuple[str, str, int]] = {}
+    short: dict[int, tuple[str, str, int]] = {}
+    for index, container in enumerate([*inits, *spec["containers"]]):
+        asked = (container.get("resources") or {}).get("requests") or {}
+        if count := value(asked.get(resource, 0)):
+            name = f"container-{index}-request-{sorted(asked).index(resource)}"
+            group = short if index < len(inits) and not is_sidecar(container) else lasting
+            group[index] = container["name"], name, count
+    counts = {name: count for _, name, count in lasting.values()}
+    uses = [(user, name) for user, name, _ in lasting.values()]
+    lacks = {
+        name: count - sum(later for position, (_, _, later) in lasting.items() if position > index)
+        for index, (_, name, count) in short.items()
+    }
+    extra = max(lacks, key=lacks.__getitem__, default="")
+    for index, (user, _, count) in short.items():
+        missing = count
+        for position, (_, name, later) in lasting.items():
+            if position > index and missing > 0:
+                uses.append((user, name))
+                missing -= later
+        if missing > 0:
+            uses.append((user, extra))
+            counts[extra] = lacks[extra]
+    return counts, uses

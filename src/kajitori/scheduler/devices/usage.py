@@ -1,0 +1,48 @@
+"""The devices, and the parts of shared devices, that allocations hold."""
+
+from collections import Counter
+from typing import TypeVar
+
+from kajitori.api.meta import Object
+from kajitori.api.quantity import parse
+from kajitori.api.resource_claims import allocated_devices
+from kajitori.scheduler.devices.pools import CounterId, DeviceId, Pool, PoolId, device_of
+
+Key = TypeVar("Key")
+
+
+class Usage:
+    """Admin access holds nothing: it is granted beside ordinary use."""
+
+    def __init__(self) -> None:
+        self.exclusive: Counter[DeviceId] = Counter()
+        self.shares: Counter[DeviceId] = Counter()
+        self.consumed: Counter[tuple[DeviceId, str]] = Counter()
+        """Billionths of each capacity of a shared device."""
+
+    def count(self, allocation: Object, step: int) -> set[PoolId]:
+        """Add (`step` 1) or remove (-1) an allocation. Returns the pools that it affects."""
+        pools = set()
+        for result in allocated_devices(allocation):
+            if result.get("adminAccess"):
+                continue
+            device = device_of(result)
+            pools.add(device[0])
+            _add(self.shares if result.get("shareID") else self.exclusive, device, step)
+            for name, amount in (result.get("consumedCapacity") or {}).items():
+                _add(self.consumed, (device, name), step * parse(amount).nanos)
+        return pools
+
+    def free_counters(self, pool: Pool) -> dict[CounterId, int]:
+        free = dict(pool.counters)
+        for device in pool.devices:
+            if device.id in self.exclusive or device.id in self.shares:
+                for counter, amount in device.counters.items():
+                    free[counter] -= amount
+        return free
+
+
+def _add(counts: Counter[Key], key: Key, amount: int) -> None:
+    counts[key] += amount
+    if not counts[key]:
+        del counts[key]
