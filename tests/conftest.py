@@ -3,7 +3,6 @@
 `pytest --hypothesis-profile=explore` draws new examples every time, and ten times as many.
 """
 
-import pytest
 from hypothesis import HealthCheck, settings
 
 settings.register_profile(
@@ -11,9 +10,3 @@ settings.register_profile(
 )
 settings.register_profile("explore", settings.get_profile("the same everywhere"), derandomize=False, max_examples=1_000)
 settings.load_profile("the same everywhere")
-
-
-def pytest_configure(config: pytest.Config) -> None:
-    """Let `--dist loadgroup` begin with the groups that tests/e2e/conftest.py puts first. pytest-xdist has an option
-    for that, which pytest refuses without this plugin."""
-    config.option.loadscopereorder = False

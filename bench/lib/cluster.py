@@ -2,7 +2,6 @@
 
 import json
 import os
-import socket
 import subprocess
 import sys
 import tempfile
@@ -94,12 +93,6 @@ def running(options: tuple[str, ...]) -> Iterator[tuple[Cluster, dict[str, float
             yield cluster, ready
         finally:
             cluster.run("kajitori", "down", "--purge")
-
-
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
 
 
 def cpu_s(pid: int) -> float:

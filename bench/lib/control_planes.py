@@ -13,8 +13,9 @@ import orjson
 import uvloop
 
 from bench.apiserver.load import fetch
-from bench.lib.cluster import free_port, running
+from bench.lib.cluster import running
 from bench.lib.connection import Target
+from harness.ports import free_port
 from kajitori.apiserver.authn.pki import create_signing_key
 
 PROGRAMS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")

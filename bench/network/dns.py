@@ -8,7 +8,6 @@ same API server; unbound gets the same names as a file.
 
 import argparse
 import asyncio
-import socket
 import subprocess
 import sys
 import tempfile
@@ -22,6 +21,7 @@ import dns.query
 import uvloop
 
 from bench.lib.cluster import cpu_s
+from harness.ports import free_port
 from kajitori.client.cache import Cache
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
@@ -42,12 +42,6 @@ async def own_server(kubeconfig: Path, port: int) -> None:
     cache = Cache(client, clock)
     server = DnsServer(DnsServerConfig((ADDRESS,), port), cache, clock, (client, cache))
     await asyncio.gather(cache.run(), server.run())
-
-
-def free_port() -> int:
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        probe.bind((ADDRESS, 0))
-        return int(probe.getsockname()[1])
 
 
 def command_of(name: str, program: str, port: int, kubeconfig: Path, addresses: dict[str, str]) -> Sequence[str]:

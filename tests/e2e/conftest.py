@@ -2,7 +2,7 @@
 
 import os
 import shutil
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -54,33 +54,8 @@ def free_host(cluster: Cluster) -> None:
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """With `-n 2 --dist loadgroup`, tests that run nodes on this machine go one after the other, and the rest beside
-    them. Those that take longest begin first."""
-
-    def turn(item: pytest.Item) -> tuple[object, ...]:
-        if item.get_closest_marker("e2e") is None:
-            return ()
-        return *_place(item), *(name in _fixtures(item) for name in ("free_host", "web_to_upgrade"))
-
-    items.sort(key=turn)
-    for item in filter(turn, items):
-        item.add_marker(pytest.mark.xdist_group(_place(item)[1]))
-
-
-def _place(item: pytest.Item) -> tuple[int, str]:
-    """The group of a test, after the number of its turn."""
-    names = vars(getattr(item, "module", None) or object)
-    if "web" in _fixtures(item):
-        return 1, "three machines"
-    if "laboratory" in names:
-        return 1, item.path.stem
-    if "Cluster" in names or "in_own_namespaces" in names:
-        return 0, "this machine"
-    return 2, item.path.stem
-
-
-def _fixtures(item: pytest.Item) -> Sequence[str]:
-    return getattr(item, "fixturenames", ())
+    """Tests that remove or upgrade a shared cluster run after those that use it."""
+    items.sort(key=lambda item: [name in getattr(item, "fixturenames", ()) for name in ("web_to_upgrade", "free_host")])
 
 
 @pytest.fixture(scope="session")

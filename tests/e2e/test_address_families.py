@@ -19,6 +19,7 @@ from tests.support.cluster.own_namespace import obj
 
 pytestmark = [
     pytest.mark.e2e,
+    pytest.mark.machines,
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
     pytest.mark.skipif(not shutil.which("nft"), reason="needs nftables"),
 ]

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from harness.cluster import TIMEOUT, eventually
 from harness.machines import Laboratory, laboratory
 
-pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
 
 @pytest.fixture(scope="module")

@@ -14,6 +14,7 @@ from tests.support.cluster.three_machines import LARGE_BYTES, NODES, Web
 
 pytestmark = [
     pytest.mark.e2e,
+    pytest.mark.machines,
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
     pytest.mark.skipif(not shutil.which("nft"), reason="needs nftables"),
 ]

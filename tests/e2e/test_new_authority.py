@@ -5,7 +5,7 @@ import pytest
 from harness.machines import Machine
 from tests.support.cluster.three_machines import NODES, Web
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.machines]
 
 
 def test_machines_follow_and_containers_and_the_api_server_go_on(web: Web) -> None:

@@ -18,7 +18,7 @@ from tests.support.cluster import steady_writer
 from tests.support.cluster.one_node import IMAGE, busybox_archive
 from tests.support.cluster.own_namespace import obj
 
-pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="machines need root")]
+pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteuid() != 0, reason="machines need root")]
 
 WRITER = Path(steady_writer.__file__)
 KUBECONFIG = "/var/lib/kajitori/kubeconfig"

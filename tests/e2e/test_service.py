@@ -14,7 +14,7 @@ from kajitori.app.host.service_unit import USUAL, unit_text
 from kajitori.app.state.layout import Layout
 from tests.support.cluster import notified
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.machines]
 
 
 def _start(machine: Machine) -> str:

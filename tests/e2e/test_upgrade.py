@@ -10,7 +10,7 @@ from kajitori import __version__
 from tests.support.cluster.releases import Release, containers, versions
 from tests.support.cluster.three_machines import Web
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.machines]
 
 NEXT = "0.99.0"
 LOAD = """

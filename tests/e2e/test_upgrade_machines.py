@@ -20,7 +20,7 @@ from kajitori import __version__
 from tests.support.cluster import steady_reader
 from tests.support.cluster.releases import Release, containers, versions
 
-pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="machines need root")]
+pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteuid() != 0, reason="machines need root")]
 
 READER = Path(steady_reader.__file__)
 SERVERS, WORKERS = ("a1", "a2", "b1"), ("a3", "b2")

@@ -2,7 +2,6 @@
 
 import asyncio
 import shutil
-import socket
 import subprocess
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -10,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from harness.ports import free_port
 from kajitori.kit.clock import SystemClock
 from kajitori.storage.interface import Storage, Unavailable
 from kajitori.storage.memory import MemoryStorage
@@ -48,12 +48,6 @@ class Etcd:
         self.process.wait()
 
 
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
-
-
 async def connect(where: str, **options: int) -> Storage:
     from kajitori.storage.etcd import EtcdStorage
     from kajitori.storage.etcd_channel import EtcdAddress
@@ -84,7 +78,7 @@ def connected():
     return connect
 
 
-@pytest.fixture(params=["memory", "sqlite", pytest.param("etcd", marks=pytest.mark.e2e)])
+@pytest.fixture(params=["memory", "sqlite", pytest.param("etcd", marks=pytest.mark.slow)])
 def backend(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 

@@ -12,7 +12,7 @@ from kajitori.storage.etcd_channel import EtcdAddress
 from kajitori.storage.interface import ABSENT, CannotOpen, Compacted, Conflict, Delete, Put
 from kajitori.storage.sqlite import SqliteStorage
 
-pytestmark = pytest.mark.e2e
+pytestmark = pytest.mark.slow
 
 OLD = 5_000_000
 

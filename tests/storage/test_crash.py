@@ -61,7 +61,7 @@ def test_acknowledged_writes_survive_a_kill(tmp_path: Path):
     kill_again_and_again(tmp_path / "state.db", 3, SEED or 1)
 
 
-@pytest.mark.e2e
+@pytest.mark.slow
 def test_acknowledged_writes_survive_hundreds_of_kills(tmp_path: Path):
     kill_again_and_again(tmp_path / "state.db", KILLS, SEED or random.SystemRandom().randrange(1, 1 << 32))
 

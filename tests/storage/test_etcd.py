@@ -131,7 +131,7 @@ def test_a_member_that_is_not_there_is_named():
     asyncio.run(main())
 
 
-@pytest.mark.e2e
+@pytest.mark.slow
 def test_a_watch_outlives_a_restart_of_its_member(etcd, connected):
     async def main():
         store = await connected(etcd.address)
@@ -152,7 +152,7 @@ def test_a_watch_outlives_a_restart_of_its_member(etcd, connected):
     asyncio.run(main())
 
 
-@pytest.mark.e2e
+@pytest.mark.slow
 def test_reads_go_to_a_member_that_answers(etcd, connected):
     async def main():
         await (await connected(etcd.address)).close()
@@ -165,7 +165,7 @@ def test_reads_go_to_a_member_that_answers(etcd, connected):
     asyncio.run(main())
 
 
-@pytest.mark.e2e
+@pytest.mark.slow
 def test_what_others_write_in_the_same_etcd_is_no_revision_of_ours(etcd, connected):
     """Otherwise a consistent read would wait for an event that never comes."""
 
@@ -186,7 +186,7 @@ def test_what_others_write_in_the_same_etcd_is_no_revision_of_ours(etcd, connect
     asyncio.run(main())
 
 
-@pytest.mark.e2e
+@pytest.mark.slow
 def test_a_periodic_task_is_one_servers(etcd, connected):
     async def main():
         stores = [await connected(etcd.address) for _ in range(3)]

@@ -12,7 +12,7 @@ from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_channel import EtcdAddress
 from kajitori.storage.interface import ABSENT, Conflict, Delete, Put, TooLarge, Unanswered
 
-pytestmark = pytest.mark.e2e
+pytestmark = pytest.mark.slow
 
 A = "/pods/a"
 

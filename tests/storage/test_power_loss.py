@@ -167,7 +167,7 @@ def test_what_was_acknowledged_survives_a_disk_that_fills_up_and_then_the_power(
     assert max(load.acknowledged for load in loads) > 50
 
 
-@pytest.mark.e2e
+@pytest.mark.slow
 def test_what_was_acknowledged_survives_thousands_of_crashes(tmp_path: Path):
     begin = random.SystemRandom().randrange(1 << 40)
     for seed in range(begin, begin + MANY_RUNS):

@@ -23,7 +23,7 @@ def test_hostile_requests_are_answered_as_they_should() -> None:
     assert asyncio.run(fuzz(seed=20, requests=400)).findings == []
 
 
-@pytest.mark.e2e
+@pytest.mark.slow
 def test_thousands_of_hostile_requests_within_bounded_memory() -> None:
     asyncio.run(fuzz(seed=21, requests=300))
     before_mb = resident_mb()

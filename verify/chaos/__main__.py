@@ -1,6 +1,6 @@
 """Simulate some days and print the faults found. The exit code is 1 if there are any.
 
-    ./run faults [--part loops|node|store] [--seed N] [--days N] [--deeds N] [--verbose]
+    ./run chaos [--part loops|node|store] [--seed N] [--days N] [--steps N] [--verbose]
 
 `loops` tests the controllers with a simulated cluster; `node` tests the agent of one node with an unreliable runtime.
 The same seed gives the same day.
@@ -27,13 +27,13 @@ def main() -> int:
     parser.add_argument("--part", choices=(*PARTS, "store"), default="loops", help="the part to test (default: loops)")
     parser.add_argument("--seed", type=int, default=0, help="seed of the first day")
     parser.add_argument("--days", type=int, default=1)
-    parser.add_argument("--deeds", type=int, default=40, help="changes that users make on a day, or losses of machines")
+    parser.add_argument("--steps", "--deeds", type=int, default=40, help="changes by users per day, or lost machines")
     parser.add_argument("--verbose", action="store_true", help="print the events and the loops' log")
     options = parser.parse_args()
     if options.part == "store":
         from verify.chaos.store import lose_machines
 
-        return lose_machines(options.deeds, options.seed)
+        return lose_machines(options.steps, options.seed)
     if os.environ.get("PYTHONHASHSEED") != "0":
         # The order of sets must be the same for the same seed.
         os.execve(
@@ -43,7 +43,7 @@ def main() -> int:
     bad = 0
     for seed in range(options.seed, options.seed + options.days):
         began_s = time.perf_counter()
-        report = asyncio.run(PARTS[options.part](seed, options.deeds))
+        report = asyncio.run(PARTS[options.part](seed, options.steps))
         bad += bool(report.broken)
         print(f"seed {seed}: {'; '.join(report.broken) or 'fine'} ({time.perf_counter() - began_s:.1f} s)", flush=True)
         if options.verbose:

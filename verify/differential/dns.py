@@ -11,9 +11,7 @@ import argparse
 import asyncio
 import contextlib
 import logging
-import secrets
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
@@ -30,6 +28,7 @@ import dns.message
 import dns.query
 import dns.rcode
 
+from harness.ports import free_port
 from kajitori.api.core import CONFIG_MAP, SERVICE
 from kajitori.client.cache import Cache
 from kajitori.client.http import HttpClient
@@ -60,19 +59,6 @@ class Response:
 
     def __str__(self) -> str:
         return f"{self.rcode} TTL {self.ttl_s} {'; '.join(self.records[:6])}"
-
-
-def free_port() -> int:
-    """A port that is free for both UDP and TCP, below the range from which the kernel gives ports to clients."""
-    while True:
-        with (
-            socket.socket() as stream,
-            socket.socket(type=socket.SOCK_DGRAM) as datagrams,
-            contextlib.suppress(OSError),
-        ):
-            stream.bind((ADDRESS, 20000 + secrets.randbelow(10000)))
-            datagrams.bind(stream.getsockname())
-            return int(stream.getsockname()[1])
 
 
 async def ask(query: Query, port: int) -> Response:

@@ -75,11 +75,6 @@ def echo_server(tls: ssl.SSLContext | None = None) -> Iterator[int]:
             server.shutdown()
 
 
-def free_port() -> int:
-    with socket.create_server((LOOPBACK, 0)) as probe:
-        return int(probe.getsockname()[1])
-
-
 @dataclass(frozen=True, slots=True)
 class Response:
     status: int

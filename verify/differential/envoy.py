@@ -6,6 +6,7 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 
+from harness.ports import free_port
 from kajitori.api.meta import ObjectKey
 from kajitori.kit.clock import SystemClock
 from kajitori.network.envoy.control.acceptance import Acceptance
@@ -19,7 +20,7 @@ from kajitori.network.envoy.xds.server import serving
 from kajitori.network.errors import NetworkError
 from kajitori.network.ingress.compiler import compile_ingress
 from kajitori.network.ingress.password_server import Access, PasswordServer, access_in
-from verify.differential.echo import LOOPBACK, free_port
+from verify.differential.echo import LOOPBACK
 
 _NOTHING = Lookup(lambda _: None, lambda _: (), lambda _: None)
 

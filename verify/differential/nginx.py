@@ -7,7 +7,8 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
-from verify.differential.echo import LOOPBACK, free_port
+from harness.ports import free_port
+from verify.differential.echo import LOOPBACK
 from verify.differential.ingress_cases import Site
 
 _START_S = 60

@@ -2,7 +2,6 @@
 
 import json
 import os
-import socket
 import ssl
 import subprocess
 import sys
@@ -14,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from harness.ports import free_port
 from kajitori.app.settings.runtime_config import read_runtime_config
 from kajitori.app.test_cluster.server_flags import checked, flags_of
 from kajitori.cli.apiserver_options import APISERVER
@@ -29,12 +29,6 @@ def assets(tmp_path):
     environment = os.environ | {"XDG_CACHE_HOME": str(tmp_path)}
     found = subprocess.run([KAJITORI, "envtest"], env=environment, capture_output=True, text=True, check=True)
     return Path(found.stdout.strip())
-
-
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
 
 
 def answer(url, data=None, token=""):

@@ -1,12 +1,12 @@
 """A pod does not start unless its claims are allocated and prepared."""
 
 import pytest
-from scenarios import scenario
 
 from kajitori.api.core import EVENT
 from kajitori.api.dynamic_resources import RESOURCE_CLAIM
 from kajitori.api.resource_claims import FAILED_PREPARE, as_consumer
 from kajitori.testing.node import FakeNode, pod_object
+from tests.support.kubelet.scenarios import scenario
 
 REQUESTS = {"devices": {"requests": [{"name": "gpu", "exactly": {"deviceClassName": "gpu"}}]}}
 RESULT = {"request": "gpu", "driver": "gpu.example.com", "pool": "a", "device": "gpu-0"}

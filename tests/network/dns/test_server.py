@@ -1,5 +1,4 @@
 import asyncio
-import contextlib
 import socket
 from pathlib import Path
 from typing import Any
@@ -9,6 +8,7 @@ import dns.message
 import dns.rcode
 import pytest
 
+from harness.ports import free_port
 from kajitori.api.errors import NotFound
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.api.resource import Resource
@@ -55,17 +55,6 @@ class FixedCache:
 
 def server(port: int, cache: FixedCache, **config: Any) -> DnsServer:
     return DnsServer(DnsServerConfig(("127.0.0.1",), port, **config), cache, SystemClock())  # type: ignore[arg-type]
-
-
-def free_port() -> int:
-    """A port that is free for datagrams and for connections."""
-    while True:
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe, socket.socket() as other:
-            probe.bind(("127.0.0.1", 0))
-            port = int(probe.getsockname()[1])
-            with contextlib.suppress(OSError):
-                other.bind(("127.0.0.1", port))
-                return port
 
 
 def test_questions_are_answered_over_both_transports_and_a_taken_port_is_named() -> None:

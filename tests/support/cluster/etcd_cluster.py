@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from harness.cluster import Wait
+from harness.ports import free_port
 from kajitori.storage.factory import open_storage
 from kajitori.storage.interface import Unavailable
-from tests.support.cluster.store_load import free_port
 
 
 class EtcdCluster:

@@ -6,7 +6,6 @@ import asyncio
 import itertools
 import os
 import random
-import socket
 import subprocess
 import sys
 import time
@@ -14,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from harness.cluster import Wait
+from harness.ports import free_port
 from kajitori.api import core
 from kajitori.api.errors import AlreadyExists, Conflict, Expired, StatusError
 from kajitori.app.state.layout import Layout
@@ -28,12 +28,6 @@ from kajitori.kit.clock import SystemClock
 ROOT = Path(__file__).parents[3]
 NAMESPACE = "default"
 OWN = {"made-by": "load"}
-
-
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
 
 
 class ApiProcess:

@@ -19,7 +19,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import read_kubeconfig
 from tests.support.cluster.store_load import ApiProcess
 
-pytestmark = pytest.mark.e2e
+pytestmark = pytest.mark.slow
 
 IDLE = int(os.environ.get("KAJITORI_IDLE", "1000"))
 """The number of idle connections; 10000 need 500 MB for the clients."""

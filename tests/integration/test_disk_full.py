@@ -1,5 +1,6 @@
 """A real file system that fills up: the store reports it, keeps acknowledged writes, and continues with new room."""
 
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -53,7 +54,8 @@ print("kept")
 """
 
 
-@pytest.mark.e2e
+@pytest.mark.slow
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 def test_a_full_file_system_loses_nothing(tmp_path: Path):
     command = ["unshare", "--mount", sys.executable, "-c", SCENARIO, str(tmp_path)]
     done = subprocess.run(command, capture_output=True, text=True, timeout=LIMIT_S)

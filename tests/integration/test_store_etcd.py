@@ -15,7 +15,7 @@ from kajitori.client.http import HttpClient
 from tests.support.cluster.etcd_cluster import EtcdCluster
 from tests.support.cluster.store_load import ApiProcess, Ledger, Onlooker, present, write
 
-pytestmark = [pytest.mark.e2e, pytest.mark.skipif(not shutil.which("etcd"), reason="etcd is not installed")]
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("etcd"), reason="etcd is not installed")]
 
 
 def configmap(name: str, text: str, revision: str = "") -> dict:

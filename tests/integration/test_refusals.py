@@ -3,7 +3,6 @@
 import json
 import os
 import signal
-import socket
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -12,14 +11,9 @@ from pathlib import Path
 import pytest
 
 from harness.cluster import LIMIT_S, ROOT, TIMEOUT, Cluster, eventually
+from harness.ports import free_port
 
-pytestmark = pytest.mark.e2e
-
-
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
+pytestmark = pytest.mark.slow
 
 
 class ControlPlane(Cluster):
@@ -160,6 +154,7 @@ def test_a_broken_file_is_named_and_purge_still_works(plane: ControlPlane, file:
     assert not plane.data_dir.exists()
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 def test_a_full_disk_is_named_and_nothing_acknowledged_is_lost(tmp_path: Path) -> None:
     scenario = "tests.support.cluster.disk_full_cluster"
     command = ["unshare", "--mount", sys.executable, "-m", scenario, str(tmp_path), str(free_port())]
@@ -167,6 +162,7 @@ def test_a_full_disk_is_named_and_nothing_acknowledged_is_lost(tmp_path: Path) -
     assert (done.returncode, done.stdout) == (0, "kept\n"), done.stderr
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 def test_programs_that_are_missing_or_too_old_are_named_with_their_package(plane: ControlPlane, tmp_path: Path) -> None:
     old = tmp_path / "bin"
     old.mkdir()

@@ -12,7 +12,7 @@ from harness.cluster import LIMIT_S
 from tests.support.cluster.etcd_cluster import EtcdCluster
 from tests.support.cluster.store_load import ApiProcess
 
-pytestmark = [pytest.mark.e2e, pytest.mark.skipif(not shutil.which("etcd"), reason="etcd is not installed")]
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("etcd"), reason="etcd is not installed")]
 
 
 def make_certificates(folder: Path) -> None:

@@ -18,7 +18,7 @@ from kajitori.api import core
 from kajitori.client.http import HttpClient
 from tests.support.cluster.store_load import ApiProcess, Ledger, Onlooker, present, write
 
-pytestmark = pytest.mark.e2e
+pytestmark = pytest.mark.slow
 
 KILLS = int(os.environ.get("KAJITORI_KILLS", "10"))
 SEED = int(os.environ.get("KAJITORI_SEED", "0")) or random.SystemRandom().randrange(1, 1 << 32)

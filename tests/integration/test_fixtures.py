@@ -5,7 +5,7 @@ import pytest
 from harness.cluster import ROOT, TIMEOUT
 
 pytest_plugins = ["pytester"]
-pytestmark = pytest.mark.e2e
+pytestmark = pytest.mark.slow
 
 
 def test_an_application_becomes_available_on_simulated_nodes(pytester: pytest.Pytester) -> None:

@@ -1,0 +1,31 @@
+"""Ports for the servers of tests and benchmarks, which run in several processes at once."""
+
+import itertools
+import os
+import socket
+
+PORTS = range(20_000, 30_000)
+"""Below the NodePort range and the kernel's ephemeral ports, so that no client takes the port of a stopped server."""
+RESERVATIONS_MAX = 200
+
+_candidates = itertools.islice(itertools.cycle(PORTS), os.getpid() * 97 % len(PORTS), None)
+_reservations: list[socket.socket] = []
+
+
+def free_port() -> int:
+    """A port that is unused for TCP and UDP. No other caller gets it while it is among our latest reservations."""
+    for port in itertools.islice(_candidates, len(PORTS)):
+        reservation = socket.socket(socket.AF_UNIX)
+        try:
+            reservation.bind(f"\0kajitori-test-port-{port}")
+            for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
+                with socket.socket(type=kind) as probe:
+                    probe.bind(("", port))
+        except OSError:
+            reservation.close()
+            continue
+        _reservations.append(reservation)
+        if len(_reservations) > RESERVATIONS_MAX:
+            _reservations.pop(0).close()
+        return port
+    raise OSError(f"all ports from {PORTS[0]} to {PORTS[-1]} are in use")
