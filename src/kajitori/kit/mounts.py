@@ -63,6 +63,34 @@ def mount(source: str, target: Path, kind: str = "", options: str = "", flags: i
         raise OSError(number, f"mounting {kind or source} on {target}: {os.strerror(number)}")
 
 
+def make_shared(directory: Path) -> None:
+    """Ensure that mounts below `directory` propagate to and from containers. Raises OSError."""
+    if _is_shared(directory):
+        return
+    if not is_mount(directory):
+        _bind_to_itself(directory.resolve())
+    mount("none", directory, flags=MS_SHARED | MS_REC)
+
+
+def _is_shared(directory: Path) -> bool:
+    number = _mount_id(directory.resolve()).encode()
+    lines = (line.partition(b" - ")[0].split(b" ") for line in MOUNTINFO.read_bytes().split(b"\n"))
+    return any(field.startswith(b"shared:") for fields in lines if fields[0] == number for field in fields[6:])
+
+
+def _bind_to_itself(directory: Path) -> None:
+    """The recursive bind mount copies the mounts below it. The originals would stay hidden and keep their directories
+    busy, so they are unmounted through a descriptor that still refers to the covered directory."""
+    originals = current_mounts_under(directory)
+    covered = os.open(directory, os.O_PATH | os.O_CLOEXEC)
+    try:
+        mount(str(directory), directory, flags=MS_BIND | MS_REC)
+        for point in originals:
+            unmount(f"/proc/self/fd/{covered}/{Path(point).relative_to(directory)}")
+    finally:
+        os.close(covered)
+
+
 def mount_tmpfs(directory: Path, size_bytes: int = 0, *, mode: int = 0o1777, group: int = 0) -> None:
     """A tmpfs whose files are never swapped to disk, if the kernel can promise that (6.4 and later).
 

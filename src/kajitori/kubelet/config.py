@@ -11,6 +11,8 @@ from kajitori.kit.version import VERSION
 from kajitori.kubelet.runtime.cgroup_names import slice_of
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 
+CDI_DIR = Path("/var/run/cdi")
+
 
 class Verification(StrEnum):
     """The images for which a pod must show credentials (`imagePullCredentialsVerificationPolicy`)."""
@@ -119,6 +121,10 @@ class KubeletConfig:
     log_files_max: int = 5
     system_logs: Path | None = None
     """Where collectors find the logs of this node's containers: `/var/log` or a replacement; None for nowhere."""
+    root_links: Path | None = None
+    """Where the host shows this node's directories: `/var/lib/kubelet` for a machine's first node, otherwise None."""
+    cdi_dir: Path = CDI_DIR
+    """The directory that this node's pods see as `/var/run/cdi`."""
 
     @property
     def node_ip(self) -> str:

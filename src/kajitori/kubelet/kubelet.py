@@ -31,6 +31,8 @@ from kajitori.kubelet.node.resizes import Resizes
 from kajitori.kubelet.node.runtime_changes import RuntimeChanges
 from kajitori.kubelet.node.shutdown import REFUSAL, SHUTTING_DOWN, Shutdown
 from kajitori.kubelet.node.volume_duties import VolumeDuties
+from kajitori.kubelet.plugins.root import make_directories, share_root
+from kajitori.kubelet.plugins.watcher import PluginWatcher
 from kajitori.kubelet.pods.admission import AFFINITY, HostAbilities, refusal
 from kajitori.kubelet.pods.context import Guard, NodeContext
 from kajitori.kubelet.pods.dns import read_host_dns
@@ -99,6 +101,7 @@ class Kubelet:
             self.pods_known.is_set,
             self._check_node,
         )
+        self.plugins = PluginWatcher(config, clock)
         self._abilities = HostAbilities()
         self._resizes = Resizes(self.workers, self._allocatable, clock, self._share_again, self._push_out)
         self._cgroups: NodeCgroups | None = None
@@ -117,10 +120,12 @@ class Kubelet:
 
     async def run(self) -> None:
         """Runs until cancelled. Containers then go on running, and the next agent finds them."""
-        self.config.pods_dir.mkdir(parents=True, exist_ok=True)
+        make_directories(self.config.root_dir)
         # Secrets lie below, readable for any user that a container runs as, while the data directory may be open to
         # others.
         self.config.root_dir.chmod(0o700)
+        if self._containerd is not None:
+            share_root(self.config.root_dir, self.config.root_links)
         machine = read_machine(self.config.root_dir)
         self._abilities = HostAbilities(machine.apparmor, self.config.allowed_unsafe_sysctls)
         events = EventRecorder(self._client, self._clock, "kubelet", self.config.node_name)
@@ -155,6 +160,7 @@ class Kubelet:
                 group.create_task(self._run_pods(), name="pods")
                 group.create_task(self._cgroups.run(), name="cgroups")
                 group.create_task(volumes.run(), name="volumes")
+                group.create_task(self.plugins.run(), name="plugins")
                 if self.config.shutdown_stages:
                     group.create_task(self._new_shutdown().run(), name="shutdown")
                 if self.config.serving_certificate is not None:

@@ -12,7 +12,8 @@ from kajitori.app.wiring.component_status import CONTROLLERS_PORT, SCHEDULER_POR
 from kajitori.app.wiring.ports import KUBELET_PORT
 from kajitori.app.wiring.prepare import kubelet_serving
 from kajitori.kit.clock import Clock
-from kajitori.kubelet.config import KubeletConfig
+from kajitori.kubelet.config import CDI_DIR, KubeletConfig
+from kajitori.kubelet.plugins.paths import STANDARD_ROOT
 from kajitori.kubelet.pods.log_places import SYSTEM_LOGS
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.network.dns.service import METRICS_PORT as DNS_METRICS_PORT
@@ -37,7 +38,7 @@ def containerd_config(layout: Layout, node: str) -> ContainerdConfig:
 
 
 def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletConfig:
-    stem = kubelet_serving(layout, node)
+    stem, is_first = kubelet_serving(layout, node), record.number_of(node) == 1
     return KubeletConfig(
         node_name=node,
         node_ips=record.node_addresses(node),
@@ -48,7 +49,9 @@ def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletC
         client_ca=layout.pki / "ca.crt",
         listen_address=record.node_address(node),
         cluster_dns=(cluster_network(record).dns_ip,),
-        system_logs=SYSTEM_LOGS if record.number_of(node) == 1 else layout.node(node).root / "log",
+        system_logs=SYSTEM_LOGS if is_first else layout.node(node).root / "log",
+        root_links=STANDARD_ROOT if is_first else None,
+        cdi_dir=CDI_DIR if is_first else layout.node(node).runtime / "cdi",
     )
 
 

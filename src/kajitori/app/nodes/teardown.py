@@ -15,6 +15,7 @@ from kajitori.kit.mounts import remove_tree
 from kajitori.kubelet.node.leftovers import remove_shared_leftovers
 from kajitori.kubelet.node.logind import Logind
 from kajitori.kubelet.node.purge import halt_node, purge_node
+from kajitori.kubelet.plugins.root import release_root
 from kajitori.kubelet.pods.log_places import purge_logs
 from kajitori.network.podnet.removal import remove_all, remove_node_network
 
@@ -27,12 +28,14 @@ async def stop_node(layout: Layout, record: ClusterRecord, node: str, *, purge: 
     containerd, kubelet = containerd_config(layout, node), kubelet_config(layout, record, node)
     if not purge:
         await halt_node(containerd, kubelet.cgroup, clock)
+        release_root(kubelet.root_dir, kubelet.root_links)
         return
     from kajitori.kubelet.runtime.cri_runtime import CriRuntime
 
     runtime = CriRuntime(str(containerd.socket)) if containerd.socket.exists() else None
     try:
         await purge_node(containerd, kubelet.cgroup, clock, runtime, (layout.node(node).root,))
+        release_root(kubelet.root_dir, kubelet.root_links)
         purge_logs(kubelet.pod_logs_dir, kubelet.system_logs)
     finally:
         if runtime is not None:

@@ -27,6 +27,7 @@ from kajitori.kubelet.cgroups.driver import end_cgroup, set_cgroup
 from kajitori.kubelet.cgroups.limits import container_resources, pod_cgroup, pod_level_resources
 from kajitori.kubelet.images.puller import ImageProblem
 from kajitori.kubelet.metrics import CONTAINER_TYPES
+from kajitori.kubelet.plugins.paths import host_path
 from kajitori.kubelet.pods.actions import (
     Action,
     CreateSandbox,
@@ -94,6 +95,7 @@ class PodActions:
                 context.node,
                 self._mounted,
                 lambda volume: create_directory(context.client, volume),
+                lambda path: host_path(context.config, path),
             ),
         )
         self.starter = ContainerStarter(context, state, self._volumes)

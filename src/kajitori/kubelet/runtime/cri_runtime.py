@@ -91,10 +91,14 @@ def _failure(error: Any) -> RuntimeFailure:
     return _FAILURES.get(error.code(), RuntimeFailure)(status_text(error))
 
 
+def status_code(error: Any) -> str:
+    """The code of a gRPC status as Go spells it."""
+    return "".join(word.capitalize() for word in str(error.code().name).split("_")).replace("Cancelled", "Canceled")
+
+
 def status_text(error: Any) -> str:
     """A status of gRPC as Go's programs write it."""
-    code = "".join(word.capitalize() for word in str(error.code().name).split("_"))
-    return f"rpc error: code = {code} desc = {error.details()}"
+    return f"rpc error: code = {status_code(error)} desc = {error.details()}"
 
 
 def _given(method: str, answer: str) -> str:

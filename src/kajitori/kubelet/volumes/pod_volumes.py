@@ -61,6 +61,8 @@ class VolumesNode:
     """Called with the time that each volume took: its plugin, `success` or `fail-unknown`, and seconds."""
     create: Callable[[Object], Awaitable[None]] | None = None
     """Creates the directory of a new local-path volume."""
+    host_path: Callable[[str], Path] = Path
+    """Translates the path of a hostPath volume."""
 
 
 class PodVolumes:
@@ -143,10 +145,11 @@ class PodVolumes:
     async def _set_up_one(self, pod: Object, volume: Object, downward: Downward, groups: list[int]) -> Path | None:
         """The place of a volume; None for a block device, which has no directory."""
         if (host := volume.get("hostPath")) is not None:
-            settle_host_path(Path(host["path"]), host.get("type") or "")
+            translated = self._node.host_path(host["path"])
+            settle_host_path(translated, host.get("type") or "")
             if host.get("type"):
                 self._required.add(volume["name"])
-            return Path(host["path"])
+            return translated
         if any(kind in volume for kind in CLAIMS):
             return await self._claimed(pod, volume, groups)
         if "image" in volume:

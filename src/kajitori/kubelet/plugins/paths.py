@@ -1,0 +1,35 @@
+"""Translates between the paths that plugins use and the paths of this node.
+
+Published manifests assume that the kubelet's root directory is `/var/lib/kubelet`. Here it is in the data directory,
+and several nodes may share a machine. So hostPath volumes and plugin endpoints are translated to this node's
+directories, and paths in calls to a plugin are translated back.
+"""
+
+import os
+from pathlib import Path
+
+from kajitori.kubelet.config import CDI_DIR, KubeletConfig
+
+STANDARD_ROOT = Path("/var/lib/kubelet")
+REGISTRY = "plugins_registry"
+NODE_DIRECTORIES = ("pods", "plugins", REGISTRY, "device-plugins", "pod-resources")
+"""The directories that each node has for itself. Other entries, such as `seccomp`, belong to the machine."""
+_CDI_ALIASES = (CDI_DIR, Path("/run/cdi"))
+
+
+def host_path(config: KubeletConfig, path: str | Path) -> Path:
+    """The location on the host of what a pod on this node calls `path`."""
+    normal = Path("/" + os.path.normpath(path).lstrip("/"))
+    if normal.is_relative_to(STANDARD_ROOT):
+        inside = normal.relative_to(STANDARD_ROOT)
+        if not inside.parts or inside.parts[0] in NODE_DIRECTORIES:
+            return config.root_dir / inside
+    for alias in _CDI_ALIASES:
+        if normal.is_relative_to(alias):
+            return config.cdi_dir / normal.relative_to(alias)
+    return Path(path)
+
+
+def plugin_path(root_dir: Path, path: Path) -> str:
+    """The name under which plugins know `path`, which is below the node's root directory."""
+    return str(STANDARD_ROOT / path.relative_to(root_dir))

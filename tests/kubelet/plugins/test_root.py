@@ -1,0 +1,91 @@
+"""The node's root directory as plugins and the host see it."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from kajitori.kubelet.config import KubeletConfig
+from kajitori.kubelet.plugins import root
+from kajitori.kubelet.plugins.paths import NODE_DIRECTORIES, host_path
+from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
+
+PRIVATE = ("unshare", "--mount", "--propagation", "private")
+
+
+@pytest.mark.parametrize(
+    ("path", "translated"),
+    [
+        ("/var/lib/kubelet/", "/k"),
+        ("//var/lib/kubelet//plugins/a", "/k/plugins/a"),
+        ("/var/lib/kubelet/plugins_registry", "/k/plugins_registry"),
+        ("/var/run/cdi", "/cdi"),
+        ("/run/cdi/a.json", "/cdi/a.json"),
+        ("/var/lib/kubelet/seccomp", "/var/lib/kubelet/seccomp"),
+        ("/var/lib/kubelets", "/var/lib/kubelets"),
+        ("/var/lib", "/var/lib"),
+    ],
+)
+def test_host_paths_lead_to_the_directories_of_the_node(path, translated):
+    containerd = ContainerdConfig(root=Path("/c"), state=Path("/s"), cni_conf_dir=Path("/n"))
+    config = KubeletConfig(node_name="n", node_ips=(), root_dir=Path("/k"), containerd=containerd, cdi_dir=Path("/cdi"))
+    assert host_path(config, path) == Path(translated)
+
+
+@pytest.fixture
+def roots(tmp_path, monkeypatch):
+    monkeypatch.setattr(root, "make_shared", lambda directory: None)
+    found = [tmp_path / name / "nodes/node-1/kubelet" for name in ("old", "new")]
+    for directory in found:
+        root.make_directories(directory)
+    return found
+
+
+def test_links_follow_the_cluster_that_started_last_and_leave_with_it(tmp_path, roots):
+    (old, new), links = roots, tmp_path / "kubelet"
+    root.share_root(old, links)
+    root.share_root(new, links)
+    root.release_root(old, links)
+    assert [(links / name).resolve() for name in NODE_DIRECTORIES] == [new / name for name in NODE_DIRECTORIES]
+    root.release_root(new, links)
+    assert not links.exists()
+
+
+@pytest.mark.parametrize("entry", ["pods", "pki"])
+def test_the_directory_of_another_kubelet_is_left_alone(tmp_path, roots, entry):
+    links = tmp_path / "kubelet"
+    (links / entry).mkdir(parents=True)
+    root.share_root(roots[0], links)
+    assert list(links.iterdir()) == [links / entry]
+    root.release_root(roots[0], links)
+    assert list(links.iterdir()) == [links / entry]
+
+
+UPGRADE = """
+import sys
+from pathlib import Path
+from kajitori.kit.mounts import *
+from kajitori.kubelet.plugins.root import *
+top = Path(sys.argv[1])
+volume = top / "pods/a/volume"
+mount_tmpfs(volume)
+mount_tmpfs(volume / "nested")
+(volume / "nested/file").write_text("kept")
+share_root(top, None)
+share_root(top, None)
+assert current_mounts_under(top) == [str(volume / "nested"), str(volume), str(top)]
+assert all(" shared:" in line for line in MOUNTINFO.read_text().splitlines() if str(top) in line)
+release_root(top, None)
+assert (volume / "nested/file").read_text() == "kept"
+unmount_under(top / "pods")
+remove_tree(top / "pods")
+release_root(top, None)
+assert not current_mounts_under(top)
+"""
+
+
+def test_volumes_of_running_pods_stay_mounted_once_when_the_root_becomes_shared(tmp_path):
+    if subprocess.run([*PRIVATE, "true"], capture_output=True).returncode:
+        pytest.skip("needs a mount namespace")
+    subprocess.run([*PRIVATE, sys.executable, "-c", UPGRADE, str(tmp_path)], check=True)

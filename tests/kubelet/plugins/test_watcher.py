@@ -1,0 +1,123 @@
+"""Plugin registration over real sockets."""
+
+import asyncio
+import contextlib
+from pathlib import Path
+
+import grpc.aio
+import pytest
+
+from kajitori.kit.clock import SystemClock
+from kajitori.kubelet.config import KubeletConfig
+from kajitori.kubelet.plugins.api import registration_pb2 as pb
+from kajitori.kubelet.plugins.interface import CallFailed, PluginRejected
+from kajitori.kubelet.plugins.root import make_directories
+from kajitori.kubelet.plugins.sockets import SocketEndpoint, short_path
+from kajitori.kubelet.plugins.watcher import PluginWatcher
+from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
+
+
+class Handler:
+    def __init__(self):
+        self.calls = asyncio.Queue()
+
+    async def register(self, plugin):
+        if plugin.name == "hangs":
+            await asyncio.Event().wait()
+        if plugin.name == "unwanted":
+            raise PluginRejected("no version in common")
+        self.calls.put_nowait(("register", plugin))
+
+    async def deregister(self, plugin):
+        self.calls.put_nowait(("deregister", plugin))
+
+    async def next(self):
+        return await asyncio.wait_for(self.calls.get(), 30)
+
+
+@contextlib.asynccontextmanager
+async def registrar(path, **info):
+    """Yields the queue of statuses that the kubelet sends."""
+    statuses = asyncio.Queue()
+
+    async def get_info(_request, _context):
+        return pb.PluginInfo(**{"type": "Test", "name": "a", **info}).SerializeToString()
+
+    async def notify(request, _context):
+        statuses.put_nowait(pb.RegistrationStatus.FromString(request))
+        return b""
+
+    methods = {"GetInfo": get_info, "NotifyRegistrationStatus": notify}
+    handlers = {name: grpc.unary_unary_rpc_method_handler(method) for name, method in methods.items()}
+    service = grpc.method_handlers_generic_handler("pluginregistration.Registration", handlers)
+    server = grpc.aio.server(handlers=[service])
+    with short_path(path) as address:
+        server.add_insecure_port(f"unix:{address}")
+        await server.start()
+        try:
+            yield statuses
+        finally:
+            await server.stop(5)
+
+
+@contextlib.asynccontextmanager
+async def watched(tmp_path):
+    root = tmp_path / ("long" * 30)
+    make_directories(root)
+    containerd = ContainerdConfig(root=root, state=root, cni_conf_dir=root)
+    watcher = PluginWatcher(
+        KubeletConfig(node_name="n", node_ips=("192.0.2.1",), root_dir=root, containerd=containerd), SystemClock()
+    )
+    handler = watcher.handlers["Test"] = Handler()
+    task = asyncio.create_task(watcher.run())
+    yield root / "plugins_registry", handler
+    task.cancel()
+    await asyncio.gather(task, return_exceptions=True)
+
+
+def test_a_plugin_is_registered_while_its_socket_exists(tmp_path):
+    async def scenario():
+        async with watched(tmp_path) as (registry, handler):
+            (registry / "nested").mkdir()
+            for _ in range(2):
+                async with registrar(
+                    registry / "nested/a.sock", endpoint="/var/lib/kubelet/plugins/a/csi.sock"
+                ) as statuses:
+                    what, plugin = await handler.next()
+                    assert (what, plugin.endpoint.path) == ("register", registry.parent / "plugins/a/csi.sock")
+                    assert (await statuses.get()).plugin_registered
+                assert await handler.next() == ("deregister", plugin)
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.parametrize(
+    ("info", "reason"),
+    [({"name": "unwanted"}, "no version in common"), ({"type": "Other"}, "no handler registered for plugin type")],
+)
+def test_a_rejected_plugin_is_told_why(tmp_path, info, reason):
+    async def scenario():
+        async with watched(tmp_path) as (registry, _):
+            async with registrar(registry / "a.sock", **info) as statuses:
+                status = await asyncio.wait_for(statuses.get(), 30)
+            assert not status.plugin_registered
+            assert reason in status.error
+
+    asyncio.run(scenario())
+
+
+def test_a_plugin_that_hangs_delays_no_other(tmp_path):
+    async def scenario():
+        async with (
+            watched(tmp_path) as (registry, handler),
+            registrar(registry / "a.sock", name="hangs"),
+            registrar(registry / "b.sock", name="b"),
+        ):
+            assert (await handler.next())[1].name == "b"
+
+    asyncio.run(scenario())
+
+
+def test_a_missing_socket_is_unavailable():
+    with pytest.raises(CallFailed, match="code = Unavailable desc = cannot connect to /missing/a"):
+        asyncio.run(SocketEndpoint(Path("/missing/a.sock")).call("/a/b", pb.InfoRequest(), pb.PluginInfo, 1))
