@@ -126,6 +126,13 @@ def test_variables_in_headers_for_the_backend(served: Served) -> None:
     assert not [name for name in seen["headers"] if "kajitori" in name]
 
 
+def test_uri_is_the_rewritten_path_and_request_uri_the_original(served: Served) -> None:
+    snippet = 'proxy_set_header X-Paths "$uri $request_uri";'
+    served.serve(site("/api/(.*)", rewrite_target="/v2/$1", configuration_snippet=snippet))
+    seen = served.ask("/api/users?page=2").seen
+    assert (seen["path"], seen["headers"]["x-paths"]) == ("/v2/users?page=2", "/v2/users /api/users?page=2")
+
+
 def test_responses_are_edited(served: Served) -> None:
     headers = {"kind": "ConfigMap", "metadata": {"namespace": "shop", "name": "h"}, "data": {"X-Price": "$5"}}
     served.serve(

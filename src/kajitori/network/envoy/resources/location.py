@@ -11,7 +11,7 @@ from kajitori.network.envoy.resources.patterns import group_list, is_plain_targe
 from kajitori.network.envoy.resources.rate_limits import route_limits
 from kajitori.network.envoy.resources.rules import Rule
 from kajitori.network.envoy.resources.scripts import ENABLED, LOCATION, PATHS, STATE
-from kajitori.network.envoy.resources.settings import ExternalAuth
+from kajitori.network.envoy.resources.settings import ExternalAuth, Settings
 from kajitori.network.envoy.resources.variables import filled, is_constant, literal, uses_groups
 
 Resource = dict[str, Any]
@@ -47,6 +47,13 @@ def redirect_of(rule: Rule) -> Resource:
         return location.redirect(302, rewrite=location.rewritten())
     target = location.text(settings.redirect_to)
     return location.redirect(settings.redirect_code, to=target, is_relative=settings.redirects_are_relative)
+
+
+def _reads_rewritten_path(settings: Settings) -> bool:
+    """In nginx, `$uri` is the path after a rewrite. The script knows that path only if it does the rewrite itself."""
+    values = (*settings.request_headers, *settings.response_headers, *settings.response_edits)
+    templates = (settings.upstream_host, settings.hash_by, *(text for value in values for text in value))
+    return any("${uri}" in text for text in templates)
 
 
 class Location:
@@ -97,7 +104,7 @@ class Location:
         rule, settings = self._rule, self._rule.settings
         action: Resource = {"timeout": "0s"}
         fields: Resource = {"route": action}
-        if is_plain_target(settings.rewrite_target):
+        if is_plain_target(settings.rewrite_target) and not _reads_rewritten_path(settings):
             action["regex_rewrite"] = rewrite(rule.path, settings.rewrite_target)
         elif settings.rewrite_target:
             self._request["rewrite"] = self.rewritten()
