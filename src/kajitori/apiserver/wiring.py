@@ -138,6 +138,7 @@ class SecurityConfig:
     """A group that is bound to cluster-admin once: who takes that away has taken it away."""
     has_ingress: bool = True
     has_dns: bool = True
+    has_resource_metrics: bool = True
     has_gateways: bool = False
     """Whether the kinds of the Gateway API are installed."""
     has_volumes: bool = True
@@ -253,7 +254,7 @@ def build(
     plugins = default_plugins(around, ledger, webhooks, rng, config.plugin_settings, node_ranges)
     more = () if config.allow_privileged else (PrivilegedContainers(),)
     plugins = plugins.configured(config.plugins_on, config.plugins_off, more)
-    for resource in (NODE_METRICS, POD_METRICS):
+    for resource in (NODE_METRICS, POD_METRICS) if config.has_resource_metrics else ():
         registry.add(resource)
     stem = config.pki.directory / "front-proxy-client"
     shown = config.front_proxy or (stem.with_suffix(".crt"), stem.with_suffix(".key"))

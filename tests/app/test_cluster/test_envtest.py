@@ -119,3 +119,13 @@ def test_runtime_config_reports_what_it_does_not_implement():
     assert [each.plural for each in found.resources if each.group in ("apps", "batch")] == ["deployments"]
     assert "ignored for v1: the server needs it" in "\n".join(found.ignored)
     assert "example.com/v1alpha1 is ignored" in found.ignored[-1]
+
+
+@pytest.mark.parametrize(
+    ("flags", "count"), [((), 2), (("--apiserver-arg=runtime-config=metrics.k8s.io/v1beta1=false",), 0)]
+)
+def test_the_metrics_api_can_be_turned_off(flags, count):
+    command = [KAJITORI, "test", *flags, "--", KAJITORI, "kubectl", "api-resources", "--output=name"]
+    names = subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()
+    assert "pods" in names
+    assert sum(name.endswith(".metrics.k8s.io") for name in names) == count

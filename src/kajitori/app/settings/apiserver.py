@@ -87,6 +87,7 @@ class ServerSettings:
             plugin_settings=self.plugin_settings,
             allow_privileged=self.allow_privileged,
             node_ports=self.node_ports,
+            has_resource_metrics=self.versions.resource_metrics,
         )
 
 

@@ -18,6 +18,8 @@ _BETAS = {
 _WILDCARDS = ("api/all", "api/ga", "api/beta", "api/alpha")
 _ESSENTIAL = ("", "apiextensions.k8s.io", "apiregistration.k8s.io", "rbac.authorization.k8s.io")
 """The groups that the API server itself needs."""
+_METRICS = "metrics.k8s.io/v1beta1"
+"""The built-in replacement of metrics-server. It is on by default, although it is a beta version."""
 _VALUES = {"": True, "true": True, "false": False}
 
 
@@ -26,6 +28,7 @@ class ServedVersions:
     resources: tuple[Resource, ...] = BUILTIN
     ignored: tuple[str, ...] = ()
     """Messages about the settings that are not implemented."""
+    resource_metrics: bool = True
 
 
 def read_runtime_config(entries: Sequence[str]) -> ServedVersions:
@@ -38,7 +41,7 @@ def read_runtime_config(entries: Sequence[str]) -> ServedVersions:
         if value.lower() not in _VALUES:
             raise BadConfiguration(f"--runtime-config {entry}: the value must be true or false")
         wanted["v1" if key in ("api/v1", "/v1") else key] = _VALUES[value.lower()]
-    served, ignored, known = [], [], set(_WILDCARDS)
+    served, ignored, known = [], [], {*_WILDCARDS, _METRICS}
     for resource in (*BUILTIN, *_betas()):
         is_beta = "beta" in resource.version
         keys = (f"{resource.api_version}/{resource.plural}", resource.api_version)
@@ -54,7 +57,9 @@ def read_runtime_config(entries: Sequence[str]) -> ServedVersions:
             ignored.append(f"--runtime-config {key} is ignored: this API version is not implemented")
         elif key in _WILDCARDS and key != "api/ga":
             ignored.append(f"--runtime-config {key}: no alpha version is served, nor resource.k8s.io/v1beta1")
-    return ServedVersions(tuple(served), tuple(dict.fromkeys(ignored)))
+    ignored += (f"--runtime-config {key} is ignored: name only {_METRICS}" for key in wanted if f"{_METRICS}/" in key)
+    metrics = next((wanted[key] for key in (_METRICS, "api/beta", "api/all") if key in wanted), True)
+    return ServedVersions(tuple(served), tuple(dict.fromkeys(ignored)), metrics)
 
 
 def _betas() -> Iterator[Resource]:
