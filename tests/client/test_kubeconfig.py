@@ -7,7 +7,14 @@ from pathlib import Path
 import pytest
 import yaml
 
-from kajitori.client.kubeconfig import ClusterAccess, Impersonation, KubeconfigError, read_kubeconfig, write_kubeconfig
+from kajitori.client.kubeconfig import (
+    ClusterAccess,
+    Impersonation,
+    KubeconfigError,
+    read_kubeconfig,
+    read_user_kubeconfig,
+    write_kubeconfig,
+)
 
 ACCESS = ClusterAccess(
     server="https://127.0.0.1:6443",
@@ -196,3 +203,24 @@ def test_an_impersonation_that_cannot_be_sent_is_refused(inline: Path, user: str
     inline.write_text(INLINE.replace('token: "0123"', f'token: "0123", {user}'))
     with pytest.raises(KubeconfigError, match=why):
         read_kubeconfig(inline)
+
+
+def test_a_users_files_are_merged_and_a_credential_plugin_is_run(tmp_path):
+    plugin = tmp_path / "login"
+    plugin.write_text('#!/bin/sh\necho "{\\"status\\": {\\"token\\": \\"$1-$WHO\\"}}"\n')
+    plugin.chmod(0o700)
+    run = {"apiVersion": "v1", "command": "./login", "args": ["token"], "env": [{"name": "WHO", "value": "me"}]}
+    documents = {
+        tmp_path / "first": {"current-context": "c", "users": [{"name": "u", "user": {"exec": run}}]},
+        tmp_path / "second": {
+            "contexts": [{"name": "c", "context": {"cluster": "k", "user": "u"}}],
+            "clusters": [{"name": "k", "cluster": {"server": "https://127.0.0.1:6443"}}],
+            "users": [{"name": "u", "user": {"token": "shadowed"}}],
+        },
+    }
+    for path, document in documents.items():
+        path.write_text(yaml.safe_dump(document))
+    assert read_user_kubeconfig(list(documents)).token == "token-me"
+    plugin.write_text("#!/bin/sh\necho {}\n")
+    with pytest.raises(KubeconfigError, match="printed no ExecCredential"):
+        read_user_kubeconfig(list(documents))

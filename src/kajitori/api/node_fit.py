@@ -6,6 +6,24 @@ from collections.abc import Iterable, Sequence
 from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.api.selectors import node_selector_requirement
 
+DECLARED_FEATURES = (
+    "InPlacePodLevelResourcesVerticalScaling",
+    "InPlacePodVerticalScalingInitContainers",
+    "RestartAllContainersOnContainerExits",
+)
+"""Features that pods may require of a node, because older nodes lack them (KEP-5328)."""
+
+# Daemons stay on a node in trouble, because they may repair it. The scheduler reads these tolerations too.
+_DAEMON_TOLERATIONS = (
+    ("node.kubernetes.io/not-ready", "NoExecute"),
+    ("node.kubernetes.io/unreachable", "NoExecute"),
+    ("node.kubernetes.io/disk-pressure", "NoSchedule"),
+    ("node.kubernetes.io/memory-pressure", "NoSchedule"),
+    ("node.kubernetes.io/pid-pressure", "NoSchedule"),
+    ("node.kubernetes.io/unschedulable", "NoSchedule"),
+)
+_HOST_NETWORK_TOLERATION = ("node.kubernetes.io/network-unavailable", "NoSchedule")
+
 
 def taints_of(node: Object) -> list[Object]:
     return list(node["spec"].get("taints") or ())
@@ -55,3 +73,17 @@ def _matches_term(term: Object, node: Object) -> bool:
     return all(node_selector_requirement(e).matches(labels) for e in expressions) and all(
         node_selector_requirement(f).matches(named) for f in fields
     )
+
+
+def daemon_spec(template: Object) -> Object:
+    """The template's pod spec with the tolerations of a daemon."""
+    spec = template["spec"]
+    wanted = [*_DAEMON_TOLERATIONS, *([_HOST_NETWORK_TOLERATION] if spec.get("hostNetwork") else [])]
+    present = list(spec.get("tolerations") or ())
+    known = {(t.get("key"), t.get("effect"), t.get("operator")) for t in present}
+    added = [
+        {"key": key, "operator": "Exists", "effect": effect}
+        for key, effect in wanted
+        if (key, effect, "Exists") not in known
+    ]
+    return {**spec, "tolerations": [*present, *added]}

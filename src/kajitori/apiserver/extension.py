@@ -47,6 +47,8 @@ class Extension:
     authorizer: Authorizer = field(default_factory=EverythingIsAllowed)
     admission: Sequence[AdmissionPlugin] = ()
     handlers: Mapping[HandlerKey, Handler] = field(default_factory=dict)
+    unlisted: Mapping[HandlerKey, Handler] = field(default_factory=dict)
+    """Handlers of resources that are not in the registry, and therefore not in discovery."""
     path_handlers: Mapping[str, Handler] = field(default_factory=dict)
     group_handlers: Mapping[tuple[str, str], Handler] = field(default_factory=dict)
     """By (group, version); they win over the registry. May be live: looked at for every request, unless empty."""

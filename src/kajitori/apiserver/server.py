@@ -237,6 +237,8 @@ class ApiServer:
             return await remote(context)
         resource = context.resource
         extension = self._pipeline.extension
+        if resource is None and (unlisted := extension.unlisted.get((info.group, info.resource, info.subresource))):
+            return await unlisted(context)
         if resource is None or not has_route(resource, info):
             return self._no_route(info.path)
         handler = extension.handlers.get((info.group, info.resource, info.subresource))

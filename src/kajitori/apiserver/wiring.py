@@ -58,6 +58,8 @@ from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.live_auth import Access
 from kajitori.apiserver.pods.bindings import Bindings
 from kajitori.apiserver.pods.evictions import Evictions
+from kajitori.apiserver.pods.explanations import Explanations
+from kajitori.apiserver.pods.scheduler_relay import SchedulerRelay
 from kajitori.apiserver.requests.hooks import RestHooks
 from kajitori.apiserver.requests.interfaces import AdmissionPlugin, Authorizer, Objects
 from kajitori.apiserver.requests.types import Handler, HandlerKey
@@ -155,6 +157,7 @@ class Security:
     access: Access
     plugins: Sequence[AdmissionPlugin]
     handlers: Mapping[HandlerKey, Handler]
+    unlisted: Mapping[HandlerKey, Handler]
     path_handlers: Mapping[str, Handler]
     aggregation: Aggregation
     hooks: Mapping[tuple[str, str], Sequence[RestHooks]]
@@ -180,6 +183,7 @@ class Security:
             authorizer=self.access.authorizer,
             admission=self.plugins,
             handlers=self.handlers,
+            unlisted=self.unlisted,
             path_handlers=self.path_handlers,
             group_handlers=self.aggregation.handlers,
             aggregation=self.aggregation,
@@ -262,6 +266,7 @@ def build(
     lifetimes = TokenLifetimes(config.token_lifetime_max_s, extended=config.extends_tokens)
     tokens = TokenRequests(objects, issuer, config.audiences, clock, authorizer, lifetimes)
     simulation = config.simulation(objects) if config.simulation else None
+    relay = SchedulerRelay(objects, clock)
     handlers = {
         **IdentityReviews(authenticator, clock).handlers(),
         **AccessReviews(authorizer, roles, clock, access.incomplete).handlers(),
@@ -298,6 +303,7 @@ def build(
         access=access,
         plugins=(plugins,),
         handlers=SpecialRequests(plugins.by_users, clock, {TOKENS: tokens.settled}).before(handlers),
+        unlisted=Explanations(objects, authorizer, relay).handlers(),
         path_handlers=IssuerDiscovery(keys, config.issuers[0]).path_handlers(),
         aggregation=aggregation,
         hooks={
@@ -328,6 +334,7 @@ def build(
             custom.stop,
             aggregation.stop,
             ledger.stop,
+            relay.stop,
             webhooks.close,
         ],
         _close=plugins.close,

@@ -5,13 +5,14 @@ The format is the API reference's `Config (v1)` of client configuration.
 
 import base64
 import re
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from itertools import chain
 from pathlib import Path
 from typing import Any
 
 from kajitori.api.yaml_documents import dump_yaml
+from kajitori.client.exec_plugin import run_plugin
 from kajitori.configuration.section import BadConfiguration, Section, read_file
 from kajitori.kit.files import replace_file
 
@@ -69,26 +70,41 @@ class ClusterAccess:
 def read_kubeconfig(path: Path, context: str = "") -> ClusterAccess:
     """The server and identity of a context, by default the current one. Raises KubeconfigError."""
     try:
-        return _read(path, context)
+        return _read([path], context, runs_plugins=False)
     except BadConfiguration as error:
         raise KubeconfigError(str(error)) from error
 
 
-def _read(path: Path, context: str) -> ClusterAccess:
+def read_user_kubeconfig(paths: Sequence[Path], context: str = "") -> ClusterAccess:
+    """Like kubectl: the first file that defines a name wins, and a credential plugin is run. Raises KubeconfigError."""
+    try:
+        return replace(_read(paths, context, runs_plugins=True), origin=None)
+    except BadConfiguration as error:
+        raise KubeconfigError(str(error)) from error
+
+
+def _read(paths: Sequence[Path], context: str, *, runs_plugins: bool) -> ClusterAccess:
     """Reads leniently, as kubectl does: unknown fields are ignored, null counts as absent, and every other value must
     have the right type."""
-    top = Section.read(path, lenient=True)
-    if (kind := top.text("kind", "Config")) != "Config":
-        raise top.error("kind", f"{kind!r}: must be Config")
-    chosen = context or top.text("current-context")
+    path, tops = paths[0], [Section.read(path, lenient=True) for path in paths]
+    for top in tops:
+        if (kind := top.text("kind", "Config")) != "Config":
+            raise top.error("kind", f"{kind!r}: must be Config")
+    chosen = context or next(filter(None, (top.text("current-context") for top in tops)), "")
     if not chosen:
         raise KubeconfigError(f"{path}: no current-context is set; run `kubectl config use-context NAME`")
-    found = _named(top, "contexts", "context", chosen)
-    cluster = _named(top, "clusters", "cluster", found.text("cluster"))
-    user = _named(top, "users", "user", found.text("user")) if found.text("user") else Section(path, "", {})
+    found = _named(tops, "contexts", "context", chosen)
+    cluster = _named(tops, "clusters", "cluster", found.text("cluster"))
+    user = _named(tops, "users", "user", found.text("user")) if found.text("user") else Section(path, "", {})
     if not cluster.text("server"):
         raise KubeconfigError(f"{path}: cluster {found.text('cluster')!r} has no server; add its URL")
-    identity = _identity(user, found.text("user"))
+    if runs_plugins and user.has("exec"):
+        authority = _encoded(_bytes(cluster, "certificate-authority"))
+        info = {"server": cluster.text("server"), "certificate-authority-data": authority}
+        identity: dict[str, Any] = run_plugin(user.section("exec"), info)
+        identity["impersonated"] = _impersonated(user, found.text("user"))
+    else:
+        identity = _identity(user, found.text("user"))
     return ClusterAccess(
         server=cluster.text("server"),
         certificate_authority=_bytes(cluster, "certificate-authority"),
@@ -190,13 +206,14 @@ def write_kubeconfig(path: Path, access: ClusterAccess, *, cluster: str = "kajit
     replace_file(path, dump_yaml(document))
 
 
-def _named(top: Section, section: str, kind: str, name: str) -> Section:
-    found = [entry.section(kind) for entry in top.sections(section) if entry.text("name") == name]
-    if not found:
-        raise KubeconfigError(f"{top.file}: there is no {kind} named {name!r}")
-    if len(found) > 1:
-        raise top.error(section, f"{name!r} occurs {len(found)} times: give each a name of its own")
-    return found[0]
+def _named(tops: Sequence[Section], section: str, kind: str, name: str) -> Section:
+    for top in tops:
+        found = [entry.section(kind) for entry in top.sections(section) if entry.text("name") == name]
+        if len(found) > 1:
+            raise top.error(section, f"{name!r} occurs {len(found)} times: give each a name of its own")
+        if found:
+            return found[0]
+    raise KubeconfigError(f"{tops[0].file}: there is no {kind} named {name!r}")
 
 
 def _bytes(entry: Section, name: str) -> bytes:

@@ -39,7 +39,7 @@ class SchedulingCore(SchedulerState):
         self, pod: PodView, opinions: Opinions | None = None, lap: Lap = lambda _: None, log: ScoreLog | None = None
     ) -> list[Attempt]:
         """Schedule a pod that was taken from the queue. `opinions` are the extenders' responses."""
-        attempt = self._try(pod, opinions, lap, log)
+        attempt = self.try_pod(pod, opinions, lap, log)
         # Without victims to choose from and without extenders, the result holds for all pods that are alike.
         self._commit(attempt, for_all=not attempt.searched and opinions is None and not attempt.remedy.node)
         return [attempt]
@@ -76,7 +76,9 @@ class SchedulingCore(SchedulerState):
     def _begin(self, pod: PodView) -> Attempt:
         return Attempt(pod, self.profiles[pod.scheduler], self.clock.monotonic(), self.queue.attempts(pod.uid))
 
-    def _try(self, pod: PodView, opinions: Opinions | None, lap: Lap, log: ScoreLog | None) -> Attempt:
+    def try_pod(
+        self, pod: PodView, opinions: Opinions | None = None, lap: Lap = lambda _: None, log: ScoreLog | None = None
+    ) -> Attempt:
         """Decide, and assume the pod if it fits. The queue and the nominations stay as they are."""
         attempt, cluster = self._begin(pod), self.cluster
         profile = attempt.profile
@@ -111,9 +113,9 @@ class SchedulingCore(SchedulerState):
             elif nominated is not None:
                 self.placements.vacate(pod.uid)
         if self._recording and pod.uid in self.queue:
-            self.records.add(self._record(attempt))
+            self.records.add(self.record_of(attempt))
 
-    def _record(self, attempt: Attempt) -> DecisionRecord:
+    def record_of(self, attempt: Attempt) -> DecisionRecord:
         pod, decision, remedy = attempt.pod, attempt.decision, attempt.remedy
         result: Result = "error" if attempt.error else "scheduled" if decision.node else "unschedulable"
         return DecisionRecord(

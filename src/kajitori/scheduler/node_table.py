@@ -5,7 +5,7 @@ and taints are turned into small whole numbers (ids), and a column of a label's 
 """
 
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable
+from collections.abc import Callable, Collection, Hashable, Iterable
 from typing import Any
 
 import numpy as np
@@ -56,6 +56,8 @@ class NodeTable:
         self.labels: list[dict[str, str]] = [{} for _ in range(_FIRST_ROWS)]
         self.images: list[dict[str, int]] = [{} for _ in range(_FIRST_ROWS)]
         """For each row, the size in bytes of each image by each of its names."""
+        self.features: list[Collection[str]] = [()] * _FIRST_ROWS
+        """For each row, the features that the node declares."""
         self.pods: list[dict[str, PodView]] = [{} for _ in range(_FIRST_ROWS)]
         """For each row, the pods there by uid."""
         self.host_ports: list[set[HostPort]] = [set() for _ in range(_FIRST_ROWS)]
@@ -185,6 +187,7 @@ class NodeTable:
             for image in status.get("images") or ()
             for name in image.get("names") or ()
         }
+        self.features[row] = status.get("declaredFeatures") or ()
         room = amounts(status.get("allocatable") or status.get("capacity"))
         for resource in {*room, *self.allocatable}:
             self._resource(resource)[0][row] = room.get(resource, 0)
@@ -314,6 +317,7 @@ class NodeTable:
         self.names += [""] * more
         self.labels += [{} for _ in range(more)]
         self.images += [{} for _ in range(more)]
+        self.features += [()] * more
         self.pods += [{} for _ in range(more)]
         self.host_ports += [set() for _ in range(more)]
         # All remembered answers are too short now.

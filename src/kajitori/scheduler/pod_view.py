@@ -8,7 +8,7 @@ from typing import Any
 import orjson
 
 from kajitori.api.meta import Object, is_deleting, labels_of, name_of, namespace_of, uid_of
-from kajitori.api.pods import Amounts, HostPort, host_ports, pod_requests, spec_in_force
+from kajitori.api.pods import Amounts, HostPort, host_ports, may_restart_all, pod_requests, spec_in_force
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.kit.once import once
 from kajitori.scheduler.disks import Disk, disks_of
@@ -195,6 +195,14 @@ class PodView:
             elif "ephemeral" in volume:
                 names[f"{self.name}-{volume['name']}"] = True
         return names
+
+    @once
+    def required_features(self) -> tuple[str, ...]:
+        """The features that the node must declare."""
+        features = ("RestartAllContainersOnContainerExits",) if may_restart_all(self.spec) else ()
+        if self.spec.get("hostNetwork") and self.spec.get("hostUsers") is False:
+            return (*features, "UserNamespacesHostNetworkSupport")
+        return features
 
     @once
     def disks(self) -> tuple[Disk, ...]:

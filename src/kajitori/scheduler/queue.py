@@ -101,6 +101,10 @@ class SchedulingQueue:
     def __contains__(self, uid: str) -> bool:
         return uid in self._known
 
+    def pod(self, uid: str) -> PodView | None:
+        waiting = self._known.get(uid)
+        return waiting.pod if waiting else None
+
     def close(self) -> None:
         """Stop handing out pods."""
         for timer in self._timers.values():

@@ -24,6 +24,7 @@ from kajitori.scheduler.metrics import SchedulerMetrics
 from kajitori.scheduler.placements import Attempt
 from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER, PodView
 from kajitori.scheduler.preemption import proposals
+from kajitori.scheduler.queries import serve_queries
 from kajitori.scheduler.queue import BACKOFF, UNSCHEDULABLE_MAX_S
 from kajitori.scheduler.reporting import SCHEDULER_ERROR, UNSCHEDULABLE, Reporter
 from kajitori.scheduler.scoring import ScoreLog
@@ -116,6 +117,7 @@ class Scheduler:
         """Schedule pods until cancelled."""
         for informer in self._watches.informers:
             await informer.synced()
+        self._start(serve_queries(self._handle.client, self.core), counts=False)
         try:
             while True:
                 while self._paused or len(self._writing) >= WRITES_AT_ONCE:

@@ -7,6 +7,7 @@ import orjson
 
 from kajitori.api.machines import SIMULATED
 from kajitori.api.meta import Object, annotations_of, condition_of, name_of, owner_reference
+from kajitori.api.node_fit import DECLARED_FEATURES
 from kajitori.api.times import micro_timestamp, timestamp
 from kajitori.kit.version import VERSION
 from kajitori.sim.groups import CAPACITY as CAPACITY
@@ -126,6 +127,7 @@ def node_status(number: int, now_s: float, failure: str = "", shape: NodeShape |
             {"type": "InternalIP", "address": node_address(number)},
             {"type": "Hostname", "address": shape.name},
         ],
+        "declaredFeatures": list(DECLARED_FEATURES),
         "nodeInfo": {
             "machineID": f"{number:032x}",
             "systemUUID": f"{number:032x}",

@@ -7,8 +7,8 @@ from collections.abc import Callable
 from kajitori.api import core
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.quota_usage import kind_counted
 from kajitori.apiserver.admission.plugin import Kind
-from kajitori.apiserver.admission.quota_usage import kind_counted
 from kajitori.apiserver.admission.quotas import QuotaLedger
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.kit.clock import Clock, Timer

@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from kajitori.api import core
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.quota_usage import NOTHING, Usage, ends_s, falls_under, kind_counted, usage_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.plugin import Kind
-from kajitori.apiserver.admission.quota_usage import NOTHING, Usage, ends_s, falls_under, kind_counted, usage_of
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.kit.clock import Clock
 

@@ -10,13 +10,7 @@ from collections.abc import Collection
 from kajitori.api import core
 from kajitori.api.errors import Forbidden
 from kajitori.api.meta import Object, name_of, uid_of
-from kajitori.api.registry import Registry
-from kajitori.api.resource import Resource
-from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, kind_of, refusal, subject
-from kajitori.apiserver.admission.quota_reservations import Reservation, Reservations
-from kajitori.apiserver.admission.quota_sharing import QUOTA_RESERVATIONS, Decide, SharedReservations
-from kajitori.apiserver.admission.quota_sums import QuotaSums
-from kajitori.apiserver.admission.quota_usage import (
+from kajitori.api.quota_usage import (
     Usage,
     exceeded,
     falls_under,
@@ -24,6 +18,12 @@ from kajitori.apiserver.admission.quota_usage import (
     unspecified,
     usage_of,
 )
+from kajitori.api.registry import Registry
+from kajitori.api.resource import Resource
+from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, kind_of, refusal, subject
+from kajitori.apiserver.admission.quota_reservations import Reservation, Reservations
+from kajitori.apiserver.admission.quota_sharing import QUOTA_RESERVATIONS, Decide, SharedReservations
+from kajitori.apiserver.admission.quota_sums import QuotaSums
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 from kajitori.kit.clock import Clock
 

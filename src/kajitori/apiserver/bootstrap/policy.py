@@ -51,6 +51,14 @@ _OWN_ROLES = {
         "create,patch core events",
     ),
 }
+# `kajitori why`. The handler of explanations also checks the user's permissions on pods and nodes.
+_WHY_ROLES = {
+    "system:kajitori:why": ("Group system:authenticated", ("create why.kajitori.io explanations",)),
+    "system:kajitori:why-scheduler": (
+        "User system:kube-scheduler",
+        ("watch why.kajitori.io queries", "create why.kajitori.io answers"),
+    ),
+}
 # Node agents watch for deleted local-path volumes to remove their directories. The node authorizer allows each of them
 # to remove the finalizer, because it knows the volume's node.
 _LOCAL_PATH = "system:kajitori:local-path"
@@ -114,6 +122,9 @@ def policy() -> Iterator[tuple[Resource, Object]]:
     for name, rules in _OWN_ROLES.items():
         table["clusterRoles"][name] = {"rules": list(rules)}
         table["clusterRoleBindings"][name] = {"role": name, "subjects": [f"User {name}"]}
+    for name, (subject, rules) in _WHY_ROLES.items():
+        table["clusterRoles"][name] = {"rules": list(rules)}
+        table["clusterRoleBindings"][name] = {"role": name, "subjects": [subject]}
     table["clusterRoles"][_LOCAL_PATH] = {"rules": list(_LOCAL_PATH_RULES)}
     table["clusterRoleBindings"][_LOCAL_PATH] = {"role": _LOCAL_PATH, "subjects": ["Group system:nodes"]}
     enforcing = ["Group system:nodes", "User system:kube-proxy"]

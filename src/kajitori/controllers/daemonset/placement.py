@@ -3,33 +3,8 @@
 from collections.abc import Iterable
 
 from kajitori.api.meta import Object, name_of
-from kajitori.api.node_fit import matches_affinity, taints_of, untolerated
+from kajitori.api.node_fit import daemon_spec, matches_affinity, taints_of, untolerated
 from kajitori.controllers.pods import pod_from_template
-
-# Daemons stay on a node in trouble, because they may repair it. The scheduler reads these tolerations too.
-_TOLERATIONS = (
-    ("node.kubernetes.io/not-ready", "NoExecute"),
-    ("node.kubernetes.io/unreachable", "NoExecute"),
-    ("node.kubernetes.io/disk-pressure", "NoSchedule"),
-    ("node.kubernetes.io/memory-pressure", "NoSchedule"),
-    ("node.kubernetes.io/pid-pressure", "NoSchedule"),
-    ("node.kubernetes.io/unschedulable", "NoSchedule"),
-)
-_HOST_NETWORK_TOLERATION = ("node.kubernetes.io/network-unavailable", "NoSchedule")
-
-
-def daemon_spec(template: Object) -> Object:
-    """The template's pod spec with the tolerations of a daemon."""
-    spec = template["spec"]
-    wanted = [*_TOLERATIONS, *([_HOST_NETWORK_TOLERATION] if spec.get("hostNetwork") else [])]
-    present = list(spec.get("tolerations") or ())
-    known = {(t.get("key"), t.get("effect"), t.get("operator")) for t in present}
-    added = [
-        {"key": key, "operator": "Exists", "effect": effect}
-        for key, effect in wanted
-        if (key, effect, "Exists") not in known
-    ]
-    return {**spec, "tolerations": [*present, *added]}
 
 
 def fit(template: Object, node: Object) -> tuple[bool, bool]:

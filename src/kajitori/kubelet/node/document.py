@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 
 from kajitori.api.meta import Object, set_condition
+from kajitori.api.node_fit import DECLARED_FEATURES
 from kajitori.api.quantity import compare, from_value, milli, sub, value
 from kajitori.api.times import micro_timestamp, timestamp
 from kajitori.api.validation.resources import is_extended
@@ -14,12 +15,6 @@ from kajitori.kubelet.runtime.interface import HandlerFeatures, ImageRecord, Run
 
 EVICTION_MARKS = {"memory.available": "100Mi"}
 _EVICTED_FOR = {"memory.available": "memory", "nodefs.available": "ephemeral-storage"}
-DECLARED_FEATURES = (
-    "InPlacePodLevelResourcesVerticalScaling",
-    "InPlacePodVerticalScalingInitContainers",
-    "RestartAllContainersOnContainerExits",
-)
-"""Features that pods may require of a node, because older nodes lack them (KEP-5328)."""
 IMAGES_MAX = 50
 LEASE_NAMESPACE = "kube-node-lease"
 

@@ -23,8 +23,6 @@ from kajitori.scheduler.preemption import Enough
 from kajitori.scheduler.tie_break import TieBreak
 
 GROUP_VERSION = "kubescheduler.config.k8s.io/v1"
-INHERENT = frozenset({"NodeDeclaredFeatures"})
-"""A default plugin of upstream's that does not exist here: all nodes have the features of this version."""
 TIE_BREAK = "TieBreak"
 """Configured in `pluginConfig` like a plugin, because upstream's format has no field for it."""
 _BY_NAME = {kind.name: kind for kind in PLUGINS}
@@ -35,7 +33,7 @@ def make(name: str, arguments: Section | None, ignored: frozenset[str], place: S
     if ":" in name:
         return _own(name, arguments, place)
     if name not in _BY_NAME:
-        known = ", ".join(sorted({*_BY_NAME, *INHERENT}))
+        known = ", ".join(sorted(_BY_NAME))
         raise place.error("name", f"no such scheduler plugin: {name}; there are {known}")
     given = arguments or Section(place.file, place.place, {})
     if name == ResourcesFit.name:

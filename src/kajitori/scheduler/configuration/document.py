@@ -21,7 +21,7 @@ from typing import Any
 
 from kajitori.configuration.section import Section
 from kajitori.kit.backoff import Backoff
-from kajitori.scheduler.configuration.arguments import INHERENT, TIE_BREAK, check_kind, make, tie_break
+from kajitori.scheduler.configuration.arguments import TIE_BREAK, check_kind, make, tie_break
 from kajitori.scheduler.configuration.extenders import read_extenders
 from kajitori.scheduler.configuration.plugin_sets import OTHER_POINTS, POINTS, at_point, merged, read_set
 from kajitori.scheduler.decide import STEPS, Profile
@@ -163,14 +163,14 @@ def _profile(section: Section, ignored: frozenset[str]) -> Profile:
 
     for chosen in sets.values():
         for name, place in chosen.places.items():
-            if name not in INHERENT | {"*"}:
+            if name != "*":
                 plugin(name, place)
     usual = {kind.name: getattr(kind, "weight", 0) for kind in PLUGINS}
     weights = merged(usual, sets["multiPoint"])
-    everywhere = {name: plugin(name, section) for name in weights if name not in INHERENT}
+    everywhere = {name: plugin(name, section) for name in weights}
     steps: dict[type[Plugin], list[Plugin]] = {}
     for point, kind in POINTS.items():
-        own = {name: made[name] for name in sets[point].enabled if name not in INHERENT}
+        own = {name: made[name] for name in sets[point].enabled}
         for name, each in own.items():
             if not isinstance(each, kind):
                 raise sets[point].places[name].error("name", f"plugin {name} has no part in {point}")

@@ -3,6 +3,7 @@
 from kajitori.scheduler.framework import Plugin
 from kajitori.scheduler.plugins.binder import DefaultBinder
 from kajitori.scheduler.plugins.devices import DynamicResources
+from kajitori.scheduler.plugins.features import NodeDeclaredFeatures
 from kajitori.scheduler.plugins.gates import SchedulingGates
 from kajitori.scheduler.plugins.images import ImageLocality
 from kajitori.scheduler.plugins.node import NodeAffinity, NodeName, NodeUnschedulable
@@ -36,4 +37,5 @@ PLUGINS: tuple[type[Plugin], ...] = (
     BalancedAllocation,
     ImageLocality,
     DefaultBinder,
+    NodeDeclaredFeatures,
 )

@@ -11,8 +11,9 @@ from kajitori.api.pods import is_sidecar, is_terminal, qos_class
 from kajitori.api.quantity import Quantity
 from kajitori.api.times import parse_timestamp
 from kajitori.api.validation.resources import is_pod_level
-from kajitori.apiserver.admission.plugin import Kind
 
+Kind = tuple[str, str]
+"""Group and plural."""
 Usage = dict[str, Quantity]
 
 ONE = quantity.parse(1)

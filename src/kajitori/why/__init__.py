@@ -1,0 +1,5 @@
+"""Explains why a pod or a workload is in its state, and whether a manifest would fit.
+
+`objects.explain` and `manifests.explain_manifests` take a client and return `Explanation` values, which `text` renders.
+Everything is read with the client's own permissions.
+"""

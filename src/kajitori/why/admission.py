@@ -1,0 +1,65 @@
+"""Classifies the API server's rejection of a pod, and computes how many pods the quotas still allow."""
+
+from collections.abc import Iterable
+
+from kajitori.api import quantity
+from kajitori.api.meta import Object, name_of
+from kajitori.api.quota_usage import falls_under, usage_of
+from kajitori.why.explanation import Category, Cause
+
+_PODS = ("", "pods")
+_QUOTA_FIX = "lower the requests or replicas, delete other pods, or raise the quota (`kubectl describe resourcequota`)"
+_BY_WORDS: tuple[tuple[str, Category, str], ...] = (
+    ("exceeded quota", "quota", _QUOTA_FIX),
+    ("failed quota", "quota", "set the requests and limits that the quota counts, or add a LimitRange with defaults"),
+    ("insufficient quota", "quota", "create a ResourceQuota that covers this scope"),
+    ("violates PodSecurity", "admission", "set the listed fields, or relax the namespace's Pod Security level"),
+    ("failed calling webhook", "admission", "repair the webhook's server, or remove its configuration"),
+    ("admission webhook", "admission", "change the pod template to satisfy the webhook"),
+    ("AdmissionPolicy", "admission", "change the pod template to satisfy the policy"),
+    ("service account", "admission", "create the ServiceAccount, or correct serviceAccountName"),
+    ("PriorityClass", "admission", "create the PriorityClass, or correct priorityClassName"),
+    ("RuntimeClass", "admission", "create the RuntimeClass, or correct runtimeClassName"),
+    (" per Container", "admission", "keep the resources within the LimitRange (`kubectl describe limitrange`)"),
+    (" per Pod", "admission", "keep the resources within the LimitRange (`kubectl describe limitrange`)"),
+    ("being terminated", "admission", "use a namespace that is not being deleted"),
+)
+
+
+def rejection_cause(reason: str, message: str) -> Cause:
+    for words, category, fix in _BY_WORDS:
+        if words in message:
+            return Cause(category, reason, message, fix)
+    return Cause("admission", reason, message, "correct the manifest")
+
+
+class QuotaBudget:
+    """The remaining quota of one namespace, while workloads are charged one after the other."""
+
+    def __init__(self, quotas: Iterable[Object]) -> None:
+        self._quotas = list(quotas)
+        self._charged: dict[tuple[str, str], int] = {}
+
+    def charge(self, pod: Object, replicas: int) -> tuple[int, Cause | None]:
+        """How many of the replicas the quotas admit, and the cause if that is not all."""
+        usage, cause = {name: each.nanos for name, each in usage_of(_PODS, pod).items() if each.nanos > 0}, None
+        limits = [
+            (quota, name, hard)
+            for quota in self._quotas
+            if falls_under(quota, _PODS, pod)
+            for name, hard in (quota["spec"].get("hard") or {}).items()
+            if name in usage
+        ]
+        for quota, name, hard in limits:
+            used = ((quota.get("status") or {}).get("used") or {}).get(name, "0")
+            left = (
+                quantity.parse(hard).nanos - quantity.parse(used).nanos - self._charged.get((name_of(quota), name), 0)
+            )
+            if (allowed := max(left // usage[name], 0)) < replicas:
+                message = f"ResourceQuota {name_of(quota)} admits {allowed} more of these pods"
+                message += f" ({name}: {used} of {hard} used)"
+                replicas, cause = allowed, Cause("quota", "ExceededQuota", message, _QUOTA_FIX)
+        for quota, name, _ in limits:
+            key = (name_of(quota), name)
+            self._charged[key] = self._charged.get(key, 0) + replicas * usage[name]
+        return replicas, cause

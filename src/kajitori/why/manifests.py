@@ -1,0 +1,201 @@
+"""Would the workloads in a manifest fit? Admission is checked with dry runs and placement with a trial in the
+scheduler, so nothing is created."""
+
+import copy
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from kajitori.api import apps, batch, core
+from kajitori.api.errors import AlreadyExists, Forbidden, NotFound, StatusError
+from kajitori.api.meta import Object, name_of
+from kajitori.api.node_fit import daemon_spec
+from kajitori.api.resource import Resource
+from kajitori.api.scheduler_queries import TRIAL_WORKLOADS_MAX
+from kajitori.client.interface import Client
+from kajitori.why.admission import QuotaBudget, rejection_cause
+from kajitori.why.explanation import Cause, Explanation, WhyError
+from kajitori.why.objects import CHILDREN
+from kajitori.why.pods import decision_causes
+from kajitori.why.reader import Reader, without_scheduler
+
+_DRY_RUN = "?dryRun=All&fieldValidation=Strict"
+_KINDS = {(resource.api_version, resource.kind): resource for resource in (core.POD, *CHILDREN)}
+Bundled = dict[tuple[str, str], Object]
+"""The other objects of the manifest by kind and name. They may not exist yet."""
+
+
+@dataclass(slots=True)
+class _Workload:
+    explanation: Explanation
+    pod: Object | None = None
+    """The admitted pod; None if it was rejected."""
+    replicas: int | None = None
+    """None for a DaemonSet."""
+    admitted: int | None = None
+    """The replicas that the quotas allow."""
+
+
+async def explain_manifests(client: Client, objects: Sequence[Object], namespace: str) -> list[Explanation]:
+    """One explanation per workload. `namespace` is for objects without one. Raises WhyError and StatusError."""
+    kinds = [_KINDS.get((obj["apiVersion"], obj["kind"])) for obj in objects]
+    found = [(resource, obj) for resource, obj in zip(kinds, objects, strict=True) if resource]
+    bundled = {(obj["kind"], name_of(obj)): obj for kind, obj in zip(kinds, objects, strict=True) if not kind}
+    if not 0 < len(found) <= TRIAL_WORKLOADS_MAX:
+        names = ", ".join(f"{version} {kind}" for version, kind in _KINDS)
+        raise WhyError(f"the manifest has {len(found)} workloads: give 1 to {TRIAL_WORKLOADS_MAX} of the kinds {names}")
+    budgets: dict[str, QuotaBudget] = {}
+    workloads = []
+    for resource, obj in found:
+        result = Explanation(resource.kind, obj["metadata"].get("namespace") or namespace, name_of(obj))
+        reader = Reader(client, result.notes)
+        workloads.append(workload := await _admit(resource, obj, bundled, reader, result))
+        if workload.pod and workload.replicas is not None:
+            if result.namespace not in budgets:
+                budgets[result.namespace] = QuotaBudget(await reader.all(core.RESOURCE_QUOTA, result.namespace))
+            workload.admitted, cause = budgets[result.namespace].charge(workload.pod, workload.replicas)
+            result.causes += [cause] if cause else []
+    for scheduler in dict.fromkeys(each.pod["spec"].get("schedulerName") for each in workloads if each.pod):
+        await _place(
+            client, [each for each in workloads if each.pod and each.pod["spec"].get("schedulerName") == scheduler]
+        )
+    return [workload.explanation for workload in workloads]
+
+
+async def _admit(resource: Resource, obj: Object, bundled: Bundled, reader: Reader, result: Explanation) -> _Workload:
+    obj = copy.deepcopy(obj)
+    for field in ("uid", "resourceVersion", "managedFields"):
+        obj["metadata"].pop(field, None)
+    namespace = await _namespace_for_admission(result.namespace, bundled, reader)
+    obj["metadata"]["namespace"] = namespace
+    try:
+        if resource is not core.POD:
+            await _dry_run(resource, obj, reader)
+        template, replicas = _template(resource, obj)
+        metadata = template.get("metadata") or {}
+        own = {"generateName": f"{result.name[:50]}-", "namespace": namespace}
+        kept = {field: metadata[field] for field in ("labels", "annotations") if field in metadata}
+        pod = {"apiVersion": "v1", "kind": "Pod", "metadata": kept | own, "spec": template.get("spec")}
+        priority = _without_missing(resource, obj, pod, bundled, reader)
+        pod = await reader.post(core.POD, namespace, pod, _DRY_RUN)
+    except StatusError as error:
+        if _is_unauthorized(error) or (error.status_code >= 500 and "webhook" not in error.message):
+            raise
+        result.summary = "would be rejected"
+        result.causes.append(rejection_cause(error.status_reason, error.message))
+        return _Workload(result)
+    pod["metadata"] = {"name": result.name, "namespace": result.namespace, "labels": pod["metadata"].get("labels")}
+    pod["spec"] |= priority
+    if resource is apps.DAEMON_SET:
+        pod["spec"] = daemon_spec(pod)
+    return _Workload(result, pod, replicas, replicas)
+
+
+async def _namespace_for_admission(name: str, bundled: Bundled, reader: Reader) -> str:
+    if ("Namespace", name) in bundled:
+        try:
+            await reader.get(core.NAMESPACE, name)
+        except NotFound:
+            reader.note(f"the namespace {name} does not exist yet, so admission was checked in the namespace default")
+            return "default"
+    return name
+
+
+async def _dry_run(resource: Resource, obj: Object, reader: Reader) -> None:
+    try:
+        await reader.post(resource, obj["metadata"]["namespace"], obj, _DRY_RUN)
+    except AlreadyExists:
+        reader.note(f"the {resource.kind} already exists; these replicas are counted in addition to its pods")
+
+
+def _is_unauthorized(error: StatusError) -> bool:
+    """Whether the request failed for the user, not for the object."""
+    return error.status_code == 401 or (isinstance(error, Forbidden) and " cannot create resource " in error.message)
+
+
+def _template(resource: Resource, obj: Object) -> tuple[Object, int | None]:
+    """The pod template of a validated workload, and the number of pods that run at once."""
+    if resource is core.POD:
+        return obj, 1
+    spec = obj["spec"]["jobTemplate"]["spec"] if resource is batch.CRON_JOB else obj["spec"]
+    counts = [1 if spec.get("replicas") is None else spec["replicas"]]
+    if resource in (batch.JOB, batch.CRON_JOB):
+        counts = [1 if spec.get("parallelism") is None else spec["parallelism"], spec.get("completions")]
+    replicas = min(count for count in counts if count is not None)
+    return spec["template"], None if resource is apps.DAEMON_SET else replicas
+
+
+def _without_missing(resource: Resource, obj: Object, pod: Object, bundled: Bundled, reader: Reader) -> Object:
+    """Remove references to objects that would be created with the pod. Returns a bundled class's priority."""
+    spec = pod["spec"]
+    if not isinstance(spec, dict):
+        return {}
+    try:
+        templates = obj["spec"].get("volumeClaimTemplates") if resource is apps.STATEFUL_SET else None
+        volumes: list[Object] = [
+            *(spec.get("volumes") or ()),
+            *({"name": name_of(each), "ephemeral": {}} for each in templates or ()),
+        ]
+        new = [each["name"] for each in volumes if "ephemeral" in each or _claim_key(each) in bundled]
+        if new:
+            reader.note(f"volumes whose claims would be created later were not checked: {', '.join(new)}")
+            spec["volumes"] = [each for each in volumes if each["name"] not in new]
+            spec["volumes"] += [{"name": name, "emptyDir": {}} for name in dict.fromkeys(new)]
+        if ("ServiceAccount", spec.get("serviceAccountName")) in bundled:
+            del spec["serviceAccountName"]
+        if priority_class := bundled.get(("PriorityClass", spec.get("priorityClassName", ""))):
+            del spec["priorityClassName"]
+            return {
+                "priority": priority_class.get("value", 0),
+                "preemptionPolicy": priority_class.get("preemptionPolicy"),
+            }
+    except (KeyError, TypeError, AttributeError):
+        pass  # The dry run reports what is malformed.
+    return {}
+
+
+def _claim_key(volume: Object) -> tuple[str, str]:
+    return "PersistentVolumeClaim", (volume.get("persistentVolumeClaim") or {}).get("claimName", "")
+
+
+async def _place(client: Client, workloads: Sequence[_Workload]) -> None:
+    asked = [{"pod": _for_trial(each), "replicas": each.admitted} for each in workloads]
+    try:
+        answer = await Reader(client, []).ask_scheduler(workloads[0].explanation.namespace, {"workloads": asked})
+    except Forbidden:
+        raise
+    except StatusError as error:
+        raise WhyError(f"the scheduler could not be asked: {without_scheduler(error)}") from error
+    for workload, placed in zip(workloads, answer["workloads"], strict=True):
+        result, fitting = workload.explanation, placed["fitting"]
+        wanted = placed["replicas"] if workload.replicas is None else workload.replicas
+        result.fit = {
+            "replicas": wanted,
+            "fitting": fitting,
+            "nodes": placed["nodes"],
+            "nodeCount": placed["nodeCount"],
+        }
+        result.ok = fitting == wanted
+        verdict = "would fit" if result.ok else "would not fit" if not fitting else "would fit in part"
+        if not placed["complete"]:
+            verdict = "was checked in part"
+            result.notes.append("the trial reached its limit of pods or time; more replicas may fit")
+        result.summary = f"{verdict}: {fitting} of {wanted} pods"
+        if decision := placed["firstUnschedulable"]:
+            result.decision = decision
+            result.causes += decision_causes(decision)
+        elif workload.replicas is None and not wanted:
+            result.ok, result.summary = False, "would run on no node"
+            message = "no node matches the pod template's nodeSelector, node affinity and tolerations"
+            result.causes.append(Cause("scheduling", "NoEligibleNode", message, "label a node, or add tolerations"))
+
+
+def _for_trial(workload: _Workload) -> Object:
+    assert workload.pod is not None
+    spec, notes = workload.pod["spec"], workload.explanation.notes
+    if claims := [each["name"] for each in spec.get("resourceClaims") or ()]:
+        notes.append(f"devices were not checked, because claims are allocated only for real pods: {', '.join(claims)}")
+    if spec.get("schedulingGates"):
+        notes.append("the pods would stay pending until their scheduling gates are removed")
+    if spec.get("schedulingGroup"):
+        notes.append("the pods were checked one by one; a gang starts only if minCount of its pods fit")
+    return {**workload.pod, "spec": {**spec, "resourceClaims": None}}

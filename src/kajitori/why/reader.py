@@ -1,0 +1,86 @@
+"""Reads the supporting objects of an explanation. A missing permission becomes a note instead of an error."""
+
+from urllib.parse import quote
+
+import orjson
+
+from kajitori.api import core
+from kajitori.api.errors import Forbidden, NotFound, StatusError
+from kajitori.api.meta import Object, namespace_of, uid_of
+from kajitori.api.resource import Resource
+from kajitori.api.scheduler_queries import EXPLANATION
+from kajitori.client.interface import Client
+
+_PAGE = 500
+
+
+class Reader:
+    """`notes` receives a line for everything that could not be read."""
+
+    def __init__(self, client: Client, notes: list[str]) -> None:
+        self.client = client
+        self._notes = notes
+
+    def note(self, text: str) -> None:
+        if text not in self._notes:
+            self._notes.append(text)
+
+    async def get(self, resource: Resource, name: str, namespace: str | None = None) -> Object | None:
+        """None without the permission. Raises NotFound."""
+        try:
+            return await self.client.get(resource, name, namespace)
+        except Forbidden:
+            self.note(f"{resource.plural} were not checked: this needs the permission to get {resource.plural}")
+            return None
+
+    async def all(self, resource: Resource, namespace: str, labels: str = "", fields: str = "") -> list[Object]:
+        found: list[Object] = []
+        token = ""
+        try:
+            while True:
+                page = await self.client.list(
+                    resource, namespace, label_selector=labels, field_selector=fields, limit=_PAGE, continue_token=token
+                )
+                found += page.items
+                if not (token := page.continue_token):
+                    return found
+        except Forbidden:
+            self.note(f"{resource.plural} were not checked: this needs the permission to list {resource.plural}")
+            return []
+
+    async def events(self, obj: Object) -> list[Object]:
+        """The object's events, the latest first."""
+        events = await self.all(core.EVENT, namespace_of(obj), fields=f"involvedObject.uid={uid_of(obj)}")
+        return sorted(events, key=last_seen)[::-1]
+
+    async def ask_scheduler(self, namespace: str, question: Object) -> Object:
+        """Raises StatusError, also if the scheduler could not evaluate the question."""
+        answer = await self.post(EXPLANATION, namespace, question)
+        if "error" in answer:
+            raise StatusError(answer["error"])
+        return answer
+
+    async def post(self, resource: Resource, namespace: str, body: Object, query: str = "") -> Object:
+        """Raises StatusError."""
+        root = f"/apis/{resource.api_version}" if resource.group else "/api/v1"
+        path = f"{root}/namespaces/{quote(namespace, safe='')}/{resource.plural}{query}"
+        code, _, text = await self.client.raw("POST", path, orjson.dumps(body), {"content-type": "application/json"})
+        try:
+            answer: Object = orjson.loads(text)
+        except orjson.JSONDecodeError:
+            answer = {"message": text[:200].decode(errors="replace"), "reason": "NotFound" if code == 404 else ""}
+        if code >= 300:
+            raise StatusError.from_status(answer)
+        return answer
+
+
+def without_scheduler(error: StatusError) -> str:
+    """Why the scheduler's answer is missing."""
+    if isinstance(error, NotFound) and not (error.details or {}).get("name"):
+        return "this API server does not pass queries to the scheduler; it needs a current release of Kajitori"
+    return error.message
+
+
+def last_seen(event: Object) -> str:
+    observed = (event.get("series") or {}).get("lastObservedTime")
+    return str(observed or event.get("lastTimestamp") or event.get("eventTime") or "")[:19]

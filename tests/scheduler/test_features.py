@@ -1,0 +1,14 @@
+from tests.scheduler.conftest import make_node
+
+
+def test_a_pod_that_needs_a_feature_runs_only_on_a_node_that_declares_it(world, pod):
+    restarting = pod()
+    restarting["spec"]["containers"][0]["restartPolicyRules"] = [{"action": "RestartAllContainers"}]
+    world.node("old")
+    assert (
+        world.decide(restarting).message == "0/1 nodes are available: 1 node(s) didn't match Pod's required features."
+    )
+    new = make_node("new", cpu="1")
+    new["status"]["declaredFeatures"] = ["RestartAllContainersOnContainerExits"]
+    world.nodes.put_node(new)
+    assert (world.decide(restarting).node, world.decide(pod()).node) == ("new", "old")

@@ -1,0 +1,55 @@
+"""A simulated cluster and manifests for the tests of `kajitori why`."""
+
+import asyncio
+
+from kajitori.testing.simulated import simulated_cluster
+
+
+def in_cluster(test):
+    """Run an async test with two simulated nodes of 4 CPUs each."""
+
+    async def run():
+        async with simulated_cluster(2) as cluster:
+            await test(cluster)
+
+    return lambda: asyncio.run(run())
+
+
+def pod_spec(cpu="100m", image="app:1", **spec):
+    return {"containers": [{"name": "app", "image": image, "resources": {"requests": {"cpu": cpu}}}], **spec}
+
+
+def pod(name, namespace="default", **spec):
+    metadata = {"name": name, "namespace": namespace}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec(**spec)}
+
+
+def workload(kind, name, replicas=None, **spec):
+    labels = {"app": name}
+    own = {"template": {"metadata": {"labels": labels}, "spec": pod_spec(**spec)}}
+    own |= {} if kind == "Job" else {"selector": {"matchLabels": labels}}
+    own |= {} if replicas is None else {"replicas": replicas}
+    return {
+        "apiVersion": "batch/v1" if kind == "Job" else "apps/v1",
+        "kind": kind,
+        "metadata": {"name": name},
+        "spec": own,
+    }
+
+
+def quota(**hard):
+    return {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "team"}, "spec": {"hard": hard}}
+
+
+def grant(user, verbs, resource, namespace=""):
+    """A ClusterRole, bound in one namespace or in all."""
+    name, version = f"{user}-{resource.strip('*')}-role", "rbac.authorization.k8s.io/v1"
+    rules = [{"apiGroups": ["*"], "resources": [resource], "verbs": verbs}]
+    binding = {
+        "apiVersion": version,
+        "kind": "RoleBinding" if namespace else "ClusterRoleBinding",
+        "metadata": {"name": name, **({"namespace": namespace} if namespace else {})},
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": name},
+        "subjects": [{"kind": "User", "name": user}],
+    }
+    return [{"apiVersion": version, "kind": "ClusterRole", "metadata": {"name": name}, "rules": rules}, binding]
