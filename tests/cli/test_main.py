@@ -10,6 +10,9 @@ import pytest
 
 from kajitori.cli.interface import CommandError
 from kajitori.cli.main import build_cli, run
+from kajitori.cli.reports import JoinCommand, Stopped
+
+RESULTS = {"down": Stopped(0.0, None, []), "token_create": JoinCommand("kajitori join ...", "", "", "", None)}
 
 
 class Recorded:
@@ -24,7 +27,7 @@ class Recorded:
             self.calls.append((name, (*arguments, *named.values())))
             if self.failure:
                 raise CommandError(self.failure)
-            return 0
+            return RESULTS.get(name, 0)
 
         return call
 
@@ -40,7 +43,7 @@ def test_up_passes_its_options_on(monkeypatch: pytest.MonkeyPatch, tmp_path: Pat
     assert _run(monkeypatch, application, "up", *options) == 0
     (name, (given,)) = application.calls[0]
     assert name == "up"
-    assert (given.nodes, given.disable, given.wait, given.detach) == (3, {"dns", "ingress"}, True, False)
+    assert (given.given, given.wait, given.detach) == ({"nodes": 3, "disable": ("dns", "ingress")}, True, False)
     assert given.data_dir == tmp_path
 
 
@@ -48,7 +51,7 @@ def test_up_leaves_open_what_is_not_given(monkeypatch: pytest.MonkeyPatch) -> No
     application = Recorded()
     assert _run(monkeypatch, application, "up") == 0
     (_, (given,)) = application.calls[0]
-    assert (given.nodes, given.port, given.store, given.disable) == (None, None, None, None)
+    assert (given.given, given.service, given.secure_defaults) == ({}, None, None)
 
 
 def test_node_runs_the_part_or_one_of_its_commands(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -57,7 +60,7 @@ def test_node_runs_the_part_or_one_of_its_commands(monkeypatch: pytest.MonkeyPat
     assert _run(monkeypatch, application, "node", "add", "--data-dir", "/here") == 0
     assert _run(monkeypatch, application, "node", "--data-dir", "/here", "remove", "node-2") == 0
     (part, (name, options)), *commands = application.calls
-    assert (part, name, options.node, options.data_dir) == ("run_part", "node", "node-1", Path("/here"))
+    assert (part, name, options.node, options.data_dir) == ("run_component", "node", "node-1", Path("/here"))
     assert commands == [("node_add", (Path("/here"),)), ("node_remove", (Path("/here"), "node-2", False))]
 
 
@@ -98,7 +101,7 @@ def test_the_data_directory_comes_from_the_environment(monkeypatch: pytest.Monke
     ("error", "line"),
     [
         (PermissionError(13, "Permission denied", "/data"), "kajitori: /data: Permission denied\n"),
-        (KeyError("x"), "kajitori: KeyError: 'x': this is a bug in Kajitori; report it with the lines above\n"),
+        (KeyError("x"), "kajitori: KeyError: 'x': this is a bug in Kajitori; report it with the traceback above\n"),
     ],
 )
 def test_what_nobody_expected_still_ends_with_one_line(
@@ -112,12 +115,35 @@ def test_what_nobody_expected_still_ends_with_one_line(
     assert capsys.readouterr().err.endswith(line)
 
 
-@pytest.mark.parametrize("command", ["up", "join", "controllers", "node"])
+@pytest.mark.parametrize("command", ["up", "join", "controllers", "node run"])
 def test_repeated_disable_options_add_up(monkeypatch: pytest.MonkeyPatch, command: str) -> None:
     application = Recorded()
-    assert _run(monkeypatch, application, command, "--disable", "proxy", "--disable=dns,ingress") == 0
-    assert _run(monkeypatch, application, command, "--disable", "proxy", "--disable=") == 0
-    assert [arguments[-1].disable for _, arguments in application.calls] == [{"proxy", "dns", "ingress"}, set()]
+    assert _run(monkeypatch, application, *command.split(), "--disable", "proxy", "--disable=dns,ingress") == 0
+    assert _run(monkeypatch, application, *command.split(), "--disable", "proxy", "--disable=") == 0
+    options = [arguments[-1] for _, arguments in application.calls]
+    found = [set(each.given["disable"] if command in ("up", "join") else each.disable) for each in options]
+    assert found == [{"proxy", "dns", "ingress"}, set()]
+
+
+@pytest.mark.parametrize(
+    ("former", "present"),
+    [
+        ("certificates rotate-authority --without a", "certificates rotate-ca --without a"),
+        ("store alone --yes", "store force-new-cluster --yes"),
+        ("token", "token create"),
+        ("token --ttl 1h --data-dir /d", "token create --ttl 1h --data-dir /d"),
+        ("token --control-plane", "token create --control-plane"),
+        ("node --node a --disable dns", "node run --node a --disable dns"),
+    ],
+)
+def test_former_commands_do_the_same_as_their_successors(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], former: str, present: str
+) -> None:
+    application, outputs = Recorded(), []
+    for line in (former, present):
+        assert _run(monkeypatch, application, *line.split()) == 0
+        outputs.append(capsys.readouterr())
+    assert (application.calls[0], outputs[0]) == (application.calls[1], outputs[1])
 
 
 def _single_options(command: click.Command, *path: str) -> Iterator[tuple[str, ...]]:

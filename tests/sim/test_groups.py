@@ -95,8 +95,10 @@ def test_only_a_node_whose_declaration_changed_is_replaced():
 def test_up_remembers_the_groups_until_a_number_is_given(tmp_path):
     path = tmp_path / "nodes.yaml"
     path.write_text("nodes: [{name: a, count: 2}, {name: b, cpu: 8}]")
-    record = record_of(UpOptions(data_dir=tmp_path, simulated_nodes=path), ClusterRecord())
+    record = record_of(UpOptions(data_dir=tmp_path, given={"simulated_nodes": path}), ClusterRecord())
     path.unlink()
     kept = record_of(UpOptions(data_dir=tmp_path), record)
     assert (kept.simulated_nodes, json.loads(kept.node_groups)[1]) == (3, {"name": "b", "cpu": 8})
-    assert record_of(UpOptions(data_dir=tmp_path, simulated_nodes=5), record) == ClusterRecord(simulated_nodes=5)
+    assert record_of(UpOptions(data_dir=tmp_path, given={"simulated_nodes": 5}), record) == ClusterRecord(
+        simulated_nodes=5
+    )

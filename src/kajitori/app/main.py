@@ -1,12 +1,18 @@
 """The console script: connects the commands with their implementations, each of which imports only what it needs."""
 
+from __future__ import annotations
+
 import gc
 import os
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
-from kajitori.cli.interface import JoinOptions, PartOptions, UpOptions
+from kajitori.cli.interface import ComponentOptions, JoinOptions, UpOptions
+
+if TYPE_CHECKING:
+    from kajitori.cli import reports
 
 
 class Kajitori:
@@ -17,50 +23,70 @@ class Kajitori:
 
         up(options)
 
-    def token(self, data_dir: Path, ttl_s: float, *, control_plane: bool) -> None:
-        from kajitori.app.commands.joining.tokens import make_token
+    def down(self, data_dir: Path, purge: bool, *, force: bool, yes: bool, keep_volumes: bool) -> reports.Stopped:
+        from kajitori.app.commands.down import down
 
-        make_token(data_dir, ttl_s, control_plane=control_plane)
+        return down(data_dir, purge, force=force, yes=yes, keep_volumes=keep_volumes)
 
-    def token_list(self, data_dir: Path) -> None:
-        from kajitori.app.commands.joining.tokens import list_tokens
+    def restart(self, data_dir: Path, given: Mapping[str, Any]) -> None:
+        from kajitori.app.commands.restart import restart
 
-        list_tokens(data_dir)
+        restart(data_dir, given)
 
-    def token_delete(self, data_dir: Path, token: str) -> None:
-        from kajitori.app.commands.joining.tokens import delete_token
+    def run_component(self, name: str, options: ComponentOptions) -> None:
+        from kajitori.app.components.run import run_component
 
-        delete_token(data_dir, token)
+        run_component(name, options)
+
+    def status(self, data_dir: Path) -> reports.ClusterStatus:
+        from kajitori.app.commands.status import cluster_status
+
+        return cluster_status(data_dir)
+
+    def doctor(self, data_dir: Path) -> list[reports.Finding]:
+        from kajitori.app.host.doctor import node_findings
+
+        return node_findings(data_dir)
+
+    def log_names(self, data_dir: Path) -> list[str]:
+        from kajitori.app.commands.logs import log_names
+
+        return log_names(data_dir)
+
+    def logs(self, data_dir: Path, component: str, *, tail: int | None, follow: bool) -> Iterator[str]:
+        from kajitori.app.commands.logs import logs
+
+        return logs(data_dir, component, tail=tail, follow=follow)
+
+    def log_bundle(self, data_dir: Path, archive: Path) -> None:
+        from kajitori.app.commands.log_bundle import write_bundle
+
+        write_bundle(data_dir, archive)
 
     def join(self, options: JoinOptions) -> None:
         from kajitori.app.commands.joining.join import join
 
         join(options)
 
-    def run_part(self, part: str, options: PartOptions) -> None:
-        from kajitori.app.components.run import run_part
+    def token_create(self, data_dir: Path, ttl_s: float, *, control_plane: bool) -> reports.JoinCommand:
+        from kajitori.app.commands.joining.tokens import create_token
 
-        run_part(part, options)
+        return create_token(data_dir, ttl_s, control_plane=control_plane)
 
-    def down(self, data_dir: Path, purge: bool, *, force: bool, yes: bool, keep_volumes: bool) -> None:
-        from kajitori.app.commands.down import down
+    def token_list(self, data_dir: Path) -> list[reports.Token]:
+        from kajitori.app.commands.joining.tokens import list_tokens
 
-        down(data_dir, purge, force=force, yes=yes, keep_volumes=keep_volumes)
+        return list_tokens(data_dir)
 
-    def restart(self, data_dir: Path) -> None:
-        from kajitori.app.commands.restart import restart
+    def token_delete(self, data_dir: Path, token: str) -> None:
+        from kajitori.app.commands.joining.tokens import delete_token
 
-        restart(data_dir)
+        delete_token(data_dir, token)
 
-    def backup(self, data_dir: Path, archive: Path) -> None:
-        from kajitori.app.commands.backup import back_up
+    def node_list(self, data_dir: Path) -> list[reports.NodeSummary]:
+        from kajitori.app.commands.node_list import list_nodes
 
-        back_up(data_dir, archive)
-
-    def restore(self, data_dir: Path, archive: Path, *, force: bool, yes: bool) -> None:
-        from kajitori.app.commands.restore import restore
-
-        restore(data_dir, archive, force=force, yes=yes)
+        return list_nodes(data_dir)
 
     def node_add(self, data_dir: Path) -> None:
         from kajitori.app.commands.nodes import add_node
@@ -72,8 +98,73 @@ class Kajitori:
 
         remove_node(data_dir, name, force=force)
 
+    def backup(self, data_dir: Path, archive: Path) -> int:
+        from kajitori.app.commands.backup import back_up
+
+        return back_up(data_dir, archive)
+
+    def restore(self, data_dir: Path, archive: Path, *, force: bool, yes: bool) -> str:
+        from kajitori.app.commands.restore import restore
+
+        return restore(data_dir, archive, force=force, yes=yes)
+
+    def store_rejoin(self, data_dir: Path, address: str) -> None:
+        from kajitori.app.commands.store_repair import rejoin
+
+        rejoin(data_dir, address)
+
+    def store_force_new_cluster(self, data_dir: Path) -> int:
+        from kajitori.app.commands.store_repair import force_new_cluster
+
+        return force_new_cluster(data_dir)
+
+    def certificates(self, data_dir: Path) -> list[reports.CertificateStatus]:
+        from kajitori.app.commands.certificates import list_certificates
+
+        return list_certificates(data_dir)
+
+    def rotate_ca(self, data_dir: Path, without: Sequence[str]) -> None:
+        from kajitori.app.certificates.ca_rotation import rotate_ca
+
+        rotate_ca(data_dir, without)
+
+    def kubeconfig(self, data_dir: Path, server: str) -> str:
+        from kajitori.app.commands.kubeconfig import kubeconfig_text
+
+        return kubeconfig_text(data_dir, server)
+
+    def kubeconfig_merge(self, data_dir: Path, name: str, server: str) -> reports.MergedContext:
+        from kajitori.app.commands.kubeconfig_merge import merge_kubeconfig
+
+        return merge_kubeconfig(data_dir, name, server)
+
+    def kubectl(self, data_dir: Path, arguments: Sequence[str]) -> None:
+        from kajitori.app.host.kubectl import replace_with_kubectl
+
+        replace_with_kubectl(data_dir, arguments)
+
+    def kubectl_completions(self, data_dir: Path, arguments: Sequence[str]) -> list[str]:
+        from kajitori.app.host.kubectl import kubectl_completions
+
+        return kubectl_completions(data_dir, arguments)
+
+    def image_build(self, spec: Path, output: Path | None) -> Path:
+        from kajitori.app.image.build import build_image
+
+        return build_image(spec, output)
+
+    def image_load(self, data_dir: Path, archives: Sequence[Path]) -> None:
+        from kajitori.app.image.load import load_images
+
+        load_images(data_dir, archives)
+
+    def image_list(self, data_dir: Path) -> list[reports.ImageSummary]:
+        from kajitori.app.image.listing import list_images
+
+        return list_images(data_dir)
+
     def test(self, command: Sequence[str], nodes: int | Path, apiserver: Sequence[str] = ()) -> int:
-        gc.disable()  # nothing that a start makes is garbage; the collector is enabled when the cluster is ready
+        gc.disable()  # startup creates no garbage; the collector is enabled when the cluster is ready
         from kajitori.app.test_cluster.command import run_with_cluster
 
         return run_with_cluster(command, nodes, apiserver)
@@ -83,62 +174,17 @@ class Kajitori:
 
         return write_programs()
 
+    def revision(self, data_dir: Path, kubeconfig: Path | None) -> str:
+        from kajitori.app.commands.history import current_revision
+
+        return current_revision(data_dir, kubeconfig)
+
     def history(
         self, data_dir: Path, kubeconfig: Path | None, since: str, until: str, kinds: Sequence[str]
-    ) -> Iterator[str]:
+    ) -> Iterator[reports.ObjectChange]:
         from kajitori.app.commands.history import history
 
         return history(data_dir, kubeconfig, since, until, kinds)
-
-    def store_rejoin(self, data_dir: Path, address: str) -> None:
-        from kajitori.app.commands.store_repair import rejoin
-
-        rejoin(data_dir, address)
-
-    def store_alone(self, data_dir: Path) -> None:
-        from kajitori.app.commands.store_repair import alone
-
-        alone(data_dir)
-
-    def kubeconfig(self, data_dir: Path, server: str) -> str:
-        from kajitori.app.commands.kubeconfig import kubeconfig_text
-
-        return kubeconfig_text(data_dir, server)
-
-    def status(self, data_dir: Path, output: str) -> int:
-        from kajitori.app.commands.status import show_status
-
-        return show_status(data_dir, output)
-
-    def certificates(self, data_dir: Path, output: str) -> int:
-        from kajitori.app.commands.certificates import show_certificates
-
-        return show_certificates(data_dir, output)
-
-    def rotate_authority(self, data_dir: Path, without: Sequence[str]) -> None:
-        from kajitori.app.certificates.ca_rotation import rotate_authority
-
-        rotate_authority(data_dir, without)
-
-    def doctor(self, data_dir: Path) -> int:
-        from kajitori.app.host.doctor import show_diagnosis
-
-        return show_diagnosis(data_dir)
-
-    def kubectl(self, data_dir: Path, arguments: Sequence[str]) -> None:
-        from kajitori.app.host.kubectl import replace_with_kubectl
-
-        replace_with_kubectl(data_dir, arguments)
-
-    def image_build(self, definition: Path, output: Path | None) -> Path:
-        from kajitori.app.image.build import build_image
-
-        return build_image(definition, output)
-
-    def image_load(self, data_dir: Path, archives: Sequence[Path]) -> None:
-        from kajitori.app.image.load import load_images
-
-        load_images(data_dir, archives)
 
 
 _OTHER_SYSTEMS = {

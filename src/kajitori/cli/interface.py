@@ -1,19 +1,24 @@
-"""The interface between the commands and the composition root above them: options in, an exit code out."""
+"""The interface between the command line and `app` above it: options in, the values of `reports.py` out."""
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Protocol
+from typing import TYPE_CHECKING, Any, Protocol
+
+if TYPE_CHECKING:
+    from kajitori.cli import reports
 
 
 class CommandError(Exception):
-    """An error that the user can do something about: one line with what, why, and the remedy."""
+    """An error that the user can fix: one line with the object, the reason and the fix."""
 
     exit_code = 1
 
 
 class CannotRun(CommandError):
-    """The user's own command cannot be started. The exit code is the one that shells give."""
+    """The user's own command cannot be started. The exit code is the one that shells use."""
 
     def __init__(self, command: str, error: OSError) -> None:
         super().__init__(f"{command} cannot be run: {error.strerror}")
@@ -22,74 +27,42 @@ class CannotRun(CommandError):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UpOptions:
-    """The options of `kajitori up`. `store` is sqlite, memory or an etcd URL; `disable` names parts of DISABLEABLE.
-
-    None stands for the value that the cluster remembers, or for the default of a new cluster.
-    """
+    """The options of `kajitori up`."""
 
     data_dir: Path
-    port: int | None = None
-    nodes: int | None = None
-    simulated_nodes: int | Path | None = None
-    store: str | None = None
-    disable: frozenset[str] | None = None
+    given: Mapping[str, Any] = field(default_factory=dict)
+    """The fields of `ClusterOptions` that were given now. All others keep their stored values."""
     detach: bool = False
     wait: bool = False
-    tls_san: tuple[str, ...] = ()
-    """Without any, the remembered names are kept; an empty one removes them."""
-    http_port: int | None = None
-    https_port: int | None = None
-    node_network: str | None = None
-    """The range in CIDR form."""
-    tunnel: str | None = None
-    """auto, always or never: whether packets to other machines' pods go through a tunnel."""
-    scheduler_config: str | None = None
-    """The absolute path of a file; empty for upstream's defaults."""
-    kubelet_config: str | None = None
-    """The same for the agents of all nodes."""
-    apiserver: tuple[str, ...] = ()
-    """Options of `apiserver_options.OPTIONS` as texts `--name=value`, added to those that the cluster remembers."""
-    controllers: tuple[str, ...] = ()
-    """The same for `controllers_options`."""
-    proxy: tuple[str, ...] = ()
-    """The same for `proxy_options`."""
     service: bool | None = None
-    """Whether systemd starts the cluster with the machine; None leaves that as it is."""
+    """Whether systemd starts the cluster at boot; None leaves that unchanged."""
     secure_defaults: bool | None = None
     """Whether the cluster gets the secure defaults; None: only if it is new."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JoinOptions:
-    """The options of `kajitori join`. `server` is HOST:PORT; empty to start a machine that has joined before. None
-    stands for the value that the machine remembers, or for the default."""
+    """The options of `kajitori join`. `server` is HOST:PORT; empty to start a machine that has already joined."""
 
     data_dir: Path
     server: str = ""
     token: str = ""
     ca: str = ""
-    """The hash of the cluster's authority, `sha256:...`."""
+    """The hash of the cluster's CA, `sha256:...`."""
     control_plane: bool = False
     """Whether the machine becomes a server."""
     key: str = ""
-    """The key of the sealed keys that a server gets."""
+    """Decrypts the cluster's keys for a new server."""
     name: str = ""
-    http_port: int | None = None
-    https_port: int | None = None
-    tunnel: str | None = None
-    kubelet_config: str | None = None
-    disable: frozenset[str] | None = None
+    given: Mapping[str, Any] = field(default_factory=dict)
+    """The same as in `UpOptions`."""
     detach: bool = False
     wait: bool = False
 
 
-DISABLEABLE = ("scheduler", "controllers", "dns", "ingress", "proxy")
-"""The parts that `up --disable` can leave out."""
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PartOptions:
-    """The options of a part that runs alone. `up` gives its parts a `data_dir`; others find the API by `kubeconfig`."""
+class ComponentOptions:
+    """The options of a component's process. The supervisor passes `data_dir`; users may pass a `kubeconfig`."""
 
     data_dir: Path
     kubeconfig: Path | None = None
@@ -97,16 +70,16 @@ class PartOptions:
     """The API server's address, instead of the kubeconfig's. Without a kubeconfig, requests have no credentials."""
     node: str = ""
     disable: frozenset[str] = frozenset()
+    log_level: str = ""
+    """Empty for the cluster's level."""
     scheduler_config: Path | None = None
-    """The scheduler's configuration, whether it runs alone or beside the controllers."""
+    """The scheduler's configuration, whether it runs alone or with the controllers."""
     leader_elect: bool | None = None
     """Whether controllers and scheduler use leader election; None: only if other processes may do the same work."""
     apiserver: tuple[str, ...] = ()
-    """The same as in `UpOptions`, for the API server only."""
+    """Upstream's flags as `--name=value`, which override the stored ones. The next two fields are alike."""
     controllers: tuple[str, ...] = ()
-    """The same as in `UpOptions`, for the control loops only."""
     scheduler: tuple[str, ...] = ()
-    """Options of the scheduler with upstream's names, as texts `--name=value`."""
 
     @property
     def elsewhere(self) -> bool:
@@ -115,71 +88,83 @@ class PartOptions:
 
 
 class Application(Protocol):
-    """The implementation of the commands. Every method may raise CommandError."""
+    """The implementation of the commands. Every method may raise CommandError, and report progress to `console`."""
 
     def up(self, options: UpOptions) -> None: ...
 
-    def token(self, data_dir: Path, ttl_s: float, *, control_plane: bool) -> None:
-        """Print the line by which another machine joins; 0 seconds mean for ever."""
+    def down(self, data_dir: Path, purge: bool, *, force: bool, yes: bool, keep_volumes: bool) -> reports.Stopped: ...
 
-    def token_list(self, data_dir: Path) -> None: ...
+    def restart(self, data_dir: Path, given: Mapping[str, Any]) -> None: ...
 
-    def token_delete(self, data_dir: Path, token: str) -> None: ...
+    def run_component(self, name: str, options: ComponentOptions) -> None: ...
+
+    def status(self, data_dir: Path) -> reports.ClusterStatus: ...
+
+    def doctor(self, data_dir: Path) -> list[reports.Finding]: ...
+
+    def log_names(self, data_dir: Path) -> list[str]: ...
+
+    def logs(self, data_dir: Path, component: str, *, tail: int | None, follow: bool) -> Iterator[str]:
+        """Log lines with their line ends; those of all components if `component` is empty."""
+
+    def log_bundle(self, data_dir: Path, archive: Path) -> None: ...
 
     def join(self, options: JoinOptions) -> None: ...
 
-    def run_part(self, part: str, options: PartOptions) -> None: ...
+    def token_create(self, data_dir: Path, ttl_s: float, *, control_plane: bool) -> reports.JoinCommand:
+        """A token with a `ttl_s` of 0 never expires."""
 
-    def down(self, data_dir: Path, purge: bool, *, force: bool, yes: bool, keep_volumes: bool) -> None:
-        """Stop the cluster on this machine. `force` lets a server go without which the others cannot write."""
+    def token_list(self, data_dir: Path) -> list[reports.Token]: ...
 
-    def restart(self, data_dir: Path) -> None:
-        """Start the cluster's processes on this machine again; containers go on."""
+    def token_delete(self, data_dir: Path, token: str) -> None: ...
 
-    def backup(self, data_dir: Path, archive: Path) -> None: ...
-
-    def restore(self, data_dir: Path, archive: Path, *, force: bool, yes: bool) -> None: ...
+    def node_list(self, data_dir: Path) -> list[reports.NodeSummary]: ...
 
     def node_add(self, data_dir: Path) -> None:
-        """Add a node to the running cluster; returns when it is Ready."""
+        """Returns when the node is Ready."""
 
-    def node_remove(self, data_dir: Path, name: str, *, force: bool) -> None:
-        """Remove a node from the running cluster. It is drained first, unless `force` is set."""
+    def node_remove(self, data_dir: Path, name: str, *, force: bool) -> None: ...
+
+    def backup(self, data_dir: Path, archive: Path) -> int:
+        """Returns the archive's size in bytes."""
+
+    def restore(self, data_dir: Path, archive: Path, *, force: bool, yes: bool) -> str:
+        """Returns the steps to take on the other servers; empty without any."""
+
+    def store_rejoin(self, data_dir: Path, address: str) -> None: ...
+
+    def store_force_new_cluster(self, data_dir: Path) -> int:
+        """Returns the revision from which the cluster continues."""
+
+    def certificates(self, data_dir: Path) -> list[reports.CertificateStatus]: ...
+
+    def rotate_ca(self, data_dir: Path, without: Sequence[str]) -> None:
+        """`without` names remote nodes not to wait for."""
+
+    def kubeconfig(self, data_dir: Path, server: str) -> str: ...
+
+    def kubeconfig_merge(self, data_dir: Path, name: str, server: str) -> reports.MergedContext: ...
+
+    def kubectl(self, data_dir: Path, arguments: Sequence[str]) -> None:
+        """Replaces this process with kubectl."""
+
+    def kubectl_completions(self, data_dir: Path, arguments: Sequence[str]) -> list[str]:
+        """The completions of the last argument."""
+
+    def image_build(self, spec: Path, output: Path | None) -> Path: ...
+
+    def image_load(self, data_dir: Path, archives: Sequence[Path]) -> None: ...
+
+    def image_list(self, data_dir: Path) -> list[reports.ImageSummary]: ...
 
     def test(self, command: Sequence[str], nodes: int | Path, apiserver: Sequence[str] = ()) -> int:
-        """Run a command with a cluster of its own; returns the command's exit code."""
+        """Returns the command's exit code."""
 
-    def envtest(self) -> Path:
-        """A folder with stand-ins for kube-apiserver and etcd."""
+    def envtest(self) -> Path: ...
+
+    def revision(self, data_dir: Path, kubeconfig: Path | None) -> str:
+        """The cluster's current revision."""
 
     def history(
         self, data_dir: Path, kubeconfig: Path | None, since: str, until: str, kinds: Sequence[str]
-    ) -> Iterator[str]:
-        """The changes of objects between two revisions."""
-
-    def store_rejoin(self, data_dir: Path, address: str) -> None:
-        """Replace this stopped server's etcd member by a new one that learns from the others."""
-
-    def store_alone(self, data_dir: Path) -> None:
-        """Make this stopped server's etcd member the only one."""
-
-    def kubeconfig(self, data_dir: Path, server: str) -> str:
-        """The administrator's kubeconfig for other machines."""
-
-    def status(self, data_dir: Path, output: str) -> int:
-        """Print the state; the exit code is 0 when everything is healthy."""
-
-    def certificates(self, data_dir: Path, output: str) -> int:
-        """Print this machine's certificates; the exit code is 0 when each is valid or will be renewed."""
-
-    def rotate_authority(self, data_dir: Path, without: Sequence[str]) -> None:
-        """Replace the authorities; `without` names nodes of other machines that need not follow."""
-
-    def doctor(self, data_dir: Path) -> int: ...
-
-    def kubectl(self, data_dir: Path, arguments: Sequence[str]) -> None:
-        """Replace this process with kubectl."""
-
-    def image_build(self, definition: Path, output: Path | None) -> Path: ...
-
-    def image_load(self, data_dir: Path, archives: Sequence[Path]) -> None: ...
+    ) -> Iterator[reports.ObjectChange]: ...

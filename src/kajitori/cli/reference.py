@@ -5,16 +5,12 @@ from collections.abc import Iterator, Mapping, Sequence
 
 import click
 
-from kajitori.cli.apiserver_options import APISERVER
-from kajitori.cli.controllers_options import CONTROLLERS_OF_CLUSTER
-from kajitori.cli.option_table import OptionTable
-from kajitori.cli.proxy_options import PROXY
+from kajitori.cli.options.apiserver import APISERVER
+from kajitori.cli.options.controllers import CONTROLLERS_OF_CLUSTER
+from kajitori.cli.options.proxy import PROXY
+from kajitori.cli.options.table import OptionTable
 
-SHARED: Mapping[str, OptionTable] = {
-    "Options of the API server": APISERVER,
-    "Options of the control loops": CONTROLLERS_OF_CLUSTER,
-    "Options of the Service proxy": PROXY,
-}
+SHARED: Mapping[str, OptionTable] = {table.title: table for table in (APISERVER, CONTROLLERS_OF_CLUSTER, PROXY)}
 """Tables that several commands use, or that are too long for one command's section; each has its own section."""
 
 _DEFAULT = re.compile(r"\s*\[default: (.*)\]$", re.DOTALL)
@@ -25,12 +21,12 @@ _METAVARS = {"integer": "N", "integer range": "N", "float range": "N", "boolean"
 
 def markdown(cli: click.Group) -> str:
     """The reference: a section for each visible command, then one for each table of `SHARED`."""
-    parts = [part for name in sorted(cli.commands) for part in _command(f"kajitori {name}", cli.commands[name])]
+    parts = [part for name, command in cli.commands.items() for part in _command(f"kajitori {name}", command)]
     for title, table in SHARED.items():
         takers = " and ".join(
             f"`kajitori {name}`" for name in sorted(cli.commands) if _takes(cli.commands[name], table)
         )
-        parts += [f"### {title}", f"{takers} take these." if " and " in takers else f"{takers} takes these."]
+        parts += [f"### {title}", f"These flags of {takers} have the same meaning as upstream."]
         holder = next(command for command in cli.commands.values() if _takes(command, table))
         parts.append(_options([option for option in _visible(holder) if _is_of(option, table)]))
     return "\n\n".join(parts) + "\n"
@@ -45,17 +41,20 @@ def _command(path: str, command: click.Command) -> Iterator[str]:
         own = [option for option in own if not _is_of(option, SHARED[title])]
     arguments = " ".join(each.make_metavar(click.Context(command)) for each in command.params if _is_argument(each))
     below = command.commands if isinstance(command, click.Group) else {}
-    # A group without its own options does nothing by itself, so it gets no section.
-    if own or not below:
-        yield f"### {' '.join(filter(None, (path, arguments)))}"
-        yield re.sub(r"[ \n]+", " ", (command.help or "").strip())
-        if own:
-            yield _options(own)
-        if shared:
-            links = [f"[{title[0].lower()}{title[1:]}](#{title.lower().replace(' ', '-')})" for title in shared]
-            yield f"It also takes the {' and the '.join(links)}."
-    for name in sorted(below):
-        yield from _command(f"{path} {name}", below[name])
+    yield f"### {' '.join(filter(None, (path, arguments)))}"
+    yield re.sub(r"[ \n]+", " ", (command.help or "").strip())
+    if examples := getattr(command, "examples", ()):
+        yield "\n".join(("```sh", *examples, "```"))
+    if own:
+        yield _options(own)
+    if shared:
+        yield f"It also takes: {', '.join(f'[{title}](#{_anchor(title)})' for title in shared)}."
+    for name, subcommand in below.items():
+        yield from _command(f"{path} {name}", subcommand)
+
+
+def _anchor(title: str) -> str:
+    return title.lower().replace(" ", "-")
 
 
 def _is_argument(parameter: click.Parameter) -> bool:
@@ -68,7 +67,9 @@ def _visible(command: click.Command) -> list[click.Option]:
 
 
 def _is_of(option: click.Option, table: OptionTable) -> bool:
-    return any(f"--{each.name}" in option.opts and each.help == option.help for each in table.options)
+    return (
+        any(f"--{each.name}" in option.opts for each in table.options) and getattr(option, "section", "") == table.title
+    )
 
 
 def _takes(command: click.Command, table: OptionTable) -> bool:
@@ -77,7 +78,7 @@ def _takes(command: click.Command, table: OptionTable) -> bool:
 
 
 def _options(options: Sequence[click.Option]) -> str:
-    rows = ["| option | effect | default |", "|---|---|---|", *(_row(option) for option in options)]
+    rows = ["| Option | Description | Default |", "|---|---|---|", *(_row(option) for option in options)]
     return "\n".join(rows)
 
 
@@ -98,5 +99,5 @@ def _metavar(option: click.Option) -> str:
     if isinstance(option.type, click.Choice):
         return "|".join(option.type.choices)
     if isinstance(option.type, click.Path):
-        return "FILE" if option.type.dir_okay is False else "FOLDER"
+        return "FILE" if option.type.dir_okay is False else "DIR"
     return _METAVARS[option.type.name]

@@ -37,3 +37,10 @@ def configure(level: int = logging.INFO, file: Path | None = None) -> None:
     root = logging.getLogger()
     root.handlers[:] = [handler]
     root.setLevel(level)
+
+
+def set_level(name: str) -> None:
+    """Set the level by its name. The debug records of libraries stay off: they are many, and may quote credentials."""
+    level = logging.getLevelNamesMapping().get(name.upper(), logging.INFO)
+    logging.getLogger().setLevel(max(level, logging.INFO))
+    logging.getLogger("kajitori").setLevel(level)

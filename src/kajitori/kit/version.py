@@ -1,6 +1,8 @@
 """The version of Kubernetes that /version and `kubernetes_build_info` report, with that of Kajitori behind it."""
 
+import os
 import re
+import sys
 
 from kajitori import __version__
 from kajitori.kit.exposition import Family
@@ -36,6 +38,17 @@ def version_document(version: str = VERSION) -> dict[str, str]:
         "goVersion": GO_VERSION,
         "compiler": "CPython",
         "platform": "linux/amd64",
+    }
+
+
+def program_versions() -> dict[str, str]:
+    """The versions that a bug report needs."""
+    system = os.uname()
+    return {
+        "kajitori": __version__,
+        "kubernetes": VERSION.partition("+")[0],
+        "python": sys.version.split()[0],
+        "platform": f"{system.sysname} {system.release} {system.machine}",
     }
 
 

@@ -18,7 +18,7 @@ from kajitori.app.certificates.ca_followers import (
     fingerprints,
     wanted_of,
 )
-from kajitori.app.certificates.ca_rotation import AuthorityRotation, rotate_authority
+from kajitori.app.certificates.ca_rotation import AuthorityRotation, rotate_ca
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
 from kajitori.cli.interface import CommandError
@@ -126,10 +126,10 @@ def test_only_a_server_of_a_running_cluster_can_do_it(tmp_path: Path) -> None:
     layout = Layout(tmp_path)
     write_record(layout, ClusterRecord(joined_as="worker", control_plane=False))
     with pytest.raises(CommandError, match="run this on a server"):
-        rotate_authority(tmp_path, ())
+        rotate_ca(tmp_path, ())
     write_record(layout, ClusterRecord())
     with pytest.raises(CommandError, match="start it with `kajitori up`"):
-        rotate_authority(tmp_path, ())
+        rotate_ca(tmp_path, ())
 
 
 def test_a_supervisor_of_an_older_version_is_not_ended_by_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -137,10 +137,10 @@ def test_a_supervisor_of_an_older_version_is_not_ended_by_it(tmp_path: Path, mon
     write_record(Layout(tmp_path), ClusterRecord())
     old = subprocess.Popen(["sleep", "60"])
     try:
-        monkeypatch.setattr("kajitori.app.certificates.ca_rotation.is_running", lambda _: True)
+        monkeypatch.setattr("kajitori.app.certificates.ca_rotation.require_running", lambda _: None)
         monkeypatch.setattr("kajitori.app.certificates.ca_rotation.supervisor_of", lambda _: old.pid)
         with pytest.raises(CommandError, match="kajitori restart"):
-            rotate_authority(tmp_path, ())
+            rotate_ca(tmp_path, ())
         assert old.poll() is None
     finally:
         old.kill()

@@ -133,11 +133,11 @@ def test_a_certificate_that_ends_or_that_nothing_renews_is_a_fault(tmp_path: Pat
         return {each.option or each.file.name: why for each in found if (why := each.fault(NOW_S + days * DAY_S))}
 
     assert faults(300) == {}
-    assert faults(340) == {"--tls-sni-cert-key": "ends soon"}
-    assert faults(364)["apiserver.crt"] == "its renewal fails"
-    assert faults(366)["apiserver.crt"] == faults(366)["--tls-sni-cert-key"] == "ended"
+    assert faults(340) == {"--tls-sni-cert-key": "expires soon"}
+    assert faults(364)["apiserver.crt"] == "renewal is failing"
+    assert faults(366)["apiserver.crt"] == faults(366)["--tls-sni-cert-key"] == "expired"
     assert faults(-2)["ca.crt"] == "not valid yet: check this machine's clock"
-    assert faults(3640)["ca.crt"] == "ends soon"
+    assert faults(3640)["ca.crt"] == "expires soon"
 
 
 def test_a_removed_node_is_left_out(tmp_path: Path) -> None:

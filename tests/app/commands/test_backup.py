@@ -10,11 +10,14 @@ import pytest
 
 from kajitori.app.commands.backup import back_up
 from kajitori.app.commands.restore import restore
+from kajitori.app.etcd.member import remember_members
+from kajitori.app.state.known_servers import write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import lock_data_dir
 from kajitori.app.state.record import ClusterRecord, read_record, write_record
 from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
+from kajitori.storage.etcd_cluster import MemberStatus
 from kajitori.storage.interface import Compacted, Put
 from kajitori.storage.sqlite import SqliteStorage
 
@@ -182,6 +185,27 @@ def test_a_server_keeps_its_nodes_and_its_kind_of_store(layout: Layout, archive:
     restore(layout.root, archive)
     assert read_record(layout) == present
     assert not layout.etcd.root.exists()
+
+
+def test_a_second_restore_also_looks_for_running_servers(
+    layout: Layout, archive: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    running: set[str] = set()
+
+    async def statuses(_layout: Layout, _clock: object, others: tuple[str, ...]) -> dict[str, MemberStatus]:
+        return {address: MemberStatus("", size_bytes=int(address in running)) for address in others}
+
+    monkeypatch.setattr("kajitori.app.etcd.membership._statuses", statuses)
+    server = ClusterRecord(nodes=0, store="etcd")
+    write_record(layout, server)
+    prepare(layout, server, 1_800_000_000.0)
+    write_servers(layout.servers, ("192.0.2.7:6443", "192.0.2.8:6443"))
+    remember_members(layout, ["192.0.2.8:2379"])
+    assert "store rejoin" in restore(layout.root, archive)
+    assert "store rejoin" in restore(layout.root, archive)
+    running.add("192.0.2.8:2379")
+    with pytest.raises(CommandError, match=r"still running \(192.0.2.8:2379\)"):
+        restore(layout.root, archive)
 
 
 def test_a_broken_record_is_restored(layout: Layout, archive: Path) -> None:

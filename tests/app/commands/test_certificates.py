@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 
 from kajitori.app.commands import certificates as report
-from kajitori.app.commands.certificates import show_certificates
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
 from kajitori.app.wiring.prepare import prepare
+from tests.support.command_line import kajitori
 
 NOW_S = 1_800_000_000.0
 DAY_S = 86_400.0
@@ -24,7 +24,7 @@ def shown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Captur
     def show(days: float, output: str = "text", *, running: bool = True) -> tuple[int, str]:
         monkeypatch.setattr(report, "is_running", lambda layout: running)
         monkeypatch.setattr(report.time, "time", lambda: NOW_S + days * DAY_S)
-        return show_certificates(tmp_path, output), capsys.readouterr().out
+        return kajitori("certificates", "--data-dir", tmp_path, "-o", output), capsys.readouterr().out
 
     return show
 
@@ -33,9 +33,9 @@ def test_each_certificate_is_shown_with_what_renews_it(shown) -> None:
     code, text = shown(0)
     rows = {line.split()[0]: line for line in text.splitlines()}
     assert code == 0
-    assert "by you: kajitori certificates rotate-authority" in rows["pki/ca.crt"]
+    assert "manual: kajitori certificates rotate-ca" in rows["pki/ca.crt"]
     assert "system:node:node-1" in rows["pki/kubelets/node-1.crt"]
-    assert "by itself on 2027-" in rows["pki/apiserver.crt"]
+    assert "automatic on 2027-" in rows["pki/apiserver.crt"]
 
 
 def test_json_names_the_fault_of_each_certificate(shown) -> None:
@@ -55,4 +55,4 @@ def test_a_stopped_cluster_renews_its_certificates_when_it_starts(shown) -> None
 def test_an_authority_that_ends_soon_is_a_fault_even_while_stopped(shown) -> None:
     code, text = shown(3640, running=False)
     assert code == 1
-    assert "(ends soon)" in text
+    assert "(expires soon)" in text

@@ -19,6 +19,7 @@ from kajitori.app.state.locks import is_running
 from kajitori.app.state.record import ClusterRecord, write_record
 from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
+from tests.support.command_line import kajitori
 
 ALONE = ClusterRecord(nodes=0)
 
@@ -46,7 +47,7 @@ def test_purge_removes_the_folder(layout: Layout) -> None:
 
 def test_purge_keeps_what_others_put_there(layout: Layout, capsys: pytest.CaptureFixture[str]) -> None:
     (layout.root / "notes.txt").write_text("mine")
-    down(layout.root, purge=True)
+    assert kajitori("down", "--purge", "--data-dir", layout.root) == 0
     assert [path.name for path in layout.root.iterdir()] == ["notes.txt"]
     assert "notes.txt" in capsys.readouterr().err
 

@@ -47,7 +47,7 @@ def test_the_kubeconfig_for_others_names_this_machine(tmp_path: Path) -> None:
 
 def test_a_machine_that_is_no_server_names_none(tmp_path: Path) -> None:
     write_record(Layout(tmp_path), ClusterRecord(joined_as="shop", machine_ip="192.0.2.7", control_plane=False))
-    with pytest.raises(CommandError, match=r"only the node shop.*on a server"):
+    with pytest.raises(CommandError, match=r"the worker shop.*on a server"):
         kubeconfig_text(tmp_path, "")
 
 

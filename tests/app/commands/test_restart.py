@@ -23,5 +23,5 @@ def test_checks_come_before_the_stop(
     monkeypatch.setattr(restart, "stop_supervisor", lambda *_: pytest.fail("the cluster was stopped"))
     held = lock_data_dir(layout)
     with pytest.raises(CommandError, match=why):
-        restart.restart(tmp_path)
+        restart.restart(tmp_path, {})
     os.close(held)

@@ -4,9 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.app.commands.up import record_of
+from kajitori.app.commands.up import record_of, reject_server_options
 from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError, UpOptions
+from kajitori.cli.options.cluster import Scope, in_scope
 
 DATA = Path("/d")
 
@@ -24,10 +25,22 @@ def test_a_cluster_comes_back_as_it_was() -> None:
 
 def test_what_is_given_wins() -> None:
     before = ClusterRecord(port=7443, nodes=3, disable=("dns",))
-    given = UpOptions(data_dir=DATA, nodes=1, port=6443, disable=frozenset())
+    given = UpOptions(data_dir=DATA, given={"nodes": 1, "port": 6443, "disable": ()})
     assert record_of(given, before) == ClusterRecord(nodes=1)
 
 
 def test_an_unknown_store_is_refused() -> None:
     with pytest.raises(CommandError, match="--store files: unknown"):
-        record_of(UpOptions(data_dir=DATA, store="files"), ClusterRecord())
+        record_of(UpOptions(data_dir=DATA, given={"store": "files"}), ClusterRecord())
+
+
+def test_a_worker_rejects_the_options_of_servers_by_name() -> None:
+    worker = ClusterRecord(joined_as="shop", control_plane=False)
+    reject_server_options(UpOptions(data_dir=DATA, given={"http_port": 8080, "log_level": "debug"}), worker)
+    with pytest.raises(CommandError, match="--port, --event-ttl: only servers"):
+        reject_server_options(UpOptions(data_dir=DATA, given={"port": 1, "apiserver": ("--event-ttl=1h",)}), worker)
+
+
+def test_servers_share_only_options_that_released_versions_know() -> None:
+    released = "port node_network disable tls_san scheduler_config apiserver controllers proxy store"
+    assert set(in_scope(Scope.SHARED)) == set(released.split())

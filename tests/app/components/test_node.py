@@ -10,7 +10,7 @@ from kajitori.api.times import timestamp
 from kajitori.app.components.node import _Node, _node_ready
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
-from kajitori.cli.interface import PartOptions
+from kajitori.cli.interface import ComponentOptions
 from kajitori.client.cache import Cache
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.cluster import ControlPlane
@@ -51,7 +51,7 @@ def test_every_part_of_the_network_runs_alone(tmp_path: Path, monkeypatch: pytes
     async def scenario() -> None:
         monkeypatch.setattr("kajitori.app.components.node.client_of", lambda *_: None)
         layout = Layout(tmp_path)
-        options = PartOptions(data_dir=tmp_path, node="node-1")
+        options = ComponentOptions(data_dir=tmp_path, node="node-1")
         node = _Node(options, layout, ClusterRecord(), VirtualClock())
         parts = [*node._network(), *node._ingress()]
         assert {part.cr_code.co_qualname for part in parts} == {"Parts.keep"}

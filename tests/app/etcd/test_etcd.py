@@ -84,9 +84,9 @@ def test_a_start_that_failed_early_is_repeated(tmp_path: Path, monkeypatch: pyte
         raise CommandError("the disk is full")
 
     monkeypatch.setattr("shutil.which", lambda name, **_: f"/usr/bin/{name}")
-    monkeypatch.setattr("kajitori.app.commands.up.refuse_what_cannot_work", lambda *_: None)
+    monkeypatch.setattr("kajitori.app.commands.up.check_start", lambda *_: None)
     monkeypatch.setattr("kajitori.app.commands.up.start", lambda *_, **__: None)
-    options, layout = UpOptions(data_dir=tmp_path, nodes=0, store="etcd"), Layout(tmp_path)
+    options, layout = UpOptions(data_dir=tmp_path, given={"nodes": 0, "store": "etcd"}), Layout(tmp_path)
     with monkeypatch.context() as broken:
         broken.setattr("kajitori.app.commands.up.prepare", full)
         with pytest.raises(CommandError, match="disk is full"):

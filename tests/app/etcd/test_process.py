@@ -8,7 +8,7 @@ import pytest
 from kajitori.app.etcd import process
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
-from kajitori.cli.interface import CommandError, PartOptions
+from kajitori.cli.interface import CommandError, ComponentOptions
 
 WAITS = ("sleep", "60")
 ENDS = ("sh", "-c", """echo '{"level": "fatal", "msg": "no space left"}' >&2; exit 1""")
@@ -41,7 +41,7 @@ def run(
     monkeypatch.setattr(process, "note_trusted", lambda _: starts.append(True))
     monkeypatch.setattr(process, "command", lambda *_: program)
     monkeypatch.setattr(process, "turn_to_restart", turn_to_restart)
-    asyncio.run(process.run_etcd(PartOptions(data_dir=folder), stopping))
+    asyncio.run(process.run_etcd(ComponentOptions(data_dir=folder), stopping))
     return len(starts)
 
 

@@ -1,5 +1,6 @@
 """Missing requirements of a host, and the remedies that are named."""
 
+import json
 from pathlib import Path
 
 import pytest
@@ -8,6 +9,7 @@ from kajitori.app.host import doctor, kernel_checks
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
 from kajitori.network.kernel.dropping_chains import DroppingChain
+from tests.support.command_line import kajitori
 
 
 def _fake_program(folder: Path, name: str, output: str) -> None:
@@ -73,10 +75,13 @@ def test_the_diagnosis_is_a_line_and_a_remedy_for_each(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(doctor.os, "geteuid", lambda: 1000)
-    assert doctor.show_diagnosis(tmp_path) == 1
+    assert kajitori("doctor", "--data-dir", tmp_path) == 1
     output = capsys.readouterr().out
     assert "no   user" in output
     assert "-> run as root" in output
+    assert kajitori("doctor", "--data-dir", tmp_path, "-o", "json") == 1
+    found = json.loads(capsys.readouterr().out)
+    assert (found["healthy"], found["checks"][0]["name"], found["checks"][0]["fatal"]) == (False, "user", True)
 
 
 def test_an_old_kernel_is_told_and_keeps_nothing_from_running() -> None:

@@ -31,7 +31,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     write_record(Layout(tmp_path), ClusterRecord(nodes=2))
     monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
     monkeypatch.setenv("CTR_VERSION", "v2.1.9")
-    monkeypatch.setattr(load, "is_running", lambda layout: True)
+    monkeypatch.setattr(load, "require_running", lambda layout: None)
     monkeypatch.setattr(Layout, "node", lambda self, name: NodeLayout(tmp_path, tmp_path))
     major_version.cache_clear()
     yield

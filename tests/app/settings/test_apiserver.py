@@ -19,10 +19,10 @@ from kajitori.app.host.processes import STOP_LIMIT_S, stop_limit_s
 from kajitori.app.settings.apiserver import read_settings
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, read_record, write_record
-from kajitori.cli.apiserver_options import OPTIONS
 from kajitori.cli.interface import CommandError
 from kajitori.cli.main import run
-from kajitori.cli.option_table import renewed
+from kajitori.cli.options.apiserver import OPTIONS
+from kajitori.cli.options.option import renewed
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
@@ -44,7 +44,8 @@ def typed(monkeypatch: pytest.MonkeyPatch, *arguments: str) -> tuple[str, ...]:
     application = Recorded()
     monkeypatch.setattr(sys, "argv", ["kajitori", *arguments])
     assert run(application) == 0
-    return application.given.apiserver  # type: ignore[no-any-return]
+    options = application.given
+    return options.given.get("apiserver", ()) if arguments[0] == "up" else options.apiserver
 
 
 @pytest.mark.parametrize("command", ["up", "apiserver"])

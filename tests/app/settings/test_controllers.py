@@ -14,9 +14,9 @@ from kajitori.app.settings.controllers import read_settings
 from kajitori.app.settings.controllers_choice import SIGNERS, server_loops
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, read_record, write_record
-from kajitori.cli.controllers_options import CONTROLLERS, CONTROLLERS_OF_CLUSTER
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.cli.main import run
+from kajitori.cli.options.controllers import CONTROLLERS, CONTROLLERS_OF_CLUSTER
 from kajitori.configuration.section import BadConfiguration
 from kajitori.controllers.settings import Settings
 
@@ -32,7 +32,8 @@ def typed(monkeypatch: pytest.MonkeyPatch, *arguments: str) -> tuple[str, ...]:
     application = Recorded()
     monkeypatch.setattr(sys, "argv", ["kajitori", *arguments])
     assert run(application) == 0
-    return application.given.controllers  # type: ignore[no-any-return]
+    options = application.given
+    return options.given.get("controllers", ()) if arguments[0] == "up" else options.controllers
 
 
 VALUES = {"flag": "false", "number": "7", "integer": "-1", "share": "0.5", "file": "f"}
@@ -50,11 +51,11 @@ def test_commands_take_the_options_of_their_tables(
 
 def test_a_cluster_remembers_its_options(tmp_path: Path) -> None:
     layout = Layout(tmp_path)
-    first = record_of(UpOptions(data_dir=tmp_path, controllers=("--node-eviction-rate=1",)), ClusterRecord())
+    first = record_of(UpOptions(data_dir=tmp_path, given={"controllers": ("--node-eviction-rate=1",)}), ClusterRecord())
     write_record(layout, first)
     before = read_record(layout)
     assert before is not None
-    again = record_of(UpOptions(data_dir=tmp_path, controllers=("--controllers=*,-job",)), before)
+    again = record_of(UpOptions(data_dir=tmp_path, given={"controllers": ("--controllers=*,-job",)}), before)
     assert again.controllers == ("--node-eviction-rate=1", "--controllers=*,-job")
 
 

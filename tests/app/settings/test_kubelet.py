@@ -155,9 +155,9 @@ def test_more_than_the_machine_has_cannot_be_reserved(tmp_path: Path) -> None:
 
 
 def test_a_cluster_remembers_the_file() -> None:
-    first = record_of(UpOptions(data_dir=Path("/d"), kubelet_config="/k.yaml"), ClusterRecord())
+    first = record_of(UpOptions(data_dir=Path("/d"), given={"kubelet_config": "/k.yaml"}), ClusterRecord())
     assert record_of(UpOptions(data_dir=Path("/d")), first).kubelet_config == "/k.yaml"
-    assert record_of(UpOptions(data_dir=Path("/d"), kubelet_config=""), first).kubelet_config == ""
+    assert record_of(UpOptions(data_dir=Path("/d"), given={"kubelet_config": ""}), first).kubelet_config == ""
 
 
 UPSTREAM = """

@@ -20,7 +20,7 @@ from kajitori.app.settings.scheduler import (
 )
 from kajitori.app.state.record import ClusterRecord
 from kajitori.app.wiring.access import access_of
-from kajitori.cli.interface import CommandError, PartOptions, UpOptions
+from kajitori.cli.interface import CommandError, ComponentOptions, UpOptions
 from kajitori.cli.main import run
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
 from kajitori.scheduler.scheduler import NAME
@@ -68,14 +68,14 @@ def test_the_lease_is_upstreams_unless_the_file_names_another(tmp_path: Path) ->
     assert read_serving((), elected)[1].name == "mine"
     port, lease = read_serving(("--secure-port=0", "--leader-elect-resource-name=other"), elected)
     assert (port.port, lease.name) == (0, "other")
-    asked = PartOptions(data_dir=tmp_path)
+    asked = ComponentOptions(data_dir=tmp_path)
     assert leading_options(asked, elected).leader_elect is False
     assert leading_options(replace(asked, leader_elect=True), elected).leader_elect is True
 
 
 def test_the_file_says_where_the_server_is_unless_the_command_line_does(tmp_path: Path) -> None:
     file = written(tmp_path, HEAD + "clientConnection: {kubeconfig: /k.conf}")
-    asked = PartOptions(data_dir=tmp_path, scheduler_config=file)
+    asked = ComponentOptions(data_dir=tmp_path, scheduler_config=file)
     assert reaching(asked).kubeconfig == Path("/k.conf")
     assert reaching(replace(asked, kubeconfig=Path("/own.conf"))).kubeconfig == Path("/own.conf")
 
@@ -89,7 +89,7 @@ def test_the_commands_take_the_file(tmp_path: Path, monkeypatch: pytest.MonkeyPa
         def up(self, options: Any) -> None:
             self.options = options
 
-        def run_part(self, part: str, options: Any) -> None:
+        def run_component(self, part: str, options: Any) -> None:
             self.options = options
 
     for command, option in (
@@ -100,7 +100,8 @@ def test_the_commands_take_the_file(tmp_path: Path, monkeypatch: pytest.MonkeyPa
         application = Recorded()
         monkeypatch.setattr(sys, "argv", ["kajitori", command, "--data-dir", str(tmp_path), option, str(path)])
         assert run(application) == 0  # type: ignore[arg-type]
-        assert Path(application.options.scheduler_config) == path
+        found = application.options
+        assert Path(found.given["scheduler_config"] if command == "up" else found.scheduler_config) == path
 
 
 def test_the_process_that_schedules_is_told(tmp_path: Path) -> None:
@@ -113,7 +114,9 @@ def test_a_cluster_remembers_it_until_it_is_told_to_forget() -> None:
     before = ClusterRecord(scheduler_config="/s.yaml")
 
     def after(given: str | None) -> str:
-        return record_of(UpOptions(data_dir=Path("/d"), scheduler_config=given), before).scheduler_config
+        return record_of(
+            UpOptions(data_dir=Path("/d"), given={} if given is None else {"scheduler_config": given}), before
+        ).scheduler_config
 
     assert after(None) == "/s.yaml"
     assert after("/other.yaml") == "/other.yaml"
@@ -155,7 +158,7 @@ profiles:
 
 def test_the_configuration_is_written_as_upstream_writes_it(tmp_path: Path) -> None:
     path, kubeconfig = tmp_path / "written.yaml", Path("/etc/kubernetes/scheduler.conf")
-    options = PartOptions(data_dir=tmp_path, kubeconfig=kubeconfig, scheduler=(f"--write-config-to={path}",))
+    options = ComponentOptions(data_dir=tmp_path, kubeconfig=kubeconfig, scheduler=(f"--write-config-to={path}",))
     assert write_configuration(options)
     assert path.read_text().startswith(UPSTREAMS)
     again = load_document(path)
@@ -172,7 +175,7 @@ profiles:
   pluginConfig:
   - {name: NodeResourcesFit, args: {scoringStrategy: {type: MostAllocated, resources: [{name: cpu}]}}}
 """
-    found = whole_configuration(PartOptions(data_dir=tmp_path), load_document(written(tmp_path, HEAD + text)))
+    found = whole_configuration(ComponentOptions(data_dir=tmp_path), load_document(written(tmp_path, HEAD + text)))
     assert found["leaderElection"]["leaseDuration"] == "1m30s"
     (profile,) = found["profiles"]
     everywhere = profile["plugins"]["multiPoint"]
@@ -190,7 +193,7 @@ profiles:
 
 def test_a_file_that_cannot_be_written_is_named(tmp_path: Path) -> None:
     with pytest.raises(CommandError, match=f"--write-config-to {tmp_path}: Is a directory: name a file"):
-        write_configuration(PartOptions(data_dir=tmp_path, scheduler=(f"--write-config-to={tmp_path}",)))
+        write_configuration(ComponentOptions(data_dir=tmp_path, scheduler=(f"--write-config-to={tmp_path}",)))
 
 
 @pytest.mark.parametrize(
@@ -204,12 +207,12 @@ def test_a_file_that_cannot_be_written_is_named(tmp_path: Path) -> None:
 def test_the_address_of_the_master_overrides_the_kubeconfig(tmp_path: Path, address: str, expected: str) -> None:
     kubeconfig = tmp_path / "config"
     write_kubeconfig(kubeconfig, ClusterAccess(server="https://10.0.0.1:6443", certificate_authority=b"ca", token="t"))
-    found = access_of(PartOptions(data_dir=tmp_path, kubeconfig=kubeconfig, master=address), "scheduler")
+    found = access_of(ComponentOptions(data_dir=tmp_path, kubeconfig=kubeconfig, master=address), "scheduler")
     assert (found.server, found.token) == (expected, "t")
 
 
 def test_a_master_alone_is_asked_without_an_identity(tmp_path: Path) -> None:
-    options = PartOptions(data_dir=tmp_path, master="127.0.0.1:8001")
+    options = ComponentOptions(data_dir=tmp_path, master="127.0.0.1:8001")
     assert access_of(options, "scheduler") == ClusterAccess(server="http://127.0.0.1:8001")
     with pytest.raises(CommandError, match="--master ftp://x: is not the address of an API server"):
         access_of(replace(options, master="ftp://x"), "scheduler")

@@ -30,7 +30,7 @@ def settings(layout: Layout, record: ClusterRecord, *given: str) -> ServerSettin
 
 def again(before: ClusterRecord, *given: str) -> ClusterRecord:
     """The record after another `up` with these options."""
-    return record_of(UpOptions(data_dir=Path("/unused"), apiserver=given), before)
+    return record_of(UpOptions(data_dir=Path("/unused"), given={"apiserver": given}), before)
 
 
 def test_a_new_cluster_keeps_a_log_and_lets_strangers_see_its_health(layout: Layout) -> None:
@@ -52,7 +52,7 @@ def test_pods_of_a_new_cluster_are_confined_unless_its_nodes_have_settings(layou
     assert found.fields == {"seccomp_default": True, "pod_pids_limit": 4096}
     assert str(layout.root) not in record.kubelet_config, "the data directory may move"
     assert secured(layout, ClusterRecord(kubelet_config="/own.yaml")).kubelet_config == "/own.yaml"
-    forgotten = record_of(UpOptions(data_dir=Path("/unused"), kubelet_config=""), record)
+    forgotten = record_of(UpOptions(data_dir=Path("/unused"), given={"kubelet_config": ""}), record)
     assert kubelet_settings_file(layout, forgotten) == ""
 
 

@@ -9,7 +9,7 @@ from kajitori.api.coordination import LEASE
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
 from kajitori.app.wiring.leader_election import has_equals, keep_leading, lead, scheduler_lease
-from kajitori.cli.interface import CommandError, PartOptions
+from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.kit.exposition import Figures
 from kajitori.testing.cluster import ControlPlane
 
@@ -21,12 +21,12 @@ LEASE_OF_SCHEDULER = scheduler_lease("default-scheduler")
 )
 def test_a_store_that_others_share_has_equals(tmp_path: Path, store: str, expected: bool) -> None:
     write_record(Layout(tmp_path), ClusterRecord(store=store))
-    assert has_equals(PartOptions(data_dir=tmp_path)) is expected
-    assert has_equals(PartOptions(data_dir=tmp_path, leader_elect=not expected)) is not expected
+    assert has_equals(ComponentOptions(data_dir=tmp_path)) is expected
+    assert has_equals(ComponentOptions(data_dir=tmp_path, leader_elect=not expected)) is not expected
 
 
 def test_under_a_kubeconfig_there_may_be_equals(tmp_path: Path) -> None:
-    assert has_equals(PartOptions(data_dir=tmp_path, kubeconfig=tmp_path / "config"))
+    assert has_equals(ComponentOptions(data_dir=tmp_path, kubeconfig=tmp_path / "config"))
 
 
 def test_schedulers_of_other_names_do_not_wait_for_the_default_one() -> None:
@@ -35,7 +35,7 @@ def test_schedulers_of_other_names_do_not_wait_for_the_default_one() -> None:
 
 
 def test_one_of_two_acts_and_the_other_follows(tmp_path: Path) -> None:
-    options = PartOptions(data_dir=tmp_path, leader_elect=True)
+    options = ComponentOptions(data_dir=tmp_path, leader_elect=True)
     acting: list[str] = []
 
     async def scenario() -> None:
@@ -66,7 +66,7 @@ def test_one_of_two_acts_and_the_other_follows(tmp_path: Path) -> None:
 def test_a_lost_lease_ends_the_process_with_a_reason(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with ControlPlane() as plane:
-            options = PartOptions(data_dir=tmp_path, leader_elect=True)
+            options = ComponentOptions(data_dir=tmp_path, leader_elect=True)
             leading = asyncio.create_task(
                 lead(
                     options,
@@ -101,7 +101,7 @@ def test_a_part_of_several_stands_by_when_its_lease_is_lost(tmp_path: Path) -> N
 
     async def scenario() -> None:
         async with ControlPlane() as plane:
-            options = PartOptions(data_dir=tmp_path, leader_elect=True)
+            options = ComponentOptions(data_dir=tmp_path, leader_elect=True)
             leading = asyncio.create_task(
                 keep_leading(options, plane.client, plane.clock, LEASE_OF_SCHEDULER, act, Figures())
             )
@@ -126,7 +126,7 @@ def test_alone_nothing_is_written(tmp_path: Path) -> None:
             async def act() -> None:
                 acted.set()
 
-            options = PartOptions(data_dir=tmp_path, leader_elect=False)
+            options = ComponentOptions(data_dir=tmp_path, leader_elect=False)
             await lead(options, plane.client, plane.clock, scheduler_lease("any"), act, Figures())
             assert acted.is_set()
             assert not (await plane.client.list(LEASE)).items

@@ -28,7 +28,7 @@ from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import SWITCH_PORT, require_record
 from kajitori.app.wiring.access import access_of
 from kajitori.app.wiring.services import run_until
-from kajitori.cli.interface import CommandError, PartOptions
+from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.client.interface import Disconnected
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock, SystemClock, within
@@ -234,12 +234,12 @@ class ServerSwitch:
             await self._clock.sleep(LEARN_S * (0.5 + self._rng.random()))
 
 
-async def run_switch(options: PartOptions, stopping: asyncio.Event) -> None:
+async def run_switch(options: ComponentOptions, stopping: asyncio.Event) -> None:
     """Serve until `stopping` is set. Raises CommandError."""
     layout = Layout(options.data_dir)
     record = require_record(layout)
     clock = SystemClock()
-    own = f"{HOST}:{record.port}" if record.control_plane else ""
+    own = f"{HOST}:{record.port}" if record.role.is_server else ""
     outside = with_port(record.machine_ip, record.port) if own else ""
     known = read_servers(layout.servers)
     if not known and not own:
@@ -256,7 +256,7 @@ async def run_switch(options: PartOptions, stopping: asyncio.Event) -> None:
     relay = Relay(switch.choose, switch.lost, clock, node_ranges=[each.nodes for each in record.ranges])
     try:
         # The first machine's further nodes have a loopback of their own, and reach the machine by its address.
-        await relay.listen((HOST,) if record.joined_as else (HOST, record.api_address), PORT)
+        await relay.listen((HOST,) if record.role.has_joined else (HOST, record.api_address), PORT)
     except OSError as error:
         raise CommandError(f"port {PORT} cannot be listened on ({error.strerror}): end what uses it") from error
 

@@ -1,4 +1,4 @@
-"""`kajitori certificates rotate-authority` replaces the cluster's authorities and the key of service account tokens.
+"""`kajitori certificates rotate-ca` replaces the cluster's authorities and the key of service account tokens.
 
 Each step (`apiserver/authn/rotation.py`) changes files of this machine, which its parts take up. All other machines
 follow (`ca_followers.py`), and the next step waits for them. After an interruption the command goes on where it
@@ -13,8 +13,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-import click
-
 from kajitori.api.errors import StatusError
 from kajitori.apiserver.authn.rotation import Step, rotations
 from kajitori.apiserver.authn.token_keys import TokenKeys
@@ -25,9 +23,10 @@ from kajitori.app.etcd.cluster import member_names
 from kajitori.app.etcd.trust import until_trusted
 from kajitori.app.host.processes import RENEW_NOW, handles
 from kajitori.app.state.layout import Layout
-from kajitori.app.state.locks import is_running, supervisor_of
-from kajitori.app.state.record import ETCD, ClusterRecord, require_record
+from kajitori.app.state.locks import require_running, supervisor_of
+from kajitori.app.state.record import ETCD, ClusterRecord, require_server
 from kajitori.app.wiring.prepare import CONTROL_PLANE
+from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
@@ -82,15 +81,12 @@ class AuthorityRotation:
                 rotation.finish()
 
 
-def rotate_authority(data_dir: Path, without: Sequence[str]) -> None:
+def rotate_ca(data_dir: Path, without: Sequence[str]) -> None:
     """Replace the authorities, and wait for the nodes of other machines, except those in `without`. Raises
     CommandError."""
     layout = Layout(data_dir)
-    record = require_record(layout)
-    if not record.control_plane:
-        raise CommandError("this machine has no authority: run this on a server of the cluster")
-    if not is_running(layout):
-        raise CommandError(f"the cluster in {data_dir} does not run: start it with `kajitori up`, then run this again")
+    record = require_server(layout)
+    require_running(layout)
     if not handles(supervisor_of(layout), RENEW_NOW):
         raise CommandError("this cluster was started by an older version: run `kajitori restart`, then this again")
     asyncio.run(_rotate(layout, record, without, SystemClock()))
@@ -102,20 +98,19 @@ async def _rotate(layout: Layout, record: ClusterRecord, without: Sequence[str],
         client = HttpClient(read_kubeconfig(layout.kubeconfig), clock)
     except KubeconfigError as error:
         raise CommandError(str(error)) from error
-    followers = Followers(client, clock, (*own, *without), lambda text: click.echo(f"   {text}", err=True))
+    followers = Followers(client, clock, (*own, *without), lambda text: progress(f"   {text}"))
     server = own[0] if own else socket.gethostname()
     try:
         await alone(client, clock, server, lambda: _in_stages(client, layout, record, followers, clock))
     finally:
         await client.close()
-    click.echo("done; print a new kubeconfig for each copy elsewhere: kajitori kubeconfig", err=True)
 
 
 async def _in_stages(client: Client, layout: Layout, record: ClusterRecord, followers: Followers, clock: Clock) -> None:
     stages = AuthorityRotation(layout.pki, clock).stages()
     await _patiently(lambda: lead(client, record.node_names), clock)
     for left, stage in zip(range(len(stages), 0, -1), stages, strict=True):
-        click.echo(f"{4 - left}/3 {stage.title}", err=True)
+        progress(f"{4 - left}/3 {stage.title}")
         stage.act()
         await _own_parts(layout, clock)
         if record.store == ETCD:
@@ -135,7 +130,7 @@ async def _patiently(ask: Callable[[], Awaitable[None]], clock: Clock) -> None:
             return await ask()
         except (StatusError, Disconnected) as error:
             if not told:
-                click.echo(f"   waiting for the API server ({error})", err=True)
+                progress(f"   waiting for the API server ({error})")
                 told = True
         await clock.sleep(_POLL_S)
 

@@ -53,11 +53,11 @@ class Certificate:
         if now_s < self.begins_s:
             return "not valid yet: check this machine's clock"
         if now_s >= self.ends_s:
-            return "ended"
+            return "expired"
         if self.renewal_s is None:
-            return "ends soon" if self.ends_s - now_s < SOON_S else ""
+            return "expires soon" if self.ends_s - now_s < SOON_S else ""
         overdue_s = self.begins_s + (self.ends_s - self.begins_s) * OVERDUE
-        return "its renewal fails" if now_s >= overdue_s else ""
+        return "renewal is failing" if now_s >= overdue_s else ""
 
 
 def certificates_of(layout: Layout, record: ClusterRecord) -> list[Certificate]:
@@ -98,19 +98,19 @@ def _signs(found: x509.Certificate) -> bool:
         return False
 
 
-ROTATION = "kajitori certificates rotate-authority"
+ROTATION = "kajitori certificates rotate-ca"
 
 
 def _described(
     path: Path, found: x509.Certificate, issuers: list[x509.Certificate], record: ClusterRecord
 ) -> Certificate:
-    if not record.control_plane:
+    if not record.role.is_server:
         return _certificate(path, found, None if _signs(found) else node_renewal_s(found), f"on a server: {ROTATION}")
     issuer = next((issuer for issuer in issuers if is_from(found, issuer)), None)
     renewal_s = None
     if issuer is not None and not _signs(found):
         renewal_s = renewal_time_s(found, issuer)
-    return _certificate(path, found, renewal_s, f"by you: {ROTATION}")
+    return _certificate(path, found, renewal_s, f"manual: {ROTATION}")
 
 
 def is_from(found: x509.Certificate, issuer: x509.Certificate) -> bool:
@@ -128,7 +128,7 @@ def _certificate(
     return Certificate(
         file=path,
         owner=_name(found.subject),
-        signer=_name(found.issuer) if found.issuer != found.subject else "itself",
+        signer=_name(found.issuer) if found.issuer != found.subject else "self-signed",
         begins_s=found.not_valid_before_utc.timestamp(),
         ends_s=found.not_valid_after_utc.timestamp(),
         is_authority=_signs(found),
@@ -150,4 +150,4 @@ def _given(options: tuple[str, ...]) -> Iterator[Certificate]:
         for path in (Path(part) for part in re.split("[,:]", value) if part.startswith("/")):
             if path.is_file() and path.stat().st_size <= _FILE_BYTES_MAX:
                 for found in _read(path):
-                    yield _certificate(path, found, None, "by you: replace the file", option=name)
+                    yield _certificate(path, found, None, "manual: replace the file", option=name)

@@ -34,7 +34,7 @@ def at_present_address(layout: Layout, record: ClusterRecord) -> ClusterRecord:
     present = outside_addresses()
     if present and record.second_machine_ip not in present:
         record = replace(record, second_machine_ip=second_address(record))
-    if record.control_plane and record.machine_ip in present:
+    if record.role.is_server and record.machine_ip in present:
         return record
     if not (servers := read_servers(layout.servers)):
         return record  # It has not finished joining, which `prepare` reports.

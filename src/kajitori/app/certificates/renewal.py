@@ -64,7 +64,7 @@ def renew(layout: Layout, record: ClusterRecord, now_s: float) -> Renewal:
 
 def _renew_files(layout: Layout, record: ClusterRecord, now_s: float) -> bool:
     """Returns whether that is all, or other servers could not be asked. Raises CommandError."""
-    if not record.control_plane:
+    if not record.role.is_server:
         from kajitori.app.certificates.node_renewal import renew_node
 
         asyncio.run(renew_node(layout, record, SystemClock()))
@@ -80,7 +80,7 @@ def _renew_files(layout: Layout, record: ClusterRecord, now_s: float) -> bool:
 def _at_present_address(layout: Layout, record: ClusterRecord) -> ClusterRecord:
     """The record of a joined machine, whose address may have changed while it runs. Without a way to any server it
     keeps the one it had."""
-    if not record.joined_as:
+    if not record.role.has_joined:
         return record
     from kajitori.app.certificates.machine_identity import at_present_address
 

@@ -13,11 +13,11 @@ from contextlib import contextmanager
 from pathlib import Path, PurePosixPath
 
 import apsw
-import click
 
 from kajitori.app.state.failure import about_file
 from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ETCD, ClusterRecord, require_record
+from kajitori.app.state.record import ETCD, ClusterRecord, require_server
+from kajitori.cli.console import warn
 from kajitori.cli.interface import CommandError
 from kajitori.storage.interface import StorageError
 from kajitori.storage.sqlite_file import open_reader, unavailable
@@ -26,17 +26,15 @@ _COMPRESSION = 1
 """The level of gzip: objects are JSON, which even the lowest level reduces to a tenth."""
 
 
-def back_up(root: Path, archive: Path) -> None:
-    """Save a cluster, running or not; its clients notice nothing. Raises CommandError."""
+def back_up(root: Path, archive: Path) -> int:
+    """Save a running or stopped cluster without downtime. Returns the archive's size in bytes. Raises CommandError."""
     layout = Layout(root)
-    record = require_record(layout)
-    if not record.control_plane:
-        raise CommandError(f"this machine is only the node {record.joined_as} of its cluster: run this on a server")
+    record = require_server(layout)
     if record.store == "memory":
         raise CommandError(f"the cluster in {root} keeps its objects in memory, which cannot be backed up")
     if archive.exists():
         raise CommandError(f"{archive} already exists: choose another name, or remove it")
-    with as_command_error(archive), _draft(archive) as draft:
+    with as_command_error(archive), draft_of(archive) as draft:
         with tarfile.open(draft, "w:gz", compresslevel=_COMPRESSION) as file:
             for path in (layout.pki, layout.settings):
                 if path.exists():
@@ -48,8 +46,8 @@ def back_up(root: Path, archive: Path) -> None:
             file.add(layout.record, layout.record.name)
         draft.replace(archive)
     if record.store not in ("sqlite", ETCD):
-        click.echo(f"its objects are in {record.store} and not in this backup: `etcdctl snapshot save`", err=True)
-    click.echo(f"saved {root} in {archive} ({archive.stat().st_size / (1 << 20):.1f} MiB)", err=True)
+        warn(f"the objects are in {record.store}, not in this backup: save them with `etcdctl snapshot save`")
+    return archive.stat().st_size
 
 
 def unpack(layout: Layout, archive: Path) -> None:
@@ -103,7 +101,8 @@ def _copy_file(store: Path, copy: Path) -> None:
 
 
 @contextmanager
-def _draft(archive: Path) -> Iterator[Path]:
+def draft_of(archive: Path) -> Iterator[Path]:
+    """A private temporary file beside the archive, which is deleted unless it has been renamed."""
     descriptor, name = tempfile.mkstemp(prefix=f".{archive.name}.", dir=archive.parent)
     os.close(descriptor)
     try:

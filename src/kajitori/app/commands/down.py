@@ -9,21 +9,20 @@ import time
 from collections.abc import Awaitable
 from pathlib import Path
 
-import click
-
 from kajitori.api.machines import OF_FIRST_MACHINE
-from kajitori.app.commands.confirmation import confirm
 from kajitori.app.host.processes import STOP_LIMIT_S, end_orphans, end_process, stop_limit_s
 from kajitori.app.host.service_unit import Service
 from kajitori.app.state import data_dir
 from kajitori.app.state.failure import one_line
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import host_is_free, is_running, lock_data_dir, remove_host_lock, supervisor_of
-from kajitori.app.state.record import ETCD, BrokenRecord, ClusterRecord, read_record
+from kajitori.app.state.record import BrokenRecord, ClusterRecord, read_record
+from kajitori.cli.console import confirm, progress
 from kajitori.cli.interface import CommandError
+from kajitori.cli.reports import Stopped
 
 
-def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, keep_volumes: bool = False) -> None:
+def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, keep_volumes: bool = False) -> Stopped:
     layout = Layout(root)
     began = time.monotonic()
     if not data_dir.entries(layout) or not data_dir.is_ours(layout):
@@ -34,11 +33,11 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
         raise CommandError(f"the nodes of {root} can be stopped by root only: sudo kajitori down --data-dir {root}")
     if purge and not keep_volumes:
         _confirm_loss_of_volumes(layout, yes=yes)
-    if purge and record.store == ETCD and record.control_plane:
+    if purge and record.runs_etcd:
         from kajitori.app.etcd.member_removal import leave
 
         leave(layout, record, force=force)
-    leaves = purge and bool(record.joined_as)
+    leaves = purge and record.role.has_joined
     if leaves and is_running(layout):
         from kajitori.app.nodes.self_removal import drain_itself
 
@@ -55,6 +54,10 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
             from kajitori.app.nodes.self_removal import delete_itself
 
             delete_itself(layout, record)
+        if purge and layout.merged_kubeconfigs.exists():
+            from kajitori.app.commands.kubeconfig_merge import remove_merged_contexts
+
+            remove_merged_contexts(layout)
         left = data_dir.remove(layout, keep_record=bool(failure), keep_volumes=keep_volumes) if purge else []
         if purge and nodes:
             remove_host_lock()
@@ -62,11 +65,7 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
         os.close(held)
     if failure:
         raise CommandError(f"not everything of {root} could be stopped: {failure}; run this again")
-    click.echo(f"{'removed' if purge else 'stopped'} {root} in {time.monotonic() - began:.1f} s", err=True)
-    if purge and layout.volumes.exists():
-        click.echo(f"kept the data of PersistentVolumes in {layout.volumes}", err=True)
-    if left:
-        click.echo(f"kept in {root}, because it is not Kajitori's: {', '.join(left)}", err=True)
+    return Stopped(time.monotonic() - began, layout.volumes if purge and layout.volumes.exists() else None, left)
 
 
 def _confirm_loss_of_volumes(layout: Layout, *, yes: bool) -> None:
@@ -84,7 +83,7 @@ def _record(layout: Layout) -> ClusterRecord:
     try:
         return read_record(layout) or _record_of_folders(layout)
     except BrokenRecord as error:
-        click.echo(f"{error}; using the folders instead", err=True)
+        progress(f"{error}; using the folders instead")
         return _record_of_folders(layout)
 
 

@@ -3,6 +3,7 @@ Secrets."""
 
 import difflib
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -11,10 +12,11 @@ from kajitori.api.yaml_documents import dump_yaml
 from kajitori.app.commands.redaction import redacted
 from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
+from kajitori.cli.reports import ObjectChange
 from kajitori.client.blocking import ApiFailure, BlockingClient, Kind
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 
-_RESTLESS = frozenset({"leases", "events", "componentstatuses"})
+_NOISY = frozenset({"leases", "events", "componentstatuses"})
 """Kinds that are left out unless they are named: they change without anybody's doing, or tell of other changes."""
 _GONE = 410
 
@@ -76,7 +78,7 @@ def _chosen(client: BlockingClient, names: tuple[str, ...]) -> list[Kind]:
         return [client.kind(name) for name in names]
     stored: dict[str, Kind] = {}
     for kind in client.kinds():
-        if {"list", "watch"} <= kind.verbs and kind.plural not in _RESTLESS:
+        if {"list", "watch"} <= kind.verbs and kind.plural not in _NOISY:
             stored.setdefault(f"{kind.plural}.{kind.api_version.rpartition('/')[0]}", kind)
     return list(stored.values())
 
@@ -95,14 +97,26 @@ def _lines(obj: Mapping[str, Any] | None) -> list[str]:
     return [] if obj is None else dump_yaml(obj).decode().splitlines(keepends=True)
 
 
-def history(data_dir: Path, kubeconfig: Path | None, since: str, until: str, kinds: Iterable[str]) -> Iterator[str]:
-    """What `kajitori history` prints. Without `since`, the newest revision, from which a later call can start."""
+def current_revision(data_dir: Path, kubeconfig: Path | None) -> str:
+    """Raises CommandError."""
+    with _client(data_dir, kubeconfig, "") as client:
+        return str(client.request("GET", "/api/v1/namespaces?limit=1")["metadata"]["resourceVersion"])
+
+
+def history(
+    data_dir: Path, kubeconfig: Path | None, since: str, until: str, kinds: Iterable[str]
+) -> Iterator[ObjectChange]:
+    """Raises CommandError."""
+    with _client(data_dir, kubeconfig, since) as client:
+        for change in object_changes(client, since, until, kinds):
+            verb = "created" if change.old is None else "deleted" if change.new is None else "changed"
+            yield ObjectChange(change.kind.kind, change.name, verb, change.diff())
+
+
+@contextmanager
+def _client(data_dir: Path, kubeconfig: Path | None, since: str) -> Iterator[BlockingClient]:
     try:
-        client = BlockingClient(read_kubeconfig(kubeconfig or Layout(data_dir).kubeconfig))
-        if not since:
-            yield client.request("GET", "/api/v1/namespaces?limit=1")["metadata"]["resourceVersion"] + "\n"
-            return
-        yield from map(Change.diff, object_changes(client, since, until, kinds))
+        yield BlockingClient(read_kubeconfig(kubeconfig or Layout(data_dir).kubeconfig))
     except KubeconfigError as error:
         raise CommandError(str(error)) from error
     except LookupError as error:

@@ -8,7 +8,7 @@ import yaml
 from kajitori.app.state.addresses import reached_at
 from kajitori.app.state.known_servers import read_servers
 from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import require_record
+from kajitori.app.state.record import require_server
 from kajitori.app.wiring.prepare import alternative_names
 from kajitori.cli.interface import CommandError
 
@@ -19,12 +19,7 @@ def kubeconfig_text(data_dir: Path, server: str) -> str:
     A kubeconfig's context has one server, so every further server gets a context of its own.
     """
     layout = Layout(data_dir)
-    record = require_record(layout)
-    if not record.control_plane:
-        raise CommandError(
-            f"this machine is only the node {record.joined_as} of its cluster, and has no administrator's kubeconfig: "
-            "run this on a server"
-        )
+    record = require_server(layout)
     url = server or f"https://{reached_at(record)}"
     host = urlsplit(url).hostname
     if not url.startswith("https://") or not host:

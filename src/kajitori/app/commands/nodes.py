@@ -9,8 +9,6 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
-import click
-
 from kajitori.api.core import NODE
 from kajitori.api.errors import NotFound
 from kajitori.api.machines import MACHINE_IP
@@ -27,9 +25,10 @@ from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.failure import last_words, one_line
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running, supervisor_of
-from kajitori.app.state.record import ClusterRecord, require_record, write_record
+from kajitori.app.state.record import ClusterRecord, require_record, require_server, write_record
 from kajitori.app.wiring.administrator import ask
 from kajitori.app.wiring.prepare import prepare
+from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
@@ -75,7 +74,7 @@ def change_nodes(layout: Layout, before: ClusterRecord, after: ClusterRecord, *,
 def _refuse_what_cannot_change(layout: Layout, before: ClusterRecord, after: ClusterRecord) -> None:
     if not is_running(layout):
         raise CommandError(f"the cluster in {layout.root} is not running: start it with `kajitori up --nodes N`")
-    if before.joined_as:
+    if before.role.has_joined:
         raise CommandError(
             f"this machine is the node {before.joined_as} and no other: add machines with `kajitori token`"
         )
@@ -126,7 +125,7 @@ def _give(layout: Layout, record: ClusterRecord, names: list[str]) -> None:
     while waiting:
         _, nodes = asyncio.run(ask_api(layout))
         for name in sorted(name for name in waiting if nodes.get(name) == "Ready"):
-            click.echo(f"{name} ready after {time.monotonic() - began_s:.1f} s", err=True)
+            progress(f"{name} ready after {time.monotonic() - began_s:.1f} s")
             waiting.remove(name)
         if waiting and time.monotonic() - began_s > READY_LIMIT_S:
             raise _not_ready(layout, min(waiting))
@@ -159,7 +158,7 @@ def _take(layout: Layout, record: ClusterRecord, name: str, *, force: bool) -> N
             f"{name} has left the cluster, but not all of it could be removed: {one_line(errors)}; "
             "`kajitori down --purge` will try again"
         ) from errors
-    click.echo(f"{name} removed", err=True)
+    progress(f"{name} removed")
 
 
 async def _end(layout: Layout, record: ClusterRecord, name: str, pid: int | None) -> None:
@@ -177,8 +176,7 @@ async def _end(layout: Layout, record: ClusterRecord, name: str, pid: int | None
 
 def _remove_remote(layout: Layout, record: ClusterRecord, name: str, *, force: bool) -> None:
     """Remove a node that is not of this machine. Raises CommandError."""
-    if not record.control_plane:
-        raise CommandError("this machine is no server of its cluster: run this on one that is")
+    require_server(layout)
     if name.startswith(NAME_PREFIX):
         raise CommandError(f"{name} is simulated: change the number of such nodes with `kajitori up --simulated-nodes`")
     try:
@@ -194,16 +192,15 @@ def _remove_remote(layout: Layout, record: ClusterRecord, name: str, *, force: b
     was_server = forget(layout, record, name, force=force)
     leaves = is_alive and MACHINE_IP in annotations_of(node)
     if leaves:
-        click.echo(f"asking the machine of {name} to stop (up to {RESPONSE_LIMIT_S:.0f} s)", err=True)
+        progress(f"asking the machine of {name} to stop (up to {RESPONSE_LIMIT_S:.0f} s)")
     agreed = leaves and ask(layout, lambda client: request_removal(client, name, SystemClock()))
     ask(layout, lambda client: let_go(client, name))
     if not agreed and (was_server or not is_alive):
         ask(layout, lambda client: forget_server(client, node))
-    click.echo(f"{name} removed", err=True)
+    progress(f"{name} removed")
     if MACHINE_IP not in annotations_of(node):
-        click.echo("its agent is another kubelet: end that on its machine, or it is a node again", err=True)
+        progress("its agent is another kubelet: end that on its machine, or it is a node again")
     elif not agreed:
-        click.echo(
-            "its machine did not answer: should it come back, run `kajitori down --purge` there, or it is a node again",
-            err=True,
+        progress(
+            "its machine did not answer: should it come back, run `kajitori down --purge` there, or it is a node again"
         )

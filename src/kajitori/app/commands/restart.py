@@ -3,21 +3,23 @@
 Containers, Services and the Ingress go on meanwhile. This is how a machine takes up a new version.
 """
 
+from collections.abc import Mapping
 from pathlib import Path
-
-import click
+from typing import Any
 
 from kajitori import __version__
 from kajitori.app.commands.down import stop_supervisor
-from kajitori.app.commands.up import refuse_bad_settings, refuse_unfit_host, up
+from kajitori.app.commands.preflight import check_host, check_settings
+from kajitori.app.commands.up import up
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running, supervisor_of
 from kajitori.app.state.record import require_record
 from kajitori.app.wiring.version_skew import refuse_skew
+from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError, UpOptions
 
 
-def restart(data_dir: Path) -> None:
+def restart(data_dir: Path, given: Mapping[str, Any]) -> None:
     """Returns when all parts are ready. Raises CommandError."""
     layout = Layout(data_dir)
     record = require_record(layout)
@@ -29,12 +31,12 @@ def restart(data_dir: Path) -> None:
             "restart it there"
         )
     # A check that fails after the stop would leave the machine down.
-    refuse_bad_settings(layout, record)
-    refuse_unfit_host(layout, record)
+    check_settings(layout, record)
+    check_host(layout, record)
     refuse_skew(layout, record)
     stop_supervisor(layout, record)
-    click.echo(f"starting again with Kajitori {__version__}", err=True)
-    up(UpOptions(data_dir=data_dir, detach=True, wait=True))
+    progress(f"starting again with Kajitori {__version__}")
+    up(UpOptions(data_dir=data_dir, given=given, detach=True, wait=True))
 
 
 def _is_in_foreground(supervisor: int | None) -> bool:

@@ -11,29 +11,26 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-import click
-
 from kajitori.app.commands.backup import as_command_error, unpack
-from kajitori.app.commands.confirmation import confirm
 from kajitori.app.etcd.member import known_members, member_address
 from kajitori.app.etcd.membership import running_members
 from kajitori.app.etcd.move import RESTORED_SKIP
 from kajitori.app.host.processes import end_orphans
 from kajitori.app.state import data_dir
 from kajitori.app.state.addresses import outside_addresses
+from kajitori.app.state.known_servers import read_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running, lock_data_dir
 from kajitori.app.state.record import ETCD, BrokenRecord, ClusterRecord, read_record, write_record
+from kajitori.cli.console import confirm, progress
 from kajitori.cli.interface import CommandError
+from kajitori.cli.options.cluster import Scope, in_scope
 from kajitori.kit.clock import SystemClock
 from kajitori.storage.copying import skip_revisions
 
 REVISIONS_PER_S = 10_000
 """Revisions continue at this multiple of the time, so that each restore is ahead of all earlier ones."""
-_OF_THE_MACHINE = (
-    *("joined_as", "machine_ip", "second_machine_ip", "nodes", "vacant", "kubelet_config"),
-    *("port", "http_port", "https_port", "tls_san", "tunnel"),
-)
+_OF_THE_MACHINE = ("joined_as", "machine_ip", "second_machine_ip", "vacant", *in_scope(Scope.MACHINE))
 """Fields of the record that a restore in place keeps. The backup may be another server's, and volumes belong to the
 names of this machine's nodes."""
 _OWN_STORES = frozenset({"sqlite", ETCD})
@@ -43,8 +40,9 @@ _ONLY_KEYS = (
 )
 
 
-def restore(root: Path, archive: Path, *, force: bool = False, yes: bool = False) -> None:
-    """Prepare the data directory so that `kajitori up` starts the saved cluster. Raises CommandError."""
+def restore(root: Path, archive: Path, *, force: bool = False, yes: bool = False) -> str:
+    """Prepare the data directory so that `kajitori up` starts the saved cluster. Returns the steps to take on the other
+    servers, if there are any. Raises CommandError."""
     layout = Layout(root)
     data_dir.refuse_foreign(layout)
     in_place, existed = data_dir.is_ours(layout), root.exists()
@@ -57,7 +55,7 @@ def restore(root: Path, archive: Path, *, force: bool = False, yes: bool = False
             record = _merged(_checked(saved, archive), present)
             keeps_keys = _has_same_ca(layout, saved)
             if record.store not in _OWN_STORES:
-                click.echo(_ONLY_KEYS, err=True)
+                progress(_ONLY_KEYS)
             if in_place:
                 _confirm(layout, archive, record, other_ca=not keeps_keys, force=force, yes=yes)
             others = _advice_for_others(layout, saved, keeps_keys=keeps_keys)
@@ -69,7 +67,7 @@ def restore(root: Path, archive: Path, *, force: bool = False, yes: bool = False
             os.close(held)
             if not existed and not data_dir.entries(layout):
                 root.rmdir()
-    click.echo(f"restored {archive} in {root}: start it with `kajitori up`{others}", err=True)
+    return others
 
 
 def _stopped_server(layout: Layout) -> ClusterRecord | None:
@@ -82,7 +80,7 @@ def _stopped_server(layout: Layout) -> ClusterRecord | None:
     record = None
     with suppress(BrokenRecord):
         record = read_record(layout)
-    if record is not None and not record.control_plane:
+    if record is not None and not record.role.is_server:
         raise CommandError(f"this machine is the worker {record.joined_as}: restore the backup on a server")
     if running := asyncio.run(running_members(layout, SystemClock())):
         raise CommandError(
@@ -140,14 +138,14 @@ def _confirm(layout: Layout, archive: Path, record: ClusterRecord, *, other_ca: 
 
 
 def _advice_for_others(layout: Layout, saved: Layout, *, keeps_keys: bool) -> str:
-    if len(known_members(layout)) == 1:
+    if len(known_members(layout)) == 1 and len(read_servers(layout.servers)) < 2:
         return ""
-    then, join = "\nthen, on each other server:", "the join command that `kajitori token --control-plane` prints here"
+    join = "the join command that `kajitori token --control-plane` prints here"
     if not keeps_keys:
-        return f"{then} `kajitori down --purge --force --keep-volumes`, and {join}"
+        return f"`kajitori down --purge --force --keep-volumes`, and {join}"
     if any(_content(path) != _content(layout.settings / path.name) for path in saved.settings.glob("*")):
-        return f"{then} {join}, because the backup has other files in {layout.settings}"
-    return f"{then} `kajitori store rejoin` and `kajitori up`"
+        return f"{join}, because the backup has other files in {layout.settings}"
+    return "`kajitori store rejoin` and `kajitori up`"
 
 
 def _install(layout: Layout, saved: Layout, record: ClusterRecord, *, in_place: bool, keeps_keys: bool) -> None:
@@ -164,7 +162,7 @@ def _install(layout: Layout, saved: Layout, record: ClusterRecord, *, in_place: 
         replaced = (*layout.root.glob(f"{layout.store.name}*"), layout.etcd.root, *keys)
         for path in filter(Path.exists, replaced):
             shutil.move(path, aside.root / path.name)
-        click.echo(f"the replaced state is in {aside.root}; delete it when you no longer need it", err=True)
+        progress(f"the replaced state is in {aside.root}; delete it when you no longer need it")
     if saved.store.exists():
         saved.store.replace(layout.store)
     if saved.pki.exists():

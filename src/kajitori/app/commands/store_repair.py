@@ -8,8 +8,6 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
-import click
-
 from kajitori.app.api_balancer.choice import remembered
 from kajitori.app.etcd.member import CLIENT_PORT, member_address
 from kajitori.app.etcd.membership import begin_anew, go_on_alone
@@ -17,15 +15,13 @@ from kajitori.app.state.addresses import outside_addresses, own_address
 from kajitori.app.state.known_servers import read_servers, write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import lock_data_dir
-from kajitori.app.state.record import ETCD, ClusterRecord, require_record, write_record
+from kajitori.app.state.record import ClusterRecord, require_record, write_record
 from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
 from kajitori.client.servers import host_and_port, is_address
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import SystemClock
 from kajitori.network.family import family_of
-
-_START = "start it with `kajitori up --detach --wait`"
 
 
 def rejoin(data_dir: Path, address: str = "") -> None:
@@ -39,18 +35,17 @@ def rejoin(data_dir: Path, address: str = "") -> None:
             layout.store.replace(layout.moved_store)
         if host:
             write_servers(layout.servers, remembered((with_port(host, record.port),), read_servers(layout.servers)))
-    click.echo(f"this server takes the data from the others: {_START}", err=True)
 
 
 def _is_ipv6(address: str) -> bool:
     return address.count(":") > 1 and not address.startswith("[")
 
 
-def alone(data_dir: Path) -> None:
+def force_new_cluster(data_dir: Path) -> int:
+    """Make this server the only member. Returns the revision from which the cluster continues."""
     layout = Layout(data_dir)
     with _stopped_server(layout) as record:
-        revision = asyncio.run(go_on_alone(layout, record, SystemClock()))
-    click.echo(f"this server goes on alone from revision {revision}: {_START}", err=True)
+        return asyncio.run(go_on_alone(layout, record, SystemClock()))
 
 
 @contextmanager
@@ -58,7 +53,7 @@ def _stopped_server(layout: Layout, other: str = "") -> Iterator[ClusterRecord]:
     """Lock the data directory, and update the record and certificates to the address that this machine has now.
     `other` is the host of another server."""
     record = require_record(layout)
-    if record.store != ETCD or not record.control_plane:
+    if not record.runs_etcd:
         raise CommandError(
             f"{layout.root} is no server with an etcd of the cluster's own, so there is nothing to repair"
         )

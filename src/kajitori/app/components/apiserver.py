@@ -31,7 +31,7 @@ from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ETCD, MASTERS, ClusterRecord, require_record
 from kajitori.app.wiring.component_status import component_checks
 from kajitori.app.wiring.prepare import alternative_names
-from kajitori.cli.interface import CommandError, PartOptions
+from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock, SystemClock
@@ -46,7 +46,7 @@ LEASES_S = 3.0
 """The time that a stopping API server leaves to the control loops for their last requests."""
 
 
-async def run_apiserver(options: PartOptions, stopping: asyncio.Event) -> None:
+async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> None:
     """Serve until `stopping` is set, then finish the requests that are under way."""
     layout = Layout(options.data_dir)
     record = require_record(layout)
@@ -68,7 +68,7 @@ async def run_apiserver(options: PartOptions, stopping: asyncio.Event) -> None:
         raise CommandError(str(error)) from error
 
 
-def _where(layout: Layout, record: ClusterRecord, options: PartOptions) -> str | Path:
+def _where(layout: Layout, record: ClusterRecord, options: ComponentOptions) -> str | Path:
     """The store's address, including the files for TLS to etcd."""
     if record.store == "sqlite":
         return layout.store

@@ -26,9 +26,9 @@ from kajitori.app.wiring.ports import claims
 from kajitori.app.wiring.prepare import CONTROL_PLANE, SCHEDULER
 from kajitori.app.wiring.services import run_until
 from kajitori.app.wiring.status_port import Status, configuration_page
-from kajitori.cli.controllers_options import WITHOUT_EFFECT
-from kajitori.cli.interface import PartOptions
-from kajitori.cli.option_table import renewed
+from kajitori.cli.interface import ComponentOptions
+from kajitori.cli.options.controllers import WITHOUT_EFFECT
+from kajitori.cli.options.option import renewed
 from kajitori.client.acting import ACTING
 from kajitori.client.cache import Cache
 from kajitori.client.informer import Trim, without_managers
@@ -40,7 +40,7 @@ from kajitori.kit.clock import Clock, SystemClock
 from kajitori.kubelet.node.machine import machine_id
 
 
-def _settings(options: PartOptions) -> tuple[ControllersSettings, tuple[str, ...]]:
+def _settings(options: ComponentOptions) -> tuple[ControllersSettings, tuple[str, ...]]:
     """The settings, from the options given here and those in the cluster's record; and these options as texts."""
     layout = Layout(options.data_dir)
     record = None if options.elsewhere else read_record(layout)
@@ -59,12 +59,12 @@ def _settings(options: PartOptions) -> tuple[ControllersSettings, tuple[str, ...
     return replace(found, loops=loops), given
 
 
-def _acts(options: PartOptions) -> bool:
+def _acts(options: ComponentOptions) -> bool:
     """Whether each loop acts under its own identity. In our own cluster the process itself has no further rights."""
     return not options.elsewhere or Flags(options.controllers).flag("use-service-account-credentials", False)
 
 
-def _trim(options: PartOptions) -> Trim | None:
+def _trim(options: ComponentOptions) -> Trim | None:
     """No part of ours reads managedFields, but the plugins and extenders of a scheduler's configuration may."""
     return None if options.scheduler_config else without_managers
 
@@ -75,7 +75,7 @@ async def _notify_when(synced: Awaitable[None]) -> None:
     await asyncio.Event().wait()
 
 
-async def _forget_departed(client: Client, options: PartOptions, clock: Clock) -> None:
+async def _forget_departed(client: Client, options: ComponentOptions, clock: Clock) -> None:
     ACTING.set(ACCOUNTS["node-lifecycle-controller"])
     await forget_departed(client, require_record(Layout(options.data_dir)), clock, machine_id())
     await asyncio.Event().wait()
@@ -86,7 +86,7 @@ async def _label_own_node(client: Client, node: str, clock: Clock) -> None:
     await label_own_node(client, node, clock)
 
 
-async def run_controllers(options: PartOptions, stopping: asyncio.Event) -> None:
+async def run_controllers(options: ComponentOptions, stopping: asyncio.Event) -> None:
     """Run the control loops and the scheduler, except those in `--disable`."""
     clock = SystemClock()
     client = client_of(options, CONTROL_PLANE, clock, acts=_acts(options))
@@ -114,7 +114,7 @@ async def run_controllers(options: PartOptions, stopping: asyncio.Event) -> None
     await run_until(stopping, *services)
 
 
-async def run_scheduler(options: PartOptions, stopping: asyncio.Event) -> None:
+async def run_scheduler(options: ComponentOptions, stopping: asyncio.Event) -> None:
     """Run the scheduler alone, for any Kubernetes cluster."""
     clock = SystemClock()
     cache = Cache(client_of(options, SCHEDULER, clock), clock, trim=_trim(options))

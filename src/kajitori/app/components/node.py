@@ -28,7 +28,7 @@ from kajitori.app.state.record import ClusterRecord, require_record
 from kajitori.app.wiring.access import access_of, client_of
 from kajitori.app.wiring.prepare import DNS, INGRESS, PROXY
 from kajitori.app.wiring.services import run_until
-from kajitori.cli.interface import CommandError, PartOptions
+from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.client.cache import Cache
 from kajitori.client.events import WARNING, EventRecorder
 from kajitori.client.http import HttpClient
@@ -70,7 +70,7 @@ SPARE_DNS_PORT = 10053
 QUERY_LOG = "dns.log"
 
 
-def enter(options: PartOptions) -> None:
+def enter(options: ComponentOptions) -> None:
     """Enter the node's network namespace; this must happen before there are threads or an event loop.
 
     Pods on the node's network see its host name: programs take it for the node's name.
@@ -84,7 +84,7 @@ def enter(options: PartOptions) -> None:
         raise CommandError(f"node {options.node}: {error}") from error
 
 
-async def run_node(options: PartOptions, stopping: asyncio.Event) -> None:
+async def run_node(options: ComponentOptions, stopping: asyncio.Event) -> None:
     """Run the node's agents. Containers, rules and Envoy keep running afterwards, and the next run takes them over."""
     outlive_pods()
     layout = Layout(options.data_dir)
@@ -103,7 +103,7 @@ async def run_node(options: PartOptions, stopping: asyncio.Event) -> None:
 class _Node:
     """Creates the parts of one node, each with its own identity."""
 
-    def __init__(self, options: PartOptions, layout: Layout, record: ClusterRecord, clock: Clock) -> None:
+    def __init__(self, options: ComponentOptions, layout: Layout, record: ClusterRecord, clock: Clock) -> None:
         self._name = options.node
         self._options = options
         self._layout = layout
@@ -146,7 +146,7 @@ class _Node:
         )
         self._waited.append(_node_ready(cache, self._name, self._clock.now()))
         services = [cache.run(), kubelet.run(), *self._network()]
-        if self._record.joined_as:
+        if self._record.role.has_joined:
             services += [
                 follow_servers(cache, self._layout, self._name),
                 watch_for_dismissal(cache, self._name),

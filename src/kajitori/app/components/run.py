@@ -10,18 +10,18 @@ from kajitori.app.host.readiness import die_with_parent
 from kajitori.app.state.failure import about_file, one_line
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import require_record
-from kajitori.cli.interface import CommandError, PartOptions
+from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.kit import log
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.gc_pauses import short_collections
 
-Run = Callable[[PartOptions, asyncio.Event], Awaitable[None]]
+Run = Callable[[ComponentOptions, asyncio.Event], Awaitable[None]]
 """Runs a part until the event is set."""
 
 logger = logging.getLogger("kajitori.app")
 
 
-def run_part(part: str, options: PartOptions) -> None:
+def run_component(part: str, options: ComponentOptions) -> None:
     """Raises CommandError when the part cannot start."""
     import uvloop
 
@@ -34,13 +34,13 @@ def run_part(part: str, options: PartOptions) -> None:
     die_with_parent()
     open_as_many_files_as_allowed()
     layout = Layout(options.data_dir)
-    if not options.elsewhere:
-        require_record(layout)
+    stored_level = "info" if options.elsewhere else require_record(layout).log_level
     name = options.node or part
     try:
         log.configure(file=None if options.elsewhere else layout.log(name))
     except OSError as error:
         raise CommandError(about_file(error, layout.logs)) from error
+    log.set_level(options.log_level or stored_level)
     try:
         if part == "node":
             from kajitori.app.components.node import enter
@@ -87,7 +87,7 @@ def _runner(part: str) -> Run:
     return run_scheduler if part == "scheduler" else run_controllers
 
 
-async def _until_signal(run: Run, options: PartOptions) -> None:
+async def _until_signal(run: Run, options: ComponentOptions) -> None:
     stopping = asyncio.Event()
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):

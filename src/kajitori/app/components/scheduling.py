@@ -18,7 +18,7 @@ from kajitori.app.state.flags import Flags
 from kajitori.app.wiring.access import client_of
 from kajitori.app.wiring.prepare import SCHEDULER
 from kajitori.app.wiring.status_port import Status, configuration_page
-from kajitori.cli.interface import PartOptions
+from kajitori.cli.interface import ComponentOptions
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
 from kajitori.kit.clock import Clock
@@ -36,7 +36,7 @@ Lead = Callable[..., Awaitable[None]]
 class Scheduling:
     """Creating it may raise CommandError. It registers its kinds with the cache at once: a new leader starts warm."""
 
-    def __init__(self, cache: Cache, clock: Clock, options: PartOptions) -> None:
+    def __init__(self, cache: Cache, clock: Clock, options: ComponentOptions) -> None:
         self._cache = cache
         self._clock = clock
         self._options = options
@@ -48,8 +48,9 @@ class Scheduling:
         self._status = Status(self._client, "kube-scheduler", options.scheduler)
         told = whole_configuration(options, self._document)
         self._status.pages["/configz"] = configuration_page("componentconfig", told)
-        if Flags(options.scheduler).number("v", 0) >= SCORES_TOLD_FROM:
-            scores_log.setLevel(logging.DEBUG)
+        # Scores are too many for `--log-level debug`.
+        logs_scores = Flags(options.scheduler).number("v", 0) >= SCORES_TOLD_FROM
+        scores_log.setLevel(logging.DEBUG if logs_scores else logging.INFO)
         self._scheduler: Scheduler | None = self._make()
 
     def services(self, lead: Lead) -> list[Coroutine[Any, Any, None]]:

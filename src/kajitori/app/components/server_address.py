@@ -18,7 +18,7 @@ def place_of(record: ClusterRecord, network: ClusterNetwork, objects: Objects) -
     def server() -> str:
         if not record.nodes:
             return f"127.0.0.1:{record.port}"
-        if record.joined_as:
+        if record.role.has_joined:
             return with_port(record.machine_ip, record.port)
         node = objects.cached(NODE, record.node_names[0])
         address = machine_of(node, network) if node else ""

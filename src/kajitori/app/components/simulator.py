@@ -9,7 +9,7 @@ from kajitori.app.state.record import require_record
 from kajitori.app.wiring.access import client_of
 from kajitori.app.wiring.prepare import SIMULATOR
 from kajitori.app.wiring.services import run_until
-from kajitori.cli.interface import PartOptions
+from kajitori.cli.interface import ComponentOptions
 from kajitori.client.cache import Cache
 from kajitori.client.informer import without_managers
 from kajitori.kit.clock import SystemClock
@@ -17,7 +17,7 @@ from kajitori.sim.groups import shapes_of
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
 
 
-async def run_simulator(options: PartOptions, stopping: asyncio.Event) -> None:
+async def run_simulator(options: ComponentOptions, stopping: asyncio.Event) -> None:
     """Run as many nodes as the record says; beside real nodes, the simulated ones are tainted."""
     record = require_record(Layout(options.data_dir))
     clock = SystemClock()

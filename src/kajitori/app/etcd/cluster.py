@@ -45,6 +45,16 @@ async def cluster_at(layout: Layout, clock: Clock, addresses: Sequence[str]) -> 
         await store.close()
 
 
+def other_members(layout: Layout) -> tuple[str, ...]:
+    """The client addresses at which other servers' members may run. A restore discards the list of members, so a
+    restored server uses the addresses of its former API servers: it must not start a second cluster beside them."""
+    if known := known_members(layout)[1:]:
+        return known
+    if not (layout.pki / "etcd" / "ca.crt").exists():
+        return ()
+    return tuple(with_port(host_and_port(server)[0], CLIENT_PORT) for server in read_servers(layout.servers))
+
+
 async def member_names(layout: Layout, clock: Clock) -> tuple[str, ...]:
     """The servers that have a member. Raises CommandError."""
     async with cluster_at(layout, clock, known_members(layout)) as cluster:
@@ -84,9 +94,7 @@ async def refuse_superseded(layout: Layout, record: ClusterRecord, clock: Clock)
                     return is_new or not any(each.name == name or own_url in each.peer_urls for each in members)
         return False
 
-    # A restored server knows no members, and must not begin a second cluster beside its former servers.
-    former = (with_port(host_and_port(server)[0], CLIENT_PORT) for server in read_servers(layout.servers))
-    others = known_members(layout)[1:] or tuple(former)
+    others = other_members(layout)
     for address, without in zip(others, await asyncio.gather(*map(goes_on_without, others)), strict=True):
         if without:
             again = "; to continue from this server's data instead, stop all others first" if is_new else ""

@@ -2,12 +2,11 @@
 
 import asyncio
 
-import click
-
 from kajitori.app.etcd.member import known_members, member_address, member_name, peer_url
 from kajitori.app.etcd.membership import Namesake, remove_member
 from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ETCD, ClusterRecord
+from kajitori.app.state.record import ClusterRecord
+from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import SystemClock
 
@@ -17,25 +16,25 @@ def leave(layout: Layout, record: ClusterRecord, *, force: bool) -> None:
     on."""
     own_url = peer_url(member_address(record))
     if len(known_members(layout)) > 1 and forget(layout, record, member_name(record), own_url, force=force):
-        for name in () if record.joined_as else record.node_names:
-            click.echo(f"the cluster keeps the node {name} until `kajitori node remove {name}` on a server", err=True)
+        for name in () if record.role.has_joined else record.node_names:
+            progress(f"the cluster keeps the node {name} until `kajitori node remove {name}` on a server")
 
 
 def forget(layout: Layout, record: ClusterRecord, name: str, own_url: str = "", *, force: bool) -> bool:
     """Remove the member of the server `name`; with `own_url` only if it is at that address. Returns whether there was
     one. Raises CommandError when the others could not go on."""
-    if record.store != ETCD or not record.control_plane:
+    if not record.runs_etcd:
         return False
     try:
         removed = asyncio.run(remove_member(layout, SystemClock(), name, own_url, force=force))
     except Namesake as error:
-        click.echo(f"{error}, and stays: should it be lost, run `kajitori node remove {name}` on a server", err=True)
+        progress(f"{error}, and stays: should it be lost, run `kajitori node remove {name}` on a server")
         return False
     except CommandError as error:
         if not force:
             raise CommandError(f"{name} cannot leave the servers: {error}; --force removes it all the same") from error
-        click.echo(f"{name} stays among the members of etcd: {error}", err=True)
+        progress(f"{name} stays among the members of etcd: {error}")
         return False
     if removed:
-        click.echo(f"{name} is no server any more", err=True)
+        progress(f"{name} is no server any more")
     return removed

@@ -5,9 +5,7 @@ import shutil
 from collections.abc import Sequence
 from urllib.parse import urlsplit
 
-import click
-
-from kajitori.app.etcd.cluster import cluster_at
+from kajitori.app.etcd.cluster import cluster_at, other_members
 from kajitori.app.etcd.member import (
     known_members,
     member_address,
@@ -20,10 +18,11 @@ from kajitori.app.etcd.temporary_member import brief_member
 from kajitori.app.etcd.versions import installed_version, refuse_incompatible
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
+from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import Clock
 from kajitori.storage.etcd_cluster import EtcdCluster, Member, MemberStatus
-from kajitori.storage.interface import StorageError
+from kajitori.storage.interface import StorageError, Unanswered
 
 LEARNER_LIMIT_S, LOOK_S = 120.0, 0.5
 
@@ -80,11 +79,11 @@ async def _add_learner(cluster: EtcdCluster, own_url: str, clock: Clock) -> Memb
             return next((one for one in known if own_url in one.peer_urls), None) or await cluster.add_learner(own_url)
         except StorageError as error:
             # One member learns at a time; and a member that was just added makes the others wait for it.
-            timed_out |= "Deadline Exceeded" in str(error)
-            if not any(word in str(error) for word in ("learner", "unhealthy", "Deadline Exceeded")):
+            timed_out |= isinstance(error, Unanswered)
+            if not isinstance(error, Unanswered) and not any(word in str(error) for word in ("learner", "unhealthy")):
                 raise
             if not is_reported:
-                click.echo("waiting until etcd accepts another member: all its present members must run", err=True)
+                progress("waiting until etcd accepts another member: all its present members must run")
                 is_reported = True
             if clock.monotonic() > until_s:
                 if not await _remove_unborn(cluster):
@@ -163,7 +162,7 @@ async def _serving(layout: Layout, clock: Clock, others: Sequence[str]) -> list[
 
 async def running_members(layout: Layout, clock: Clock) -> list[str]:
     """The client addresses of the other servers' members that run, with or without a quorum."""
-    statuses = await _statuses(layout, clock, known_members(layout)[1:])
+    statuses = await _statuses(layout, clock, other_members(layout))
     return [address for address, status in statuses.items() if status.answers]
 
 

@@ -10,8 +10,6 @@ import shutil
 import time
 from pathlib import Path
 
-import click
-
 from kajitori.api.coordination import LEASE
 from kajitori.apiserver.store.documents import prefix_of
 from kajitori.app.etcd.member import member_address, member_name, peer_url, permit_birth
@@ -19,6 +17,7 @@ from kajitori.app.etcd.temporary_member import brief_member, running_store
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import lock_data_dir
 from kajitori.app.state.record import ETCD, ClusterRecord, write_record
+from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 from kajitori.client.servers import NAMESPACE, SERVER_LEASE
 from kajitori.kit.clock import SystemClock
@@ -44,7 +43,7 @@ def keep_store(layout: Layout, before: ClusterRecord | None, record: ClusterReco
 def move_to_etcd(layout: Layout, record: ClusterRecord, skipped: Revision = 0) -> None:
     """Copy all objects into a new etcd; `record` already names it as the store. Raises CommandError."""
     began_s, held = time.monotonic(), lock_data_dir(layout)
-    click.echo(f"moving the objects of {layout.store} to etcd", err=True)
+    progress(f"moving the objects of {layout.store} to etcd")
     try:
         shutil.rmtree(layout.etcd.root, ignore_errors=True)
         permit_birth(layout, {member_name(record): peer_url(member_address(record))}, joins=False)
@@ -58,10 +57,9 @@ def move_to_etcd(layout: Layout, record: ClusterRecord, skipped: Revision = 0) -
         raise CommandError(f"the objects stay in {layout.store}: {error}") from error
     finally:
         os.close(held)
-    click.echo(
+    progress(
         f"moved {count} objects in {time.monotonic() - began_s:.1f} s; {layout.moved_store} is what was there before, "
-        "and can be deleted",
-        err=True,
+        "and can be deleted"
     )
 
 
@@ -86,7 +84,7 @@ async def forget_servers(store: Storage) -> None:
 def move_to_sqlite(layout: Layout, before: ClusterRecord, record: ClusterRecord) -> None:
     """Copy all objects from the only member into a new SQLite file. Raises CommandError."""
     draft, held = layout.store.with_name(f".{layout.store.name}"), lock_data_dir(layout)
-    click.echo(f"moving the objects of etcd to {layout.store}", err=True)
+    progress(f"moving the objects of etcd to {layout.store}")
     try:
         draft.unlink(missing_ok=True)
         count = asyncio.run(_empty(layout, before, draft))
@@ -97,7 +95,7 @@ def move_to_sqlite(layout: Layout, before: ClusterRecord, record: ClusterRecord)
         raise CommandError(f"the objects stay in etcd: {error}") from error
     finally:
         os.close(held)
-    click.echo(f"moved {count} objects", err=True)
+    progress(f"moved {count} objects")
 
 
 async def _empty(layout: Layout, before: ClusterRecord, draft: Path) -> int:

@@ -13,7 +13,7 @@ from kajitori.app.host.processes import is_part, process_end, read_state, stop_l
 from kajitori.app.host.readiness import notify_ready
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, require_record
-from kajitori.cli.interface import CommandError, PartOptions
+from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import SystemClock
 
@@ -92,7 +92,7 @@ def _birth(layout: Layout, alone: dict[str, str]) -> tuple[dict[str, str], bool,
         ) from None
 
 
-async def run_etcd(options: PartOptions, stopping: asyncio.Event) -> None:
+async def run_etcd(options: ComponentOptions, stopping: asyncio.Event) -> None:
     """Run etcd until `stopping` is set. Raises CommandError with the reason when it ends by itself."""
     layout = Layout(options.data_dir)
     record = require_record(layout)

@@ -9,14 +9,12 @@ import shutil
 import subprocess
 from pathlib import Path
 
-import click
-
 from kajitori.app.host import kernel_checks
-from kajitori.app.host.finding import Finding
 from kajitori.app.image.mirrors import KEYRING
 from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ETCD, read_record
+from kajitori.app.state.record import read_record
 from kajitori.cli.interface import CommandError
+from kajitori.cli.reports import Finding
 from kajitori.kit.distribution import install_command
 
 CNI_FOLDERS = (Path("/usr/lib/cni"), Path("/opt/cni/bin"), Path("/usr/libexec/cni"))
@@ -66,7 +64,7 @@ def _etcd(data_dir: Path) -> list[Finding]:
         record = read_record(Layout(data_dir))
     except CommandError:
         return []
-    if record is None or record.store != ETCD or not record.control_plane:
+    if record is None or not record.runs_etcd:
         return []
     return [_program("etcd", ("etcd", "--version"), ETCD_MIN, "etcd-server")]
 
@@ -76,18 +74,6 @@ def refuse_missing(data_dir: Path) -> None:
     if bad := [finding for finding in node_findings(data_dir) if finding.fatal]:
         lines = "\n".join(f"  {finding.name}: {finding.found}; {finding.remedy}" for finding in bad)
         raise CommandError(f"this host cannot run nodes yet (see `kajitori doctor`):\n{lines}")
-
-
-def show_diagnosis(data_dir: Path) -> int:
-    findings = node_findings(data_dir)
-    for finding in findings:
-        mark = "no  " if finding.fatal else "warn" if finding.remedy else "ok  "
-        click.echo(f"{mark} {finding.name:15} {finding.found}")
-        if finding.remedy:
-            click.echo(f"     {'':15} -> {finding.remedy}")
-    fatal = sum(finding.fatal for finding in findings)
-    click.echo("this host can run nodes" if not fatal else f"{fatal} of {len(findings)} keep nodes from running here")
-    return 1 if fatal else 0
 
 
 def _which(program: str) -> str | None:

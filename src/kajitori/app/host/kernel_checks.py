@@ -6,7 +6,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from kajitori.app.host.finding import Finding
+from kajitori.cli.reports import Finding
 from kajitori.kit.distribution import install_command
 from kajitori.kit.kernel_modules import load_module
 

@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import subprocess
 import sysconfig
 from collections.abc import Mapping, Sequence
 from itertools import takewhile
@@ -29,6 +30,18 @@ def replace_with_kubectl(data_dir: Path, arguments: Sequence[str]) -> None:
         raise CommandError(f"there is no cluster in {data_dir} ({kubeconfig} is missing): start one with `kajitori up`")
     path = kubectl_path()
     os.execve(path, ["kubectl", *arguments], environment)
+
+
+def kubectl_completions(data_dir: Path, arguments: Sequence[str]) -> list[str]:
+    """kubectl's own completions of the last argument; none if it fails."""
+    kubeconfig = Layout(data_dir).kubeconfig
+    environment = os.environ | ({"KUBECONFIG": str(kubeconfig)} if os.access(kubeconfig, os.R_OK) else {})
+    try:
+        command = [str(kubectl_path()), "__completeNoDesc", *arguments]
+        printed = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=5).stdout
+    except (CommandError, OSError, subprocess.SubprocessError):
+        return []
+    return printed.splitlines()[:-1]  # the last line is a directive for the shell
 
 
 def _has_another(environment: Mapping[str, str]) -> bool:

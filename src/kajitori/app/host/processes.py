@@ -12,7 +12,7 @@ from pathlib import Path
 
 from kajitori.app.state.flags import Flags
 from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ETCD, ClusterRecord
+from kajitori.app.state.record import ClusterRecord
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.files import replace_file
 
@@ -67,12 +67,12 @@ def stop_limit_s(record: ClusterRecord) -> float:
 def parts_of(record: ClusterRecord) -> tuple[Part, ...]:
     """All processes of the cluster on this machine."""
     parts = [Part("switch", ("switch",))] if record.has_switch else []
-    if record.control_plane and record.store == ETCD:
+    if record.runs_etcd:
         parts.append(Part("etcd", ("etcd",)))
-    if record.control_plane:
+    if record.role.is_server:
         parts.append(Part("apiserver", ("apiserver",)))
     disable = ("--disable", ",".join(record.disable)) if record.disable else ()
-    if record.control_plane and not {"controllers", "scheduler"} <= set(record.disable):
+    if record.role.is_server and not {"controllers", "scheduler"} <= set(record.disable):
         profile = ("--scheduler-config", record.scheduler_config) if record.scheduler_config else ()
         parts.append(Part("controllers", ("controllers", *disable, *profile)))
     if record.simulated_nodes:

@@ -10,13 +10,12 @@ import time
 from collections.abc import Iterable
 from pathlib import Path
 
-import click
-
 from kajitori.app.image.cache import cache_folder, mark_used, trim
 from kajitori.app.image.files import write_files_layer
 from kajitori.app.image.mirrors import host_sources, keyring_options
 from kajitori.app.image.oci import Layer, write_archive
 from kajitori.app.image.spec import ImageDefinition, read_definition
+from kajitori.cli.console import progress, warn
 from kajitori.cli.interface import CommandError
 
 # Files that no container reads, and leftovers of the build.
@@ -33,7 +32,7 @@ def build_image(definition_path: Path, output: Path | None) -> Path:
     if not built.exists():
         began = time.monotonic()
         _build(definition, cache, built)
-        click.echo(f"built {definition.name} in {time.monotonic() - began:.0f} s", err=True)
+        progress(f"built {definition.name} in {time.monotonic() - began:.0f} s")
         trim(cache)
     mark_used(built)
     if output is None:
@@ -44,7 +43,7 @@ def build_image(definition_path: Path, output: Path | None) -> Path:
 
 def _warn(subject: str, warnings: Iterable[str]) -> None:
     for warning in warnings:
-        click.echo(f"warning: {subject}: {warning}", err=True)
+        warn(f"{subject}: {warning}")
 
 
 def _build(definition: ImageDefinition, cache: Path, built: Path) -> None:
@@ -67,7 +66,7 @@ def _packages_layer(definition: ImageDefinition, cache: Path) -> Path:
         return layer
     if shutil.which("mmdebstrap") is None:
         raise CommandError("mmdebstrap, which builds images, is missing: apt-get install mmdebstrap")
-    click.echo(f"building {definition.name}: {' '.join(definition.packages)} (about half a minute, once)", err=True)
+    progress(f"building {definition.name}: {' '.join(definition.packages)} (about half a minute, once)")
     staged = layer.with_suffix(f".{os.getpid()}.tar")
     command = [
         "mmdebstrap",
@@ -83,7 +82,7 @@ def _packages_layer(definition: ImageDefinition, cache: Path) -> Path:
     sources = host_sources(definition.suite)
     result = subprocess.run([*command, *sources], capture_output=True, text=True, check=False)
     if result.returncode and sources and _RUNNING not in result.stderr and _NO_SUITE.search(result.stderr):
-        click.echo(f"the host's mirror does not provide {definition.suite}; using Debian's default mirror", err=True)
+        progress(f"the host's mirror does not provide {definition.suite}; using Debian's default mirror")
         result = subprocess.run(command, capture_output=True, text=True, check=False)
     if result.returncode:
         staged.unlink(missing_ok=True)

@@ -11,12 +11,11 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
-import click
-
 from kajitori.app.state.failure import about_file
 from kajitori.app.state.layout import Layout, NodeLayout
-from kajitori.app.state.locks import is_running
+from kajitori.app.state.locks import require_running
 from kajitori.app.state.record import require_record
+from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 from kajitori.kubelet.runtime.ctr import ctr_command
 
@@ -27,8 +26,7 @@ STANDARD_INPUT = Path("-")
 def load_images(data_dir: Path, archives: Sequence[Path]) -> None:
     layout = Layout(data_dir)
     record = require_record(layout)
-    if not is_running(layout):
-        raise CommandError(f"the cluster in {data_dir} is not running: start it with `kajitori up`")
+    require_running(layout)
     if not record.nodes:
         raise CommandError(f"the cluster in {data_dir} has no nodes to load images into: start it with --nodes 1")
     with ExitStack() as stack:
@@ -36,7 +34,7 @@ def load_images(data_dir: Path, archives: Sequence[Path]) -> None:
         jobs = [(name, layout.node(name), *source) for name in record.node_names for source in sources.items()]
         pool = stack.enter_context(ThreadPoolExecutor(LOADS_AT_ONCE))
         for (name, _, archive, _), images in zip(jobs, pool.map(lambda job: _load(*job), jobs), strict=True):
-            click.echo(f"{name}: loaded {', '.join(images) or f'{_shown(archive)}, which names no image'}", err=True)
+            progress(f"{name}: loaded {', '.join(images) or f'{_shown(archive)}, which names no image'}")
 
 
 def _shown(archive: Path) -> str:

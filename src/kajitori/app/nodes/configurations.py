@@ -92,17 +92,17 @@ def ingress_config(layout: Layout, record: ClusterRecord, node: str) -> IngressC
         _ingress_ports(record),
         reserved=_own_ports(record),
         # The first machine tells where Ingresses are served; several writers would contradict one another.
-        status_addresses=() if record.joined_as else record.node_addresses(node),
+        status_addresses=() if record.role.has_joined else record.node_addresses(node),
         is_outside=True,
         node_name=node,
-        reads_all_certificates=not record.joined_as,
+        reads_all_certificates=not record.role.has_joined,
     )
 
 
 def gateway_config(record: ClusterRecord, node: str) -> GatewayConfig:
     """Gateways get addresses of the node network, which leads to the machine that began the cluster."""
     network = cluster_network(record)
-    if record.joined_as:
+    if record.role.has_joined:
         return GatewayConfig((), network.bridge, _ingress_ports(record), node)
     nodes = frozenset(address for number in record.node_numbers for address in network.node_ips(number))
     pools = tuple(Pool(ip_network(cidr), nodes) for cidr in network.node_cidrs)

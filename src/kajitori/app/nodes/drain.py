@@ -3,14 +3,13 @@
 import subprocess
 from contextlib import suppress
 
-import click
-
 from kajitori.api.core import NODE
 from kajitori.api.errors import NotFound
 from kajitori.api.meta import condition_is
 from kajitori.app.host.kubectl import kubectl_path
 from kajitori.app.state.layout import Layout
 from kajitori.app.wiring.administrator import ask
+from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 
 DRAIN_LIMIT_S, LOOK_S = 120, 2.0
@@ -19,10 +18,9 @@ DRAIN_LIMIT_S, LOOK_S = 120, 2.0
 def drain_node(layout: Layout, name: str) -> bool:
     """Evict the pods within budgets and grace periods; those of DaemonSets stay. Returns False if the node stops being
     Ready meanwhile, because its pods would never end. Raises CommandError."""
-    click.echo(
+    progress(
         f"draining {name} (up to {DRAIN_LIMIT_S} s): evicted pods lose their emptyDir and ephemeral volumes; other "
-        "PersistentVolumes stay on its machine",
-        err=True,
+        "PersistentVolumes stay on its machine"
     )
     options = ("--ignore-daemonsets", "--delete-emptydir-data", "--force", f"--timeout={DRAIN_LIMIT_S}s")
     command = [str(kubectl_path()), "--kubeconfig", str(layout.kubeconfig), "drain", name, *options]
@@ -30,7 +28,7 @@ def drain_node(layout: Layout, name: str) -> bool:
         try:
             while (printed := _output(kubectl)) is None:
                 if _has_died(layout, name):
-                    click.echo(f"{name} is no longer Ready: removing it without waiting for its pods", err=True)
+                    progress(f"{name} is no longer Ready: removing it without waiting for its pods")
                     return False
         finally:
             kubectl.kill()

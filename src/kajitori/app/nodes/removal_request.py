@@ -58,7 +58,7 @@ async def watch_for_dismissal(cache: Cache, node: str) -> None:
 
 async def leave(layout: Layout, client: Client, node: str) -> None:
     """Forget the identity, agree, and stop everything on this machine. Its data stays until `down --purge`."""
-    if (record := require_record(layout)).control_plane:
+    if (record := require_record(layout)).role.is_server:
         forget_authorities(layout)
         write_record(layout, replace(record, control_plane=False))
     for name in (node, *NODE_PARTS):

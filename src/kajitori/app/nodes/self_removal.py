@@ -4,8 +4,6 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import replace
 
-import click
-
 from kajitori.api.core import NODE, POD
 from kajitori.api.errors import NotFound, StatusError, TooManyRequests
 from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, namespace_of
@@ -15,6 +13,7 @@ from kajitori.app.nodes.name_conflict import is_elsewhere
 from kajitori.app.state.known_servers import CERTIFIED, read_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
+from kajitori.cli.console import progress
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
@@ -31,9 +30,9 @@ def drain_itself(layout: Layout, record: ClusterRecord) -> None:
     async def work(client: Client) -> None:
         if await _is_another(client, record):
             return
-        click.echo(f"draining {record.joined_as} (up to {DRAIN_LIMIT_S:.0f} s)", err=True)
+        progress(f"draining {record.joined_as} (up to {DRAIN_LIMIT_S:.0f} s)")
         if left := await drain(client, record.joined_as, SystemClock()):
-            click.echo(f"not ended within {DRAIN_LIMIT_S:.0f} s, and stopped now: {', '.join(left)}", err=True)
+            progress(f"not ended within {DRAIN_LIMIT_S:.0f} s, and stopped now: {', '.join(left)}")
 
     asyncio.run(_at_a_server(layout, work))
 
@@ -43,15 +42,14 @@ def delete_itself(layout: Layout, record: ClusterRecord) -> None:
 
     async def work(client: Client) -> None:
         if await _is_another(client, record):
-            click.echo(f"another machine is the node {record.joined_as} by now, and stays in the cluster", err=True)
+            progress(f"another machine is the node {record.joined_as} by now, and stays in the cluster")
         else:
             await let_go(client, record.joined_as)
 
     if layout.kubeconfig.exists() and (why := asyncio.run(_at_a_server(layout, work))):
-        click.echo(
+        progress(
             f"the cluster still has the node {record.joined_as} ({why}): remove it with "
-            f"`kajitori node remove {record.joined_as}` on a server",
-            err=True,
+            f"`kajitori node remove {record.joined_as}` on a server"
         )
 
 

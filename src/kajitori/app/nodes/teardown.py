@@ -3,13 +3,12 @@
 import asyncio
 import shutil
 
-import click
-
 from kajitori.app.nodes.configurations import containerd_config, envoy, ingress_config, kubelet_config
 from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, node_number
 from kajitori.app.wiring.prepare import kubelet_serving
+from kajitori.cli.console import progress
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.mounts import remove_tree
 from kajitori.kubelet.node.leftovers import remove_shared_leftovers
@@ -55,6 +54,6 @@ async def remove_node_traces(layout: Layout, node: str) -> None:
 async def remove_network(record: ClusterRecord) -> None:
     """Remove what all nodes of the host share: the network, and settings and caches of other programs."""
     if note := await remove_all(cluster_network(record)):
-        click.echo(note, err=True)
+        progress(note)
     remove_shared_leftovers()
     await Logind().remove_settings()

@@ -1,4 +1,4 @@
-"""Reads the options of `cli/part_options.py`: the port for health and metrics, and leader election."""
+"""Reads the options of `cli/options/component.py`: the port for health and metrics, and leader election."""
 
 import logging
 from collections.abc import Collection, Sequence

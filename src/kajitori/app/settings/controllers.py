@@ -11,8 +11,8 @@ from kajitori.app.state.flags import Flags
 from kajitori.app.wiring.component_status import CONTROLLERS_PORT
 from kajitori.app.wiring.leader_election import CONTROLLER_MANAGER, LeaseSettings
 from kajitori.app.wiring.status_port import PortSettings
-from kajitori.cli.controllers_options import CONCURRENT
 from kajitori.cli.interface import CommandError
+from kajitori.cli.options.controllers import CONCURRENT
 from kajitori.configuration.section import BadConfiguration
 from kajitori.controllers.names import Choice
 from kajitori.controllers.settings import AutoscalingSettings, EvictionRates, Settings, Starting

@@ -15,8 +15,8 @@ from kajitori.app.state.record import read_record
 from kajitori.app.wiring.component_status import SCHEDULER_PORT
 from kajitori.app.wiring.leader_election import LeaseSettings, has_equals, scheduler_lease
 from kajitori.app.wiring.status_port import PortSettings
-from kajitori.cli.interface import CommandError, PartOptions
-from kajitori.cli.scheduler_options import WITHOUT_EFFECT
+from kajitori.cli.interface import CommandError, ComponentOptions
+from kajitori.cli.options.scheduler import WITHOUT_EFFECT
 from kajitori.client.leader import LeaseTiming
 from kajitori.configuration.section import BadConfiguration, Section
 from kajitori.scheduler.configuration.document import SchedulerConfiguration, read_document
@@ -37,7 +37,7 @@ def load_document(path: Path | None, *, in_use: bool = False) -> Section:
     return replace(document, in_use=in_use)
 
 
-def document_of(options: PartOptions) -> Section:
+def document_of(options: ComponentOptions) -> Section:
     """The document of a scheduler's process. Raises CommandError."""
     path = options.scheduler_config
     try:
@@ -87,13 +87,13 @@ def read_serving(arguments: Sequence[str], settings: SchedulerConfiguration) -> 
         raise CommandError(str(error)) from error
 
 
-def reaching(options: PartOptions) -> PartOptions:
+def reaching(options: ComponentOptions) -> ComponentOptions:
     """The options of a scheduler that runs alone: without a kubeconfig in them, the one named in the file is used."""
     kubeconfig = configuration_of(document_of(options)).kubeconfig
     return replace(options, kubeconfig=Path(kubeconfig)) if kubeconfig and not options.kubeconfig else options
 
 
-def whole_configuration(options: PartOptions, document: Section) -> Object:
+def whole_configuration(options: ComponentOptions, document: Section) -> Object:
     """The configuration with upstream's defaults and the settings from the command line. Raises CommandError."""
     settings = configuration_of(document)
     _, lease = read_serving(options.scheduler, settings)
@@ -108,7 +108,7 @@ def whole_configuration(options: PartOptions, document: Section) -> Object:
     return whole(document, election, str(options.kubeconfig or ""))
 
 
-def write_configuration(options: PartOptions) -> bool:
+def write_configuration(options: ComponentOptions) -> bool:
     """Write the configuration if `--write-config-to` asks for it. Returns whether it did. Raises CommandError."""
     path = Flags(options.scheduler).path("write-config-to")
     if path is None:
@@ -121,7 +121,7 @@ def write_configuration(options: PartOptions) -> bool:
     return True
 
 
-def leading_options(options: PartOptions, settings: SchedulerConfiguration) -> PartOptions:
+def leading_options(options: ComponentOptions, settings: SchedulerConfiguration) -> ComponentOptions:
     """The command line decides whether to use leader election, otherwise the file."""
     if options.leader_elect is not None or settings.leader_election.elect is None:
         return options

@@ -14,7 +14,7 @@ from kajitori.app.settings.secure_files import ANONYMOUS, AUDIT_POLICY, KUBELET,
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ADMINISTRATORS, ETCD, ClusterRecord
 from kajitori.cli.interface import CommandError
-from kajitori.cli.option_table import renewed
+from kajitori.cli.options.option import renewed
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.files import replace_file
 

@@ -18,6 +18,14 @@ class NodeLayout:
     def containerd_socket(self) -> Path:
         return self.runtime / "containerd.sock"
 
+    @property
+    def containerd_log(self) -> Path:
+        return self.root / "containerd" / "containerd.log"
+
+    @property
+    def envoy_log(self) -> Path:
+        return self.root / "ingress" / "envoy.log"
+
 
 @dataclass(frozen=True, slots=True)
 class EtcdLayout:
@@ -96,6 +104,11 @@ class Layout:
     @property
     def kubeconfig(self) -> Path:
         return self.root / "kubeconfig"
+
+    @property
+    def merged_kubeconfigs(self) -> Path:
+        """Lists the users' files into which `kubeconfig --merge` has written."""
+        return self.root / "kubeconfig.merged.json"
 
     @property
     def pki(self) -> Path:

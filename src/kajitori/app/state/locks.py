@@ -100,6 +100,11 @@ def is_running(layout: Layout) -> bool:
     return _holder(layout.lock) is not None
 
 
+def require_running(layout: Layout) -> None:
+    if not is_running(layout):
+        raise CommandError(f"the cluster in {layout.root} is not running: start it with `kajitori up`")
+
+
 def supervisor_of(layout: Layout) -> int | None:
     """The process that holds the data directory; None when it has not noted its pid."""
     number = (_holder(layout.lock) or "").removeprefix("pid ")

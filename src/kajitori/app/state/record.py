@@ -4,6 +4,7 @@ import dataclasses
 import json
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
+from enum import Enum, auto
 from ipaddress import ip_network
 from itertools import count, islice
 from typing import Any
@@ -12,6 +13,7 @@ from kajitori.app.state.address_ranges import Ranges, ranges_of
 from kajitori.app.state.flags import Flags
 from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
+from kajitori.cli.options.cluster import NODE_NETWORK, ClusterOptions
 from kajitori.kit.files import replace_file
 
 FORMAT = 1
@@ -22,8 +24,6 @@ MASTERS = "system:masters"
 ADMINISTRATORS = "kajitori:administrators"
 """This group has its rights through a ClusterRoleBinding of the same name, which can be deleted."""
 
-NODE_NETWORK = "10.89.0.0/24"
-
 ETCD = "etcd"
 """The store in an etcd that the cluster runs itself, while `etcd://...` is an etcd of the user's."""
 
@@ -31,40 +31,35 @@ SWITCH_PORT = 6444
 """The port at which a switch leads to the API servers."""
 
 
+class Role(Enum):
+    """The role of a machine in its cluster."""
+
+    FIRST_SERVER = auto()
+    """It created the cluster. Only this machine can run several nodes."""
+    JOINED_SERVER = auto()
+    WORKER = auto()
+
+    @property
+    def is_server(self) -> bool:
+        return self is not Role.WORKER
+
+    @property
+    def has_joined(self) -> bool:
+        return self is not Role.FIRST_SERVER
+
+
 class BrokenRecord(CommandError):
     """The record exists but cannot be used."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ClusterRecord:
+class ClusterRecord(ClusterOptions):
     """The cluster's configuration on this machine. Node 1 is the machine itself, further ones are namespaces on it."""
 
-    port: int = 6443
-    nodes: int = 1
-    """The number of real nodes."""
     vacant: tuple[int, ...] = ()
     """Numbers without a node, because it was removed while later ones stayed."""
-    simulated_nodes: int = 0
     node_groups: str = ""
     """The groups of the simulated nodes as JSON; empty if all have the default shape."""
-    store: str = "sqlite"
-    disable: tuple[str, ...] = ()
-    http_port: int = 80
-    https_port: int = 443
-    tls_san: tuple[str, ...] = ()
-    """Further names and addresses of the API server, for its certificate."""
-    node_network: str = NODE_NETWORK
-    """The address range of this machine's nodes, or one range a family with a comma."""
-    tunnel: str = "auto"
-    """Whether this machine's packets to other machines' pods go through a tunnel: auto, always or never."""
-    scheduler_config: str = ""
-    kubelet_config: str = ""
-    apiserver: tuple[str, ...] = ()
-    """Options of the API server as texts `--name=value`."""
-    controllers: tuple[str, ...] = ()
-    """Options of the control loops."""
-    proxy: tuple[str, ...] = ()
-    """Options of the Service proxy."""
     administrators: str = MASTERS
     """The group in the administrator's certificate."""
     joined_as: str = ""
@@ -74,13 +69,24 @@ class ClusterRecord:
     second_machine_ip: str = ""
     """Its address of the cluster's second family, if there are both."""
     control_plane: bool = True
-    """Whether the API server and the control loops run on this machine."""
+    """Whether the API server and the controllers run on this machine. Readers use `role`."""
     format: int = FORMAT
+
+    @property
+    def role(self) -> Role:
+        if not self.control_plane:
+            return Role.WORKER
+        return Role.JOINED_SERVER if self.joined_as else Role.FIRST_SERVER
+
+    @property
+    def runs_etcd(self) -> bool:
+        """Whether this machine runs a member of the embedded etcd."""
+        return self.role.is_server and self.store == ETCD
 
     @property
     def has_switch(self) -> bool:
         """Whether the nodes reach the API through a switch, because there may be several API servers."""
-        return bool(self.joined_as) or (self.store == ETCD and self.nodes > 0)
+        return self.role.has_joined or (self.store == ETCD and self.nodes > 0)
 
     @property
     def node_numbers(self) -> tuple[int, ...]:
@@ -128,7 +134,7 @@ class ClusterRecord:
 
     def node_addresses(self, name: str) -> tuple[str, ...]:
         """One address a family, primary first. A joined machine may have none of the second."""
-        if self.joined_as:
+        if self.role.has_joined:
             return (self.machine_ip, self.second_machine_ip) if self.second_machine_ip else (self.machine_ip,)
         number = node_number(name)
         return tuple(str(ip_network(each.nodes).network_address + number) for each in self.ranges)
@@ -174,9 +180,9 @@ def read_record(layout: Layout) -> ClusterRecord | None:
         )
     fields = dataclasses.fields(ClusterRecord)
     values = {field.name: document[field.name] for field in fields if field.name in document}
-    for name in ("disable", "apiserver", "controllers", "proxy", "vacant", "tls_san"):
-        values[name] = tuple(values.get(name) or ())
     for field in fields:
+        if isinstance(field.default, tuple):
+            values[field.name] = tuple(values.get(field.name) or ())
         # Each default has the type of its field.
         if not isinstance(values.get(field.name, field.default), type(field.default)):
             raise _broken(layout, f"its `{field.name}` is {values[field.name]!r}")
@@ -198,4 +204,12 @@ def require_record(layout: Layout) -> ClusterRecord:
     record = read_record(layout)
     if record is None:
         raise CommandError(f"there is no cluster in {layout.root}: start one with `kajitori up`")
+    return record
+
+
+def require_server(layout: Layout) -> ClusterRecord:
+    """The record, for a command that only a server can run. Raises CommandError."""
+    record = require_record(layout)
+    if record.role is Role.WORKER:
+        raise CommandError(f"this machine is the worker {record.joined_as}: run this on a server")
     return record

@@ -53,7 +53,7 @@ def _reporter(layout: Layout, *, foreground: bool, service: bool) -> Reporter:
     if service:
         return ServiceReporter(os.environ.pop("NOTIFY_SOCKET", ""))
     if foreground:
-        return TerminalReporter(layout.kubeconfig, f"   logs: {layout.logs}   stop: Ctrl-C")
+        return TerminalReporter(layout, f"   logs: {layout.logs}   stop: Ctrl-C")
     descriptor = os.environ.pop(NOTIFY, "")
     if not descriptor:
         return Silent()
@@ -64,6 +64,7 @@ def _reporter(layout: Layout, *, foreground: bool, service: bool) -> Reporter:
 def _run(layout: Layout, report: Reporter, options: argparse.Namespace) -> str:
     """Run the cluster. Returns the reason why it did not start; empty when it ran until it was told to stop."""
     record = require_record(layout)
+    log.set_level(record.log_level)
     held = lock_data_dir(layout)
     if record.nodes:
         lock_host(layout)

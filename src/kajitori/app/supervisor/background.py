@@ -7,12 +7,11 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-import click
-
 from kajitori.app.host.processes import NOTIFY
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
 from kajitori.app.supervisor.progress import Event, TerminalReporter, read_report
+from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 
 PATIENCE_S = 20.0
@@ -38,10 +37,10 @@ def start_in_background(
         )
     os.close(writer)
     try:
-        needs_others = needs_quorum or not record.control_plane
+        needs_others = needs_quorum or not record.role.is_server
         _show_until_ready(reader, layout, errors_path, PATIENCE_S if needs_others and not wait else None, wait=wait)
     except KeyboardInterrupt:
-        click.echo("interrupted: stopping what was started", err=True)
+        progress("interrupted: stopping what was started")
         supervisor.terminate()
         supervisor.wait()
         raise
@@ -50,7 +49,7 @@ def start_in_background(
 
 
 def _show_until_ready(reader: int, layout: Layout, errors: Path, patience_s: float | None, *, wait: bool) -> None:
-    show = TerminalReporter(layout.kubeconfig)
+    show = TerminalReporter(layout)
     try:
         for line in _lines(reader, patience_s):
             event, text = read_report(line)
@@ -63,7 +62,7 @@ def _show_until_ready(reader: int, layout: Layout, errors: Path, patience_s: flo
                 show(Event.DONE)
                 return
     except TimeoutError:
-        click.echo("not ready yet, and goes on starting in the background: see `kajitori status`", err=True)
+        progress("not ready yet, and goes on starting in the background: see `kajitori status`")
         return
     raise CommandError(
         f"the supervisor ended before the cluster was ready: see {errors} and {layout.log('supervisor')}"

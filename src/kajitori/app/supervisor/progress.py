@@ -2,12 +2,19 @@
 
 import contextlib
 import os
+import shlex
+import shutil
 import socket
-import sys
 import time
 from enum import StrEnum
-from pathlib import Path
 from typing import Protocol
+
+from kajitori.app.host.service_unit import USUAL
+from kajitori.app.host.user import sudo_user
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord, require_record
+from kajitori.cli.console import progress
+from kajitori.cli.interface import CommandError
 
 
 class Event(StrEnum):
@@ -48,11 +55,25 @@ def read_report(line: str) -> tuple[Event, str]:
     return Event(event), text
 
 
+def next_steps(layout: Layout, record: ClusterRecord) -> str:
+    """The commands with which a user continues once the cluster runs."""
+    if not record.role.is_server:
+        return "Next, run on a server:\n  kajitori node list"
+    data_dir = "" if layout.root == USUAL else f" --data-dir {shlex.quote(str(layout.root))}"
+    if sudo_user() is not None:  # only root can read the cluster's kubeconfig
+        return (
+            f"Next, run:\n  sudo kajitori kubectl{data_dir} get nodes\n"
+            f"Or add the cluster to your own kubeconfig:\n  sudo kajitori kubeconfig{data_dir} --merge"
+        )
+    kubectl = "kubectl" if shutil.which("kubectl") else f"kajitori kubectl{data_dir}"
+    return f"Next, run:\n  export KUBECONFIG={shlex.quote(str(layout.kubeconfig))}\n  {kubectl} get nodes"
+
+
 class TerminalReporter:
     """Prints one readable line for each event to stderr."""
 
-    def __init__(self, kubeconfig: Path, remark: str = "") -> None:
-        self._kubeconfig = kubeconfig
+    def __init__(self, layout: Layout, remark: str = "") -> None:
+        self._layout = layout
         self._remark = remark
         self._began = time.monotonic()
 
@@ -60,15 +81,15 @@ class TerminalReporter:
         if event is Event.READY:
             self._print(f"{text} ready after {time.monotonic() - self._began:.1f} s")
         elif event is Event.DONE:
-            self._print(f"kubeconfig: {self._kubeconfig}{self._remark}")
+            self._print(f"kubeconfig: {self._layout.kubeconfig}{self._remark}")
+            with contextlib.suppress(CommandError):
+                self._print(next_steps(self._layout, require_record(self._layout)))
         else:
             self._print(f"kajitori: {text}" if event is Event.FAILED else text)
 
     def _print(self, line: str) -> None:
-        try:
-            print(line, file=sys.stderr, flush=True)  # noqa: T201 -- no click here: the supervisor stays small
-        except OSError:
-            return
+        with contextlib.suppress(OSError):
+            progress(line)
 
 
 class ServiceReporter:
@@ -84,7 +105,7 @@ class ServiceReporter:
             self._send(f"STATUS={text} is ready")
         else:
             line = " ".join(text.split())
-            print(f"kajitori: {line}", file=sys.stderr, flush=True)  # noqa: T201
+            progress(f"kajitori: {line}")
             self._send(f"STATUS={line}")
 
     def _send(self, message: str) -> None:

@@ -18,8 +18,8 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from kajitori.app.test_cluster.server_flags import RUNTIME_CONFIG, checked, flags_of
-from kajitori.cli.apiserver_options import APISERVER
-from kajitori.cli.interface import CommandError, PartOptions
+from kajitori.cli.interface import CommandError, ComponentOptions
+from kajitori.cli.options.apiserver import APISERVER
 from kajitori.kit.files import replace_file
 
 PROGRAMS = ("etcd", "kube-apiserver")
@@ -81,7 +81,7 @@ def run_etcd(flags: Mapping[str, Sequence[str]]) -> None:
 
 def run_apiserver(flags: Mapping[str, Sequence[str]]) -> None:
     """Run the API server with upstream's flags; its clients are warned about those that it ignores."""
-    from kajitori.app.components.run import run_part
+    from kajitori.app.components.run import run_component
     from kajitori.app.state.layout import Layout
     from kajitori.app.state.record import ClusterRecord, write_record
 
@@ -102,7 +102,7 @@ def run_apiserver(flags: Mapping[str, Sequence[str]]) -> None:
         raise CommandError(f"--secure-port {port}: must be from 1 to 65535")
     store = _store_of(flags.get("etcd-servers", [""])[-1])
     write_record(layout, ClusterRecord(port=int(port), nodes=0, store=store, disable=("dns",)))
-    run_part("apiserver", PartOptions(data_dir=layout.root, apiserver=tuple(given)))
+    run_component("apiserver", ComponentOptions(data_dir=layout.root, apiserver=tuple(given)))
 
 
 def _store_of(servers: str) -> str:

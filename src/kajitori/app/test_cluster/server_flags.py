@@ -2,10 +2,8 @@
 
 from collections.abc import Mapping, Sequence
 
-import click
-
-from kajitori.cli.apiserver_options import APISERVER
 from kajitori.cli.interface import CommandError
+from kajitori.cli.options.apiserver import APISERVER
 
 RUNTIME_CONFIG = "runtime-config"
 """Only servers for tests take this flag: the controllers of other clusters depend on the default API versions."""
@@ -42,12 +40,8 @@ def checked(flags: Mapping[str, Sequence[str]]) -> tuple[tuple[str, ...], list[s
     for an invalid value."""
     known = {option.name for option in APISERVER.options} - {RUNTIME_CONFIG}
     given = [f"--{name}={value}" for name in flags if name in known for value in flags[name]]
-    try:
-        values = APISERVER(click.Command("apiserver")).make_context("apiserver", given).params
-    except click.ClickException as error:
-        raise CommandError(error.format_message()) from error
     versions = [f"--{RUNTIME_CONFIG}={value}" for value in flags.get(RUNTIME_CONFIG, ())]
-    return (*APISERVER.collected(values)[APISERVER.field], *versions), sorted(flags.keys() - known - {RUNTIME_CONFIG})
+    return (*APISERVER.parse(given), *versions), sorted(flags.keys() - known - {RUNTIME_CONFIG})
 
 
 def for_test_cluster(arguments: Sequence[str]) -> tuple[str, ...]:

@@ -5,7 +5,7 @@ from urllib.parse import urlsplit
 
 from kajitori.app.state.layout import Layout
 from kajitori.app.wiring.prepare import CONTROL_PLANE, DNS, INGRESS, PROXY, SCHEDULER, SIMULATOR
-from kajitori.cli.interface import CommandError, PartOptions
+from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import ClusterAccess, KubeconfigError, read_kubeconfig
 from kajitori.client.transport import TransportSettings
@@ -20,7 +20,7 @@ _MANY_CONNECTIONS = 64
 that a pod costs a fifth less than over 8 connections."""
 
 
-def client_of(options: PartOptions, identity: str, clock: Clock, *, acts: bool = False) -> HttpClient:
+def client_of(options: ComponentOptions, identity: str, clock: Clock, *, acts: bool = False) -> HttpClient:
     """The client for a part; `identity` names a file of `app.prepare`. Raises CommandError.
 
     With `acts`, that identity only watches and requests tokens; everything else is done as the service accounts.
@@ -37,7 +37,7 @@ def _agent(identity: str) -> str:
     return f"{name}/{VERSION} (linux/amd64)"
 
 
-def access_of(options: PartOptions, identity: str) -> ClusterAccess:
+def access_of(options: ComponentOptions, identity: str) -> ClusterAccess:
     """The address of the API server, and the credentials for it. Raises CommandError."""
     if options.master and not options.kubeconfig:
         return ClusterAccess(server=_url(options.master, ClusterAccess(server="")))

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import read_record
-from kajitori.cli.interface import CommandError, PartOptions
+from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.client.interface import Client
 from kajitori.client.leader import LeaderElection, LeadershipLost, LeaseTiming
 from kajitori.kit.clock import Clock
@@ -44,7 +44,7 @@ def scheduler_lease(scheduler: str) -> LeaseSettings:
     return LeaseSettings("kube-scheduler" if scheduler == DEFAULT_SCHEDULER else scheduler)
 
 
-def has_equals(options: PartOptions) -> bool:
+def has_equals(options: ComponentOptions) -> bool:
     """Whether another process may do the same work on the same objects. Raises CommandError."""
     if options.leader_elect is not None:
         return options.leader_elect
@@ -53,7 +53,7 @@ def has_equals(options: PartOptions) -> bool:
 
 
 async def lead(
-    options: PartOptions, client: Client, clock: Clock, lease: LeaseSettings, act: Act, figures: Figures
+    options: ComponentOptions, client: Client, clock: Clock, lease: LeaseSettings, act: Act, figures: Figures
 ) -> None:
     """Run `act`; if other processes may do the same, only while holding the lease. `figures` show whether it runs.
 
@@ -84,7 +84,7 @@ async def lead(
 
 
 async def keep_leading(
-    options: PartOptions, client: Client, clock: Clock, lease: LeaseSettings, act: Act, figures: Figures
+    options: ComponentOptions, client: Client, clock: Clock, lease: LeaseSettings, act: Act, figures: Figures
 ) -> None:
     """The same for one of several parts of a process. When it loses its lease it does not end the process: it waits,
     and calls `act` again when it leads again.

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from kajitori.app.etcd.member import CLIENT_PORT, METRICS_PORT, PEER_PORT
-from kajitori.app.state.record import ETCD, ClusterRecord
+from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.network.family import IPV6, family_of
 
@@ -52,9 +52,9 @@ def claims(record: ClusterRecord, *, ingress: bool = True) -> list[Claim]:
     everywhere = EVERY_ADDRESS if record.nodes else "127.0.0.1"
     addresses = record.listen_addresses
     found: list[Claim] = []
-    if record.control_plane:
+    if record.role.is_server:
         found += [Claim("the API server", address, record.port, "--port") for address in addresses]
-    if record.control_plane and record.store == ETCD:
+    if record.runs_etcd:
         ports = (CLIENT_PORT, PEER_PORT, METRICS_PORT)
         found += [Claim("etcd", everywhere, port, remedy=_OTHER_ETCD) for port in ports]
     if record.nodes:

@@ -10,7 +10,7 @@ from kajitori.app.state.addresses import outside_addresses
 from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.failure import about_file
 from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ETCD, MASTERS, SWITCH_PORT, ClusterRecord
+from kajitori.app.state.record import MASTERS, SWITCH_PORT, ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
 from kajitori.kit.addresses import with_port
@@ -47,7 +47,7 @@ def prepare(layout: Layout, record: ClusterRecord, now_s: float) -> None:
 
     The certificates of a joined machine are signed by its cluster.
     """
-    if not record.control_plane:
+    if not record.role.is_server:
         if (layout.pki / "ca.key").exists():
             # It lost power while it became a server. It would start as a mere node, and keep the cluster's keys.
             forget_authorities(layout)
@@ -92,11 +92,11 @@ def _prepare(layout: Layout, record: ClusterRecord, now_s: float) -> None:
     now_s = pki_files.credible(now_s, authority)
     local = f"https://127.0.0.1:{record.port}"
     # The switch of a joined machine listens on the loopback alone.
-    place = LOOPBACK[0] if record.joined_as else record.api_address
+    place = LOOPBACK[0] if record.role.has_joined else record.api_address
     shared = f"https://{with_port(place, SWITCH_PORT if record.has_switch else record.port)}"
     # A server on another machine has no certificate for this one's address, but all have one for the loopback.
-    certified = LOOPBACK[0] if record.has_switch and not record.joined_as else ""
-    if record.control_plane and record.store == ETCD:
+    certified = LOOPBACK[0] if record.has_switch and not record.role.has_joined else ""
+    if record.runs_etcd:
         ensure_certificates(layout, record, now_s)
     identities = layout.pki / "identities"
     identities.mkdir(mode=0o700, exist_ok=True)

@@ -14,7 +14,7 @@ from kajitori.apiserver.authn import pki
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import read_record
 from kajitori.app.wiring.access import access_of
-from kajitori.cli.interface import CommandError, PartOptions
+from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.kit import process_metrics
@@ -61,7 +61,7 @@ class Status:
     def __post_init__(self) -> None:
         self.figures.register(build_info(), *process_metrics.families(), *self.client.families())
 
-    async def serve(self, options: PartOptions, identity: str, settings: PortSettings, clock: Clock) -> None:
+    async def serve(self, options: ComponentOptions, identity: str, settings: PortSettings, clock: Clock) -> None:
         """Serve over TLS until cancelled; `identity` names the part as in `app.prepare`. Raises CommandError."""
         if not settings.port:
             await asyncio.Event().wait()
@@ -84,7 +84,7 @@ def configuration_page(name: str, document: Object) -> Page:
     return page
 
 
-def _address(options: PartOptions) -> str:
+def _address(options: ComponentOptions) -> str:
     """The address to listen on. A control plane without nodes serves only this machine, as its API server does."""
     record = None if options.elsewhere else read_record(Layout(options.data_dir))
     return "127.0.0.1" if record and not record.nodes else "0.0.0.0"  # noqa: S104

@@ -75,7 +75,7 @@ async def refuse_older_server(client: Client, server: str, own: str = VERSION) -
 def refuse_skew(layout: Layout, record: ClusterRecord) -> None:
     """The same for this machine and all servers that it knows. Raises CommandError."""
     servers = read_servers(layout.servers)
-    if not record.control_plane:
+    if not record.role.is_server:
         asyncio.run(_ask_all(layout.identity(record.joined_as), servers, refuse_older_server))
     elif len(servers) > 1:
         own = {record.machine_ip, *outside_addresses()}

@@ -14,8 +14,9 @@ from kajitori.apiserver.bootstrap.joining import JoiningFacts
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.app.certificates.machine_identity import at_present_address
+from kajitori.app.commands.joining.admission import joined_record, node_name, refuse_taken_name, this_machine
 from kajitori.app.commands.joining.cluster_contact import ClusterFacts, key_hashes, read_facts
-from kajitori.app.commands.joining.join import join, joined_record, node_name, refuse_taken_name, this_machine
+from kajitori.app.commands.joining.join import join
 from kajitori.app.commands.joining.tokens import GROUP, token_object
 from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.known_servers import write_servers
@@ -126,7 +127,7 @@ def test_names_that_a_node_cannot_have_are_refused(name: str) -> None:
 
 
 def test_a_joined_machine_has_the_ranges_of_its_cluster_and_settings_of_its_own() -> None:
-    options = JoinOptions(data_dir=Path("/d"), http_port=8080, disable=frozenset({"ingress"}))
+    options = JoinOptions(data_dir=Path("/d"), given={"http_port": 8080, "disable": ("ingress",)})
     record = joined_record(ClusterRecord(), FACTS, "worker", "192.0.2.7", options)
     network = cluster_network(record)
     assert (network.pod_cidr, network.service_cidr, network.node_cidr) == ("10.1.0.0/16", "10.2.0.0/16", "10.3.0.0/24")

@@ -27,7 +27,7 @@ def test_the_token_and_the_sealed_keys_go_once_the_server_runs(tmp_path: Path, m
         if fails.pop():
             raise CommandError("no")
 
-    for name in ("program", "prepare", "refuse_what_cannot_work"):
+    for name in ("program", "prepare", "check_start"):
         monkeypatch.setattr(server_join, name, lambda *_: None)
     monkeypatch.setattr(server_join.data_dir, "make", lambda *_, **__: None)
     monkeypatch.setattr(server_join, "introduce", introduced)
@@ -57,7 +57,7 @@ def test_a_machine_that_did_not_become_a_server_keeps_no_keys(tmp_path: Path, mo
     monkeypatch.setattr(server_join, "program", lambda: "")
     monkeypatch.setattr(server_join, "introduce", introduced)
     monkeypatch.setattr(server_join.data_dir, "make", lambda *_, **__: None)
-    monkeypatch.setattr(server_join, "refuse_what_cannot_work", taken)
+    monkeypatch.setattr(server_join, "check_start", taken)
     with pytest.raises(CommandError, match="6443"):
         server_join.join_as_server(layout, None, JoinOptions(data_dir=tmp_path, server="192.0.2.1:6443", token=TOKEN))
     assert [path.name for path in (tmp_path / "pki").iterdir()] == ["ca.crt"]

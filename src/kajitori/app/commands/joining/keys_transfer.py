@@ -27,6 +27,7 @@ from kajitori.app.etcd.member import CLIENT_PORT, known_members, member_address
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ETCD, ClusterRecord
 from kajitori.cli.interface import CommandError
+from kajitori.cli.options.cluster import Scope, in_scope
 from kajitori.client.interface import Client
 from kajitori.kit.addresses import with_port
 
@@ -36,10 +37,7 @@ VALID_S = 7200.0
 KEY_BYTES, NONCE_BYTES = 32, 12
 SEALED_BYTES_MAX = 1 << 20
 _FIELD = "keys"
-_SHARED = (
-    *("port", "node_network", "disable", "tls_san", "scheduler_config"),
-    *("apiserver", "controllers", "proxy", "administrators", "store"),
-)
+_SHARED = (*in_scope(Scope.SHARED), "administrators")
 """Fields of the record that are the same on every server."""
 
 

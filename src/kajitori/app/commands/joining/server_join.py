@@ -6,10 +6,11 @@ import asyncio
 import time
 from contextlib import suppress
 
-from kajitori.app.commands.joining.join import introduce
+from kajitori.app.commands.joining.admission import introduce
 from kajitori.app.commands.joining.keys_transfer import ServerKeys, fetch, install
 from kajitori.app.commands.joining.tokens import delete_token
-from kajitori.app.commands.up import refuse_what_cannot_work, start
+from kajitori.app.commands.preflight import check_start
+from kajitori.app.commands.start import start
 from kajitori.app.etcd.member import program
 from kajitori.app.etcd.membership import take_part
 from kajitori.app.settings.secure_defaults import confined
@@ -40,7 +41,7 @@ def join_as_server(layout: Layout, before: ClusterRecord | None, options: JoinOp
     try:
         write_record(layout, record)
         record = confined(layout, install(layout, record, keys))
-        refuse_what_cannot_work(layout, record)
+        check_start(layout, record)
         write_servers(layout.servers, (options.server,))
         prepare(layout, record, time.time())
         asyncio.run(take_part(layout, record, clock, keys.members))
@@ -48,7 +49,7 @@ def join_as_server(layout: Layout, before: ClusterRecord | None, options: JoinOp
         write_record(layout, record)
         layout.logs.mkdir(parents=True, exist_ok=True)
     except BaseException as error:
-        if before is None or not before.control_plane:
+        if before is None or not before.role.is_server:
             forget_authorities(layout)
         if not was_node:
             layout.identity(record.joined_as).unlink(missing_ok=True)  # or it would start as a mere node

@@ -8,8 +8,6 @@ import string
 import time
 from pathlib import Path
 
-import click
-
 from kajitori.api.core import SECRET
 from kajitori.api.errors import NotFound
 from kajitori.api.meta import Object
@@ -18,17 +16,18 @@ from kajitori.app.commands.joining.cluster_contact import key_hashes
 from kajitori.app.commands.joining.keys_transfer import VALID_S, collect, offer, seal
 from kajitori.app.state.addresses import reached_at
 from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord, require_record
+from kajitori.app.state.record import ClusterRecord, require_server
 from kajitori.app.wiring.administrator import ask
 from kajitori.cli.interface import CommandError
+from kajitori.cli.reports import JoinCommand, Token
 from kajitori.controllers.bootstrap_tokens import NAMESPACE, PREFIX, TYPE, expires_at_s, field_of, is_token
 
 GROUP = "system:bootstrappers:kubeadm:default-node-token"
 _LETTERS = string.ascii_lowercase + string.digits
 
 
-def make_token(data_dir: Path, ttl_s: float, *, control_plane: bool = False) -> None:
-    """Print the line for another machine."""
+def create_token(data_dir: Path, ttl_s: float, *, control_plane: bool = False) -> JoinCommand:
+    """Raises CommandError."""
     layout = Layout(data_dir)
     record = _server_record(layout)
     token_id, token_secret = _random(6), _random(16)
@@ -42,19 +41,23 @@ def make_token(data_dir: Path, ttl_s: float, *, control_plane: bool = False) -> 
         role, key = "--control-plane ", f" --key {sealed.key}"
     else:
         ask(layout, lambda client: client.create(SECRET, secret))
-    authority = key_hashes((layout.pki / "ca.crt").read_bytes())[0]
-    click.echo(f"kajitori join {role}{reached_at(record)} --token {token_id}.{token_secret} --ca {authority}{key}")
+    ca_hash = key_hashes((layout.pki / "ca.crt").read_bytes())[0]
+    server, token = reached_at(record), f"{token_id}.{token_secret}"
+    command = f"kajitori join {role}{server} --token {token} --ca {ca_hash}{key}"
+    return JoinCommand(command, server, token, ca_hash, secret["stringData"].get("expiration"))
 
 
-def list_tokens(data_dir: Path) -> None:
-    """Print the id of each token and how long it is valid."""
+def list_tokens(data_dir: Path) -> list[Token]:
     layout, now_s = Layout(data_dir), time.time()
     _server_record(layout)
     found = ask(layout, lambda client: client.list(SECRET, NAMESPACE, field_selector=f"type={TYPE}"))
-    for secret in filter(is_token, found.items):
-        end_s = expires_at_s(secret)
-        left = "for ever" if end_s is None else f"until {timestamp(end_s)}" if end_s > now_s else "expired"
-        click.echo(f"{field_of(secret, 'token-id')}  {left}  {field_of(secret, 'description')}".rstrip())
+    return [_listed(secret, now_s) for secret in found.items if is_token(secret)]
+
+
+def _listed(secret: Object, now_s: float) -> Token:
+    end_s = expires_at_s(secret)
+    expires, expired = (None, False) if end_s is None else (timestamp(max(end_s, 0.0)), end_s <= now_s)
+    return Token(field_of(secret, "token-id"), expires, expired, field_of(secret, "description"))
 
 
 def delete_token(data_dir: Path, token: str) -> None:
@@ -75,7 +78,7 @@ def token_object(token_id: str, token_secret: str, end_s: float | None) -> Objec
         "usage-bootstrap-authentication": "true",
         "usage-bootstrap-signing": "true",
         "auth-extra-groups": GROUP,
-        "description": "made by `kajitori token`",
+        "description": "created by `kajitori token create`",
     }
     if end_s is not None:
         fields["expiration"] = timestamp(end_s)
@@ -87,9 +90,7 @@ def _random(length: int) -> str:
 
 
 def _server_record(layout: Layout) -> ClusterRecord:
-    record = require_record(layout)
-    if not record.control_plane:
-        raise CommandError("this machine is no server of its cluster: run `kajitori token` on one that is")
+    record = require_server(layout)
     if not record.nodes:
         raise CommandError(
             "no other machine reaches an API server without nodes: start it with `kajitori up --nodes 1`"

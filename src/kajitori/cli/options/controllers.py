@@ -1,86 +1,99 @@
-"""Options of the control loops, with kube-controller-manager's names: for `kajitori controllers`, and those that
-concern the whole cluster also for `kajitori up`. `app/settings/controllers.py` reads them.
+"""The flags of kube-controller-manager, for `kajitori controllers`; `kajitori up` takes the cluster-wide ones.
+
+`app/settings/controllers.py` reads them.
 """
 
-from kajitori.cli.option_table import Option, OptionTable
-from kajitori.cli.part_options import UNNEEDED, part_options
+from kajitori.cli.options.component import UNNEEDED, component_options
+from kajitori.cli.options.option import Option
+from kajitori.cli.options.table import OptionTable
 
 _CLUSTER = (
     Option(
         "controllers",
-        "Loops to run: `*` for all default ones, `NAME` to add one, `-NAME` to leave one out. [default: *]",
+        "Controllers to run: `*` for the default set, `NAME` to enable one, `-NAME` to disable one.",
         "list",
         "NAME,...",
+        default="*",
     ),
     Option(
         "node-monitor-grace-period",
-        "Time without a report after which a node counts as unreachable. [default: 50s]",
+        "Time without a heartbeat before a node is marked unreachable.",
         metavar="DURATION",
+        default="50s",
     ),
     Option(
         "node-startup-grace-period",
-        "The same time for a node that has never reported. [default: 1m]",
+        "Time that a new node has to send its first heartbeat.",
         metavar="DURATION",
+        default="1m",
     ),
+    Option("node-eviction-rate", "Failed nodes per second from which pods are evicted.", "share", default="0.1"),
+    Option("secondary-node-eviction-rate", "Eviction rate in a large, unhealthy zone.", "share", default="0.01"),
     Option(
-        "node-eviction-rate",
-        "Rate, in nodes per second, at which pods are evicted from nodes that are not ready. [default: 0.1]",
-        "share",
+        "large-cluster-size-threshold", "Number of nodes above which a zone counts as large.", "number", default="50"
     ),
-    Option("secondary-node-eviction-rate", "The same rate in a large zone that is unhealthy. [default: 0.01]", "share"),
-    Option("large-cluster-size-threshold", "Zones with more nodes are large. [default: 50]", "number"),
     Option(
         "unhealthy-zone-threshold",
-        "Share of nodes that are not ready above which a zone is unhealthy. [default: 0.55]",
+        "Fraction of NotReady nodes above which a zone is unhealthy.",
         "share",
+        default="0.55",
     ),
-    Option("terminated-pod-gc-threshold", "Number of finished pods to keep; 0 for all. [default: 12500]", "integer"),
-    Option("max-endpoints-per-slice", "Maximum number of endpoints in an EndpointSlice. [default: 100]", "number"),
+    Option("terminated-pod-gc-threshold", "Number of terminated pods to keep; 0 for all.", "integer", default="12500"),
+    Option("max-endpoints-per-slice", "Maximum number of endpoints in an EndpointSlice.", "number", default="100"),
     Option(
         "mirroring-max-endpoints-per-subset",
-        "Maximum number of addresses mirrored from each subset of Endpoints written by users. [default: 1000]",
+        "Maximum number of addresses mirrored from each subset of custom Endpoints.",
         "number",
+        default="1000",
     ),
     Option(
         "horizontal-pod-autoscaler-sync-period",
-        "Interval for reading metrics. [default: 15s]",
+        "Interval at which HorizontalPodAutoscalers are reconciled.",
         metavar="DURATION",
+        default="15s",
     ),
     Option(
         "horizontal-pod-autoscaler-downscale-stabilization",
-        "Time for which metrics must ask for a lower size before it is applied. [default: 5m]",
+        "Stabilization window for scaling down.",
         metavar="DURATION",
+        default="5m",
     ),
     Option(
         "horizontal-pod-autoscaler-tolerance",
-        "Relative deviation from the target at which the size stays. [default: 0.1]",
+        "Minimum relative deviation from the target that triggers scaling.",
         "share",
+        default="0.1",
     ),
     Option(
         "horizontal-pod-autoscaler-cpu-initialization-period",
-        "Time after a pod's start in which its CPU usage may be ignored. [default: 5m]",
+        "Period after pod start in which CPU samples may be skipped.",
         metavar="DURATION",
+        default="5m",
     ),
     Option(
         "horizontal-pod-autoscaler-initial-readiness-delay",
-        "Time after a pod's start in which becoming unready means that it was never ready. [default: 30s]",
+        "Period after pod start in which readiness changes count as initial readiness.",
         metavar="DURATION",
+        default="30s",
     ),
-    Option("allocate-node-cidrs", "Whether nodes are given pod networks. [default: true]", "flag"),
+    Option("allocate-node-cidrs", "Allocate a pod CIDR to each node.", "flag", default="true"),
     Option(
         "cluster-cidr",
-        "Range from which nodes get their pod networks, or one for each address family. [default: 10.244.0.0/16]",
+        "Pod IP range, one per IP family.",
         metavar="CIDR,...",
-        short="pod-cidr",
+        alias="pod-cidr",
+        default="10.244.0.0/16",
     ),
+    Option("node-cidr-mask-size", "Prefix length of a node's pod CIDR in a single-stack cluster.", "number"),
+    Option("node-cidr-mask-size-ipv4", "Prefix length of a node's IPv4 pod CIDR.", "number", default="24"),
+    Option("node-cidr-mask-size-ipv6", "Prefix length of a node's IPv6 pod CIDR.", "number", default="64"),
+    Option("cluster-signing-duration", "Maximum lifetime of signed certificates.", metavar="DURATION", default="8760h"),
     Option(
-        "node-cidr-mask-size", "Prefix length of a node's pod network in a cluster of one address family.", "number"
+        "cluster-signing-cert-file",
+        "CA certificate that signs CertificateSigningRequests, instead of the cluster CA.",
+        "file",
     ),
-    Option("node-cidr-mask-size-ipv4", "Prefix length of a node's IPv4 pod network. [default: 24]", "number"),
-    Option("node-cidr-mask-size-ipv6", "Prefix length of a node's IPv6 pod network. [default: 64]", "number"),
-    Option("cluster-signing-duration", "Maximum lifetime of signed certificates. [default: 8760h]", metavar="DURATION"),
-    Option("cluster-signing-cert-file", "Certificate of the signing authority, instead of the cluster's own.", "file"),
-    Option("cluster-signing-key-file", "Private key of this certificate.", "file"),
+    Option("cluster-signing-key-file", "Private key for --cluster-signing-cert-file.", "file"),
     *(
         Option(f"cluster-signing-{signer}-{end}-file", "", "file", hidden=True)
         for signer in ("kubelet-serving", "kubelet-client", "kube-apiserver-client")
@@ -88,10 +101,11 @@ _CLUSTER = (
     ),
     Option(
         "legacy-service-account-token-clean-up-period",
-        "Time without use after which an automatically created token Secret is removed. [default: 8760h]",
+        "Time after which an unused, auto-generated token Secret is deleted.",
         metavar="DURATION",
+        default="8760h",
     ),
-    Option("feature-gates", "Feature gates of the control loops.", "list", "NAME=BOOL,..."),
+    Option("feature-gates", "Feature gates of the controllers.", "list", "NAME=BOOL,..."),
 )
 
 CONCURRENT = {
@@ -111,15 +125,16 @@ CONCURRENT = {
     "concurrent-statefulset-syncs": "statefulset-controller",
     "concurrent-ttl-after-finished-syncs": "ttl-after-finished-controller",
 }
-"""The loop whose number of workers each option sets."""
+"""The controller whose number of workers each option sets."""
 
 _OWN = (
-    *part_options(10257, "kube-controller-manager"),
+    *component_options(10257, "kube-controller-manager"),
     Option("root-ca-file", "Certificates published to every namespace as kube-root-ca.crt.", "file"),
     Option(
         "use-service-account-credentials",
-        "With --kubeconfig: whether each loop uses its own service account. [default: false]",
+        "With --kubeconfig, use a separate service account for each controller.",
         "flag",
+        default="false",
     ),
 )
 
@@ -143,11 +158,13 @@ _UNNEEDED = """
     service-cluster-ip-range tls-cipher-suites tls-min-version v vmodule
 """
 WITHOUT_EFFECT = tuple(dict.fromkeys((_UNNEEDED + UNNEEDED).split()))
-"""Options in scripts for kube-controller-manager that have no effect here; the program says so when they are given."""
+"""Flags of kube-controller-manager that are accepted but ignored, with a warning."""
 
-_CONCURRENT = tuple(Option(name, "Objects at a time.", "number", hidden=True) for name in CONCURRENT)
+_TITLE = "Controller manager flags"
+_CONCURRENT = tuple(Option(name, "Number of workers.", "number", hidden=True) for name in CONCURRENT)
 CONTROLLERS = OptionTable(
     "controllers",
+    _TITLE,
     (*_CLUSTER, *_CONCURRENT, *_OWN, *(Option(name, "", hidden=True) for name in WITHOUT_EFFECT)),
 )
-CONTROLLERS_OF_CLUSTER = OptionTable("controllers", (*_CLUSTER, *_CONCURRENT))
+CONTROLLERS_OF_CLUSTER = OptionTable("controllers", _TITLE, (*_CLUSTER, *_CONCURRENT))

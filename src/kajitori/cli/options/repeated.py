@@ -6,16 +6,14 @@ from typing import Any
 
 import click
 
+from kajitori.cli.console import warn
 
-class ReportingGroup(click.Group):
-    """A root command that checks the command line for all commands below it, however they are declared."""
 
-    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        if not ctx.resilient_parsing:
-            for name in dict.fromkeys(_overridden(self, args, ctx, {})):
-                # Values are not printed, because they may be secrets.
-                click.echo(f"warning: {name} is given more than once; only the last value is used", err=True)
-        return super().parse_args(ctx, args)
+def warn_of_repeated_options(root: click.Command, args: list[str], context: click.Context) -> None:
+    """Check the command line for all commands below `root`, however they are declared."""
+    for name in dict.fromkeys(_overridden(root, args, context, {})):
+        # Values are not printed, because they may be secrets.
+        warn(f"{name} is given more than once; only the last value is used")
 
 
 def _overridden(

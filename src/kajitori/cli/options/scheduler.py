@@ -1,7 +1,8 @@
-"""Options of `kajitori scheduler`, with kube-scheduler's names. `app/settings/scheduler.py` reads them."""
+"""The flags of kube-scheduler, for `kajitori scheduler`. `app/settings/scheduler.py` reads them."""
 
-from kajitori.cli.option_table import Option, OptionTable
-from kajitori.cli.part_options import UNNEEDED, part_options
+from kajitori.cli.options.component import UNNEEDED, component_options
+from kajitori.cli.options.option import Option
+from kajitori.cli.options.table import OptionTable
 
 _UNNEEDED = """
     authentication-kubeconfig authentication-skip-lookup authentication-token-webhook-cache-ttl
@@ -13,14 +14,15 @@ _UNNEEDED = """
     requestheader-username-headers tls-cipher-suites tls-min-version vmodule
 """
 WITHOUT_EFFECT = tuple(dict.fromkeys((_UNNEEDED + UNNEEDED).split()))
-"""Options in scripts for kube-scheduler that have no effect here; the program says so when they are given."""
+"""Flags of kube-scheduler that are accepted but ignored, with a warning."""
 
 SCHEDULER = OptionTable(
     "scheduler",
+    "Scheduler flags",
     (
         Option("write-config-to", "Write the configuration with all its defaults to this file, and exit.", "file"),
-        Option("v", "Verbosity of the log; 10 logs each plugin's score for each node. [default: 0]", "number"),
-        *part_options(10259, "kube-scheduler"),
+        Option("v", "Log verbosity; 10 logs each plugin's score for each node.", "number", default="0"),
+        *component_options(10259, "kube-scheduler"),
         *(Option(name, "", hidden=True) for name in WITHOUT_EFFECT),
     ),
 )

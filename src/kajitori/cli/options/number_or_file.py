@@ -9,7 +9,7 @@ import click
 class NumberOrFile(click.ParamType[int | Path]):
     name = "number|file"
 
-    def __init__(self, most: int) -> None:
+    def __init__(self, most: int | None) -> None:
         self._number = click.IntRange(0, most)
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int | Path:

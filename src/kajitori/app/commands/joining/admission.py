@@ -1,0 +1,135 @@
+"""The steps that every joining machine takes: it verifies the cluster, and checks its own name, ports and networks."""
+
+import asyncio
+import re
+import socket
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import TypeVar
+
+from kajitori.api.core import NODE
+from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.machines import OF_FIRST_MACHINE
+from kajitori.api.meta import condition_is
+from kajitori.app.commands.joining.cluster_contact import (
+    ClusterFacts,
+    bootstrap_client,
+    read_facts,
+    trusted_authority,
+)
+from kajitori.app.commands.preflight import check_start
+from kajitori.app.state.addresses import own_address, second_address
+from kajitori.app.state.cluster_network import cluster_network
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
+from kajitori.app.wiring.version_skew import refuse_older_server
+from kajitori.cli.interface import CommandError, JoinOptions
+from kajitori.client.http import HttpClient
+from kajitori.client.interface import Client, Disconnected
+from kajitori.kit.clock import Clock
+
+T = TypeVar("T")
+_NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
+
+
+async def introduce(
+    layout: Layout,
+    before: ClusterRecord | None,
+    options: JoinOptions,
+    clock: Clock,
+    ask: Callable[[HttpClient, bytes, ClusterRecord], Awaitable[T]],
+) -> tuple[ClusterRecord, T]:
+    """The record of a machine that fits the cluster, and the answer of `ask`, which is called with a client that has a
+    token, the cluster's authority, and this record. Raises CommandError."""
+    name = node_name(options.name or (before.joined_as if before else ""))
+    authority = await trusted_authority(options.server, options.ca, clock)
+    client = bootstrap_client(options.server, authority, options.token, clock)
+    try:
+        facts = await read_facts(client, options.server)
+        await refuse_older_server(client, options.server)
+        address = own_address(options.server, facts.family)
+        record = joined_record(before or ClusterRecord(), facts, name, address, options)
+        record = replace(record, second_machine_ip=second_address(record))
+        await asyncio.to_thread(check_start, layout, record)
+        await refuse_clashing_networks(record)
+        await refuse_taken_name(client, name)
+        return record, await ask(client, authority, record)
+    except (StatusError, Disconnected) as error:
+        raise CommandError(
+            f"{options.server} did not let this machine join ({error}): run the line again, or look there with "
+            "`kajitori status`"
+        ) from error
+    finally:
+        await client.close()
+
+
+def node_name(wanted: str) -> str:
+    """The given name, or this machine's host name in the form that a Node needs. Raises CommandError."""
+    name = wanted or re.sub(r"[^a-z0-9-]+", "-", socket.gethostname().partition(".")[0].lower()).strip("-")[:63]
+    if not _NAME.fullmatch(name):
+        raise CommandError(f"--name {name}: must consist of at most 63 lower-case letters, digits and `-` between them")
+    if OF_FIRST_MACHINE.fullmatch(name):
+        raise CommandError(
+            f"{name} is a name that the first machine gives to nodes of its own: choose another with --name"
+        )
+    if name == "localhost":
+        raise CommandError("this machine's name is localhost, like every other's: choose one with --name")
+    return name
+
+
+def joined_record(
+    before: ClusterRecord, facts: ClusterFacts, name: str, address: str, options: JoinOptions
+) -> ClusterRecord:
+    """The record of a joined machine: its own settings, and the cluster's ranges."""
+    return replace(
+        before,
+        joined_as=name,
+        machine_ip=address,
+        control_plane=False,
+        nodes=1,
+        port=facts.port,
+        node_network=facts.node_network,
+        controllers=(f"--cluster-cidr={facts.pod_cidr}",),
+        apiserver=(f"--service-cluster-ip-range={facts.service_cidr}",),
+        **options.given,
+    )
+
+
+async def refuse_clashing_networks(record: ClusterRecord) -> None:
+    """Raises CommandError when this machine has a network of its own with addresses of the cluster."""
+    from kajitori.network.podnet.host import find_clash, find_hidden, read_links
+
+    links, network = await read_links(), cluster_network(record)
+    if clash := find_clash(links, network) or find_hidden(links, network):
+        raise CommandError(clash)
+
+
+@dataclass(frozen=True, slots=True)
+class Machine:
+    """The ids of a machine. Its clones have the same installation's id, but another boot."""
+
+    machine_id: str
+    boot_id: str
+
+
+def this_machine() -> Machine:
+    from kajitori.kubelet.node.machine import read_machine
+
+    found = read_machine(Path("/"))
+    return Machine(found.machine_id, found.boot_id)
+
+
+async def refuse_taken_name(client: Client, name: str) -> None:
+    """Raises CommandError when another machine that is alive has this name."""
+    try:
+        node = await client.get(NODE, name)
+    except NotFound:
+        return
+    info = (node.get("status") or {}).get("nodeInfo") or {}
+    there = Machine(info.get("machineID", ""), info.get("bootID", ""))
+    if condition_is(node, "Ready") and there != this_machine():
+        raise CommandError(
+            f"another machine is the node {name} and is alive: choose another name with --name; if it is this machine "
+            f"before a restart, remove it first with `kajitori node remove {name}` on a server"
+        )

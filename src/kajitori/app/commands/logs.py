@@ -1,0 +1,121 @@
+"""`kajitori logs` prints the log files in the data directory."""
+
+import heapq
+import os
+import re
+import time
+from collections import deque
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from kajitori.app.state import data_dir
+from kajitori.app.state.layout import Layout
+from kajitori.cli.interface import CommandError
+
+POLL_S = 0.25
+_SEPARATE = ("audit", "dns")
+"""Logs of the cluster's users, not of a component. They are printed only on request, and never go into a bundle."""
+_TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+Z ")
+
+
+def component_logs(layout: Layout) -> dict[str, Path]:
+    """The logs of the supervisor and its processes, by name. Raises CommandError without a cluster."""
+    if not data_dir.entries(layout) or not data_dir.is_ours(layout):
+        raise CommandError(f"there is no cluster in {layout.root}: start one with `kajitori up`")
+    # A process that fails at once leaves only its standard error. Rotated audit logs have a time in their names.
+    names = {path.stem for pattern in ("*.log", "*.err") for path in layout.logs.glob(pattern)}
+    is_audit = re.compile(r"audit-\d{4}-\d\d-\d\dT").match
+    return {name: layout.log(name) for name in sorted(names) if name not in _SEPARATE and not is_audit(name)}
+
+
+def program_logs(layout: Layout) -> dict[str, Path]:
+    """The logs of each node's containerd and Envoy, by name."""
+    found = {
+        f"{node}/{path.stem}": path
+        for node in layout.node_folders()
+        for path in (layout.node(node).containerd_log, layout.node(node).envoy_log)
+    }
+    return {name: path for name, path in found.items() if path.is_file()}
+
+
+def _all_logs(layout: Layout) -> dict[str, Path]:
+    found = component_logs(layout) | program_logs(layout)
+    return found | {name: layout.log(name) for name in _SEPARATE if layout.log(name).is_file()}
+
+
+def log_names(root: Path) -> list[str]:
+    return list(_all_logs(Layout(root)))
+
+
+def logs(root: Path, component: str, *, tail: int | None, follow: bool) -> Iterator[str]:
+    """Lines with their line ends, oldest first. Raises CommandError."""
+    layout = Layout(root)
+    files = {"": _log_of(layout, component)} if component else component_logs(layout)
+    width = max(map(len, files), default=0)
+    readers = {name and f"{name:{width}} | ": LogReader(path) for name, path in files.items()}
+    lines = _merged({prefix: reader.existing() for prefix, reader in readers.items()})
+    yield from lines if tail is None else deque(lines, tail)
+    while follow:
+        time.sleep(POLL_S)
+        yield from _merged({prefix: reader.new() for prefix, reader in readers.items()})
+
+
+def _log_of(layout: Layout, component: str) -> Path:
+    found = _all_logs(layout)
+    if component in found:
+        return found[component]
+    if component == "scheduler" and "controllers" in found:  # they share a process
+        return found["controllers"]
+    raise CommandError(f"there is no log named {component}: choose from {', '.join(found) or 'none yet'}")
+
+
+def _merged(logs_by_prefix: Mapping[str, Iterable[str]]) -> Iterator[str]:
+    def timed(prefix: str, lines: Iterable[str]) -> Iterator[tuple[str, str]]:
+        moment = ""  # a line without a time, such as one of a traceback, follows the line before it
+        for line in lines:
+            moment = found[0] if (found := _TIMESTAMP.match(line)) else moment
+            yield moment, prefix + line
+
+    merged = heapq.merge(*(timed(*each) for each in logs_by_prefix.items()), key=lambda entry: entry[0])
+    return (line for _, line in merged)
+
+
+class LogReader:
+    """Reads one log across rotations."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._rotated = path.with_name(f"{path.name}.1")
+        self._inode = self._offset = 0
+
+    def existing(self) -> Iterator[str]:
+        """The rotated file, the current one, and the standard error of the process's last start."""
+        yield from _lines(self._rotated)
+        yield from self.new()
+        yield from _lines(self._path.with_suffix(".err"))
+
+    def new(self) -> Iterator[str]:
+        """The complete lines that were written since the last call."""
+        with suppress(FileNotFoundError):
+            if self._rotated.stat().st_ino == self._inode:
+                yield from self._continue(self._rotated)
+        with suppress(FileNotFoundError):
+            yield from self._continue(self._path)
+
+    def _continue(self, path: Path) -> Iterator[str]:
+        with path.open("rb") as file:
+            status = os.fstat(file.fileno())
+            if status.st_ino != self._inode or status.st_size < self._offset:
+                self._inode, self._offset = status.st_ino, 0
+            file.seek(self._offset)
+            for line in file:
+                if not line.endswith(b"\n"):
+                    return
+                self._offset += len(line)
+                yield line.decode(errors="replace")
+
+
+def _lines(path: Path) -> Iterator[str]:
+    with suppress(FileNotFoundError), path.open(errors="replace") as file:
+        yield from (line if line.endswith("\n") else f"{line}\n" for line in file)

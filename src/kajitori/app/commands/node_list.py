@@ -1,0 +1,36 @@
+"""`kajitori node list` lists the cluster's nodes and where they run."""
+
+from pathlib import Path
+
+from kajitori.api.core import NODE
+from kajitori.api.machines import SIMULATED
+from kajitori.api.meta import Object, condition_is, labels_of, name_of
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.locks import require_running
+from kajitori.app.state.record import ClusterRecord, require_server
+from kajitori.app.wiring.administrator import ask
+from kajitori.cli.reports import NodeSummary
+
+_ROLE = "node-role.kubernetes.io/"
+
+
+def list_nodes(data_dir: Path) -> list[NodeSummary]:
+    """Raises CommandError."""
+    layout = Layout(data_dir)
+    record = require_server(layout)
+    require_running(layout)
+    return [summary_of(node, record) for node in ask(layout, lambda client: client.list(NODE)).items]
+
+
+def summary_of(node: Object, record: ClusterRecord) -> NodeSummary:
+    name, labels, status = name_of(node), labels_of(node), node.get("status") or {}
+    cordoned = ",SchedulingDisabled" if (node.get("spec") or {}).get("unschedulable") else ""
+    addresses = (each["address"] for each in status.get("addresses") or () if each["type"] == "InternalIP")
+    return NodeSummary(
+        name=name,
+        status=("Ready" if condition_is(node, "Ready") else "NotReady") + cordoned,
+        type="simulated" if SIMULATED in labels else "local" if name in record.node_names else "remote",
+        roles=sorted(label.removeprefix(_ROLE) for label in labels if label.startswith(_ROLE)),
+        address=next(addresses, ""),
+        version=(status.get("nodeInfo") or {}).get("kubeletVersion", ""),
+    )

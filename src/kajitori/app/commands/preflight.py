@@ -1,0 +1,123 @@
+"""The checks before a cluster starts. Each raises CommandError, and imports only what the given options need."""
+
+import asyncio
+import os
+from pathlib import Path
+
+from kajitori.app.etcd.member import program
+from kajitori.app.host.doctor import refuse_missing
+from kajitori.app.host.processes import end_orphans
+from kajitori.app.settings.secure_defaults import kubelet_settings_file, placed
+from kajitori.app.state import data_dir
+from kajitori.app.state.cluster_network import cluster_network, refuse_missing_family, refuse_wrong_network
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.locks import is_running, refuse_taken_host
+from kajitori.app.state.record import ETCD, ClusterRecord, read_record
+from kajitori.app.wiring.ports import claims, refuse_taken_ports
+from kajitori.cli.console import warn
+from kajitori.cli.interface import CommandError
+from kajitori.kit.clock import SystemClock
+
+
+def stored_record(layout: Layout) -> ClusterRecord | None:
+    """The existing record. None without one, or if it is broken, which `check_start` reports."""
+    try:
+        return read_record(layout)
+    except CommandError:
+        return None
+
+
+def check_settings(layout: Layout, record: ClusterRecord) -> None:
+    """Check the options and the files that they name."""
+    before = stored_record(layout) or ClusterRecord()
+    if record.scheduler_config:
+        from kajitori.app.settings.scheduler import check_configuration
+
+        check_configuration(Path(record.scheduler_config), in_use=before.scheduler_config == record.scheduler_config)
+    if record.kubelet_config and record.nodes:
+        _check_kubelet_config(layout, record, in_use=before.kubelet_config == record.kubelet_config)
+    if record.apiserver:
+        from kajitori.app.settings.apiserver import read_settings
+
+        read_settings(placed(layout, record.apiserver))
+    if record.controllers:
+        from kajitori.app.settings.controllers import read_settings as read_controllers_settings
+
+        read_controllers_settings(record.controllers, cluster_network(record).pod_cidrs)
+    if record.proxy:
+        from kajitori.app.settings.proxy import read_settings as read_proxy_settings
+
+        read_proxy_settings(record.proxy)
+
+
+def _check_kubelet_config(layout: Layout, record: ClusterRecord, *, in_use: bool) -> None:
+    from kajitori.app.nodes.configurations import kubelet_config
+    from kajitori.app.settings.kubelet import read_settings, refuse_impossible
+    from kajitori.kubelet.node.machine import read_machine
+
+    file = kubelet_settings_file(layout, record)
+    settings = read_settings(file, in_use=in_use)
+    refuse_impossible(file, settings, read_machine(Path("/")), kubelet_config(layout, record, record.node_names[0]))
+    if warning := settings.warning(file):
+        warn(warning)
+
+
+def check_start(layout: Layout, record: ClusterRecord) -> None:
+    """Check the data directory, the host and the ports. Processes that a killed supervisor left are stopped."""
+    if is_running(layout):
+        raise CommandError(
+            f"the cluster in {layout.root} is already running: see `kajitori status`, or stop it with `kajitori down`"
+        )
+    data_dir.refuse_foreign(layout)
+    before = read_record(layout)
+    if before and before.store != record.store and not {before.store, record.store} <= {"sqlite", ETCD}:
+        raise CommandError(
+            f"the cluster in {layout.root} keeps its objects in {before.store}, not in {record.store}: "
+            f"use `--store {before.store}`, or another --data-dir"
+        )
+    if record.nodes:
+        refuse_wrong_network(before if data_dir.has_run(layout) else None, record)
+    check_host(layout, record)
+    if record.nodes:
+        refuse_taken_host()
+    if before:
+        end_orphans(layout)
+    refuse_taken_ports(claims(record, ingress=not _ingress_runs(layout, record)))
+
+
+def check_host(layout: Layout, record: ClusterRecord) -> None:
+    """The checks of this machine that are also valid while the cluster runs."""
+    if full := data_dir.full_disk(layout):
+        raise CommandError(f"the disk is {full}, or choose another directory with --data-dir")
+    if record.nodes:
+        refuse_missing_family(record)
+        if os.geteuid() != 0:
+            raise CommandError(
+                "real nodes need root (containers, network namespaces, nftables): "
+                "run `sudo kajitori up`, or only the control plane with `kajitori up --nodes 0`"
+            )
+        refuse_missing(layout.root)
+        data_dir.refuse_unmountable(layout)
+    if record.runs_etcd:
+        program()
+
+
+def check_servers(layout: Layout, record: ClusterRecord) -> None:
+    """Check the version skew to the cluster's servers, and warn of clock skew."""
+    if not record.has_switch:
+        return
+    from kajitori.app.host.clock_skew import skewed_clocks
+    from kajitori.app.wiring.version_skew import refuse_skew
+
+    refuse_skew(layout, record)
+    for server, skew in asyncio.run(skewed_clocks(layout, SystemClock())).items():
+        warn(f"server {server}: its {skew}")
+
+
+def _ingress_runs(layout: Layout, record: ClusterRecord) -> bool:
+    """Whether the Envoy of an earlier run still holds the Ingress ports."""
+    if not record.nodes:
+        return False
+    from kajitori.app.nodes.configurations import envoy
+
+    return envoy(layout, record, record.node_names[0], SystemClock()).running

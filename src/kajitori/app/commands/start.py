@@ -1,0 +1,76 @@
+"""Starts the supervisor of a prepared data directory: in the foreground, in the background, or through systemd."""
+
+import asyncio
+import os
+import sys
+
+from kajitori.app.etcd.member import known_members
+from kajitori.app.host.service_unit import WITHIN_SERVICE, Service
+from kajitori.app.state.cluster_network import cluster_network
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
+from kajitori.app.supervisor.background import start_in_background
+from kajitori.app.supervisor.progress import next_steps
+from kajitori.cli.console import progress, warn
+from kajitori.cli.interface import CommandError
+
+
+def start(layout: Layout, record: ClusterRecord, *, detach: bool, wait: bool, service: bool = False) -> None:
+    """Start the supervisor of a prepared data directory, or become it. With `service`, or if that is installed, systemd
+    starts it. Raises CommandError."""
+    unit, within_service = Service(layout), os.environ.pop(WITHIN_SERVICE, "")
+    if not within_service and (service or unit.installed):
+        if service:
+            unit.remember_environment()
+        unit.start()
+        progress(f"{unit.name} runs the cluster; kubeconfig: {layout.kubeconfig}\n{next_steps(layout, record)}")
+        return
+    command = [sys.executable, "-m", "kajitori.app.supervisor", str(layout.root)]
+    if wait:
+        command.append("--wait")
+    _halt_dropped(layout, record)
+    if record.nodes:
+        _prepare_network(record)
+        if _containers_run(layout, record):
+            command.append("--adopting")
+    others = known_members(layout)[1:] if record.role.is_server and (layout.etcd.data / "member").exists() else ()
+    if others:
+        quorum = f"{(len(others) + 1) // 2 + 1} of {len(others) + 1} servers"
+        progress(f"waiting for a quorum: {quorum} must run (the others: {', '.join(others)})")
+    if detach:
+        start_in_background(command, layout, record, wait=wait, needs_quorum=bool(others))
+    else:
+        os.execv(command[0], [*command, "--service" if within_service else "--foreground"])
+
+
+def _halt_dropped(layout: Layout, record: ClusterRecord) -> None:
+    """Stop the containers that a killed cluster left on nodes that are no longer wanted. Their data is kept."""
+    if dropped := sorted(set(layout.node_folders()) - set(record.node_names)):
+        from kajitori.app.nodes.teardown import stop_node
+
+        async def stop() -> None:
+            await asyncio.gather(*(stop_node(layout, record, name, purge=False) for name in dropped))
+
+        asyncio.run(stop())
+
+
+def _prepare_network(record: ClusterRecord) -> None:
+    """Create the bridge and the network namespaces that the node processes enter."""
+    from kajitori.network.errors import NetworkError
+    from kajitori.network.podnet.host import find_hidden, prepare_host, read_links
+
+    network = cluster_network(record)
+    try:
+        if hidden := find_hidden(asyncio.run(read_links()), network):
+            warn(f"pods may not reach every machine: {hidden}")
+        asyncio.run(prepare_host(network, max(record.node_numbers), record.vacant))
+    except NetworkError as error:
+        raise CommandError(str(error)) from error
+
+
+def _containers_run(layout: Layout, record: ClusterRecord) -> bool:
+    """Whether a containerd of an earlier run is still alive, which the node agents will take over."""
+    from kajitori.app.nodes.configurations import containerd_config
+    from kajitori.kit.process_identity import read_running
+
+    return any(read_running(containerd_config(layout, name).pid_file) for name in record.node_names)

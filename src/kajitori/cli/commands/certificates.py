@@ -1,0 +1,87 @@
+"""`kajitori certificates`."""
+
+import sys
+import time
+from pathlib import Path
+
+import click
+
+from kajitori.api.times import timestamp
+from kajitori.cli.console import progress
+from kajitori.cli.help import Group
+from kajitori.cli.interface import Application
+from kajitori.cli.options.shared import data_dir_option, output_option
+from kajitori.cli.output import print_json, print_table
+from kajitori.cli.reports import CertificateStatus
+
+_JSON_TERMS = {"expired": "ended", "expires soon": "ends soon", "renewal is failing": "its renewal fails"}
+_JSON_TERMS |= {"self-signed": "itself"}
+"""The values that `-o json` had in the first release, which scripts compare with."""
+
+
+@click.group(
+    cls=Group,
+    invoke_without_command=True,
+    examples=("sudo kajitori certificates", "sudo kajitori certificates rotate-ca"),
+)
+@data_dir_option
+@output_option
+@click.pass_context
+def certificates(context: click.Context, data_dir: Path, output: str) -> None:
+    """List certificates and their expiry, or rotate the CAs.
+
+    Without a command, list certificates with subject, issuer, expiry and renewal. The exit code is 1 if one has
+    expired, or expires soon and is not renewed automatically.
+    """
+    if context.invoked_subcommand is not None:
+        return
+    application: Application = context.obj
+    found = application.certificates(data_dir)
+    healthy = not any(each.fault for each in found)
+    if output == "json":
+        print_json({"certificates": [_entry(each) for each in found], "healthy": healthy})
+    else:
+        print_table([("CERTIFICATE", "SUBJECT", "ISSUER", "EXPIRES", "RENEWAL"), *(_row(c, data_dir) for c in found)])
+    sys.exit(0 if healthy else 1)
+
+
+def _entry(found: CertificateStatus) -> dict[str, object]:
+    return {
+        "file": str(found.file),
+        "option": found.option,
+        "owner": found.subject,
+        "signer": _JSON_TERMS.get(found.issuer, found.issuer),
+        "isAuthority": found.is_ca,
+        "begins": timestamp(found.begins_s),
+        "ends": timestamp(found.expires_s),
+        "renewal": timestamp(found.renewal_s) if found.renewal_s is not None else None,
+        "renewed": found.renewal,
+        "fault": _JSON_TERMS.get(found.fault, found.fault),
+    }
+
+
+def _row(found: CertificateStatus, data_dir: Path) -> tuple[str, ...]:
+    name = f"{found.option} {found.file}" if found.option else str(found.file.relative_to(data_dir))
+    day = time.strftime("%Y-%m-%d", time.localtime(found.expires_s))
+    return name, found.subject, found.issuer, f"{day} ({found.fault})" if found.fault else day, found.renewal
+
+
+@certificates.command("rotate-ca")
+@data_dir_option
+@click.option(
+    "--without",
+    multiple=True,
+    metavar="NODE",
+    help="Do not wait for this remote node, which must then join again. Repeatable.",
+)
+@click.pass_obj
+def rotate_ca(application: Application, data_dir: Path, without: tuple[str, ...]) -> None:
+    """Rotate the CAs and the service account signing key.
+
+    The cluster keeps running. After an interruption, run the command again to resume.
+    """
+    application.rotate_ca(data_dir, without)
+    progress("done; replace copies of the kubeconfig with `kajitori kubeconfig` or `kajitori kubeconfig --merge`")
+
+
+certificates.add_alias("rotate-authority", "rotate-ca")

@@ -1,0 +1,151 @@
+"""`kajitori token` and `join`, which add machines to a cluster."""
+
+import re
+import sys
+from collections.abc import Callable
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+import click
+
+from kajitori.api.go_durations import duration_ns
+from kajitori.cli.console import is_interactive, progress, warn
+from kajitori.cli.help import Command, Group
+from kajitori.cli.interface import Application, JoinOptions
+from kajitori.cli.options.cluster import Scope, in_scope, sections
+from kajitori.cli.options.shared import data_dir_option, detach_option, output_option, wait_option
+from kajitori.cli.options.table import OwnOptions
+from kajitori.cli.output import print_json, print_table
+
+_TOKEN = re.compile(r"[a-z0-9]{6}\.[a-z0-9]{16}")
+_HASH = re.compile(r"sha256:[0-9a-f]{64}")
+_OF_WORKERS = OwnOptions(
+    {title: [each for each in rows if each.key not in in_scope(Scope.SERVER)] for title, rows in sections().items()}
+)
+
+
+def _seconds(_context: click.Context, parameter: click.Parameter, value: str | None) -> float | None:
+    if value is None:
+        return None
+    try:
+        seconds = duration_ns(value) / 1e9
+    except ValueError as error:
+        raise click.BadParameter(f"{value}: must be a duration such as 2h or 30m", param=parameter) from error
+    if seconds < 0:
+        raise click.BadParameter(f"{value}: must not be negative", param=parameter)
+    return seconds
+
+
+def _matching(pattern: re.Pattern[str], form: str) -> Callable[[click.Context, click.Parameter, str], str]:
+    def check(_context: click.Context, parameter: click.Parameter, value: str) -> str:
+        if value and not pattern.fullmatch(value):
+            raise click.BadParameter(
+                f"must have the form {form}, as `kajitori token create` prints it", param=parameter
+            )
+        return value
+
+    return check
+
+
+@click.group(
+    cls=Group,
+    invoke_without_command=True,
+    subcommand_metavar="COMMAND [ARGS]...",
+    examples=("sudo kajitori token create --ttl 1h", "sudo kajitori token create --control-plane"),
+)
+@data_dir_option
+@click.option("--ttl", callback=_seconds, hidden=True)
+@click.option("--control-plane", is_flag=True, hidden=True)
+@click.pass_context
+def token(context: click.Context, data_dir: Path, ttl: float | None, control_plane: bool) -> None:
+    """Manage the bootstrap tokens with which machines join.
+
+    Without a command, this is `kajitori token create`.
+    """
+    if context.invoked_subcommand is None:
+        context.invoke(create, data_dir=data_dir, ttl=ttl, control_plane=control_plane, output="text")
+        if is_interactive():
+            progress("created a token, as `kajitori token create` does; `kajitori token list` shows all tokens")
+    elif ttl is not None or control_plane:
+        raise click.UsageError("--ttl and --control-plane go after `token create`")
+
+
+@token.command()
+@data_dir_option
+@click.option(
+    "--ttl", callback=_seconds, metavar="DURATION", help="Lifetime of the token; 0 for no expiry. [default: 24h]"
+)
+@click.option("--control-plane", is_flag=True, help="Let the machine join as a server. The token expires in 2 hours.")
+@output_option
+@click.pass_obj
+def create(application: Application, data_dir: Path, ttl: float | None, control_plane: bool, output: str) -> None:
+    """Create a token and print the join command for another machine."""
+    if control_plane and ttl is not None:
+        warn("--ttl is ignored with --control-plane: the token expires in 2 hours")
+    created = application.token_create(data_dir, 24 * 3600.0 if ttl is None else ttl, control_plane=control_plane)
+    if output == "json":
+        print_json(asdict(created))
+    else:
+        click.echo(created.command)
+
+
+@token.command("list")
+@data_dir_option
+@output_option
+@click.pass_obj
+def list_tokens(application: Application, data_dir: Path, output: str) -> None:
+    """List tokens with their expiry."""
+    tokens = application.token_list(data_dir)
+    if output == "json":
+        print_json({"tokens": [asdict(each) for each in tokens]})
+        return
+    rows = [
+        (
+            each.id,
+            "expired" if each.expired else f"until {each.expires}" if each.expires else "for ever",
+            each.description,
+        )
+        for each in tokens
+    ]
+    # Scripts read one token from each line, so only a terminal gets the header.
+    print_table([("ID", "VALID", "DESCRIPTION"), *rows] if sys.stdout.isatty() else rows)
+
+
+@token.command()
+@data_dir_option
+@click.argument("token")
+@click.pass_obj
+def delete(application: Application, data_dir: Path, token: str) -> None:
+    """Delete a token. Machines that joined with it stay in the cluster."""
+    application.token_delete(data_dir, token)
+
+
+@click.command(
+    cls=Command, examples=("sudo kajitori join 192.168.1.10:6443 --token ID.SECRET --ca sha256:HASH --detach",)
+)
+@data_dir_option
+@click.argument("server", default="", metavar="[HOST:PORT]")
+@click.option("--token", default="", callback=_matching(_TOKEN, "ID.SECRET"), help="Bootstrap token.")
+@click.option("--ca", default="", callback=_matching(_HASH, "sha256:HASH"), help="Hash of the cluster CA's public key.")
+@click.option("--control-plane", is_flag=True, help="Join as a server, which also runs a node.")
+@click.option("--key", default="", help="With --control-plane, the key that decrypts the cluster's keys.")
+@click.option("--name", default="", help="Node name. [default: this machine's host name]")
+@detach_option
+@wait_option
+@click.pass_obj
+def join(application: Application, /, **options: Any) -> None:
+    """Join this machine to a cluster, as a worker or a server.
+
+    Run the join command that `kajitori token create` prints on a server. Without arguments, start a machine that has
+    already joined.
+    """
+    if options["server"] and not (options["token"] and options["ca"]):
+        raise click.UsageError("use the whole join command from `kajitori token create`: HOST:PORT, --token and --ca")
+    if options["control_plane"] != bool(options["key"]):
+        raise click.UsageError("use the whole join command from `kajitori token create --control-plane`, with --key")
+    given = _OF_WORKERS.take(options)
+    application.join(JoinOptions(given=given, **options))
+
+
+_OF_WORKERS.add_to(join)

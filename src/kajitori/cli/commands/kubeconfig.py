@@ -1,0 +1,46 @@
+"""`kajitori kubeconfig`."""
+
+import shlex
+from pathlib import Path
+
+import click
+
+from kajitori.cli.console import progress
+from kajitori.cli.help import Command
+from kajitori.cli.interface import Application
+from kajitori.cli.options.shared import data_dir_option
+
+
+@click.command(
+    cls=Command,
+    examples=("sudo kajitori kubeconfig --merge --name dev", "sudo kajitori kubeconfig > remote.kubeconfig"),
+)
+@data_dir_option
+@click.option("--merge", is_flag=True, help="Add a context to $KUBECONFIG or ~/.kube/config instead of printing.")
+@click.option(
+    "--name",
+    metavar="NAME",
+    help="Name of the merged context. [default: kajitori, or kajitori-DIR for another data directory]",
+)
+@click.option(
+    "--server",
+    default="",
+    metavar="URL",
+    help="API server address. [default: this machine's IP; 127.0.0.1 with --merge]",
+)
+@click.pass_obj
+def kubeconfig(application: Application, data_dir: Path, merge: bool, name: str | None, server: str) -> None:
+    """Print the administrator's kubeconfig, or merge it into yours.
+
+    --merge changes no other entry, and sets the current context only if there is none. Under sudo it writes to the
+    invoking user's kubeconfig. `kajitori down --purge` removes the context.
+    """
+    if name is not None and not (merge and name.strip()):
+        raise click.UsageError("--name needs --merge and must not be empty")
+    if not merge:
+        click.echo(application.kubeconfig(data_dir, server), nl=False)
+        return
+    merged = application.kubeconfig_merge(data_dir, name or "", server)
+    progress(f"merged the context {merged.name} into {merged.file}")
+    command = "get nodes" if merged.is_current else f"config use-context {shlex.quote(merged.name)}"
+    progress(f"Next, run:\n  kubectl {command}")

@@ -1,0 +1,46 @@
+"""`kajitori kubectl`."""
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from kajitori.cli.help import Command
+from kajitori.cli.interface import Application
+from kajitori.cli.options.shared import data_dir_option, default_data_dir
+
+
+def _complete(context: click.Context, _parameter: click.Parameter | None, typed: str) -> list[str]:
+    application: Application = context.obj
+    data_dir = context.params.get("data_dir") or default_data_dir()
+    return application.kubectl_completions(data_dir, (*(context.params.get("arguments") or ()), typed))
+
+
+class _Verbatim(Command):
+    """Passes on everything after a leading --data-dir exactly as typed, including `--` and `--help`."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        own = 0
+        if args and args[0] == "--data-dir":
+            own = 2
+        elif args and args[0].startswith("--data-dir="):
+            own = 1
+        return super().parse_args(ctx, [*args[:own], "--", *args[own:]])
+
+    def shell_complete(self, ctx: click.Context, incomplete: str) -> list[Any]:
+        """Click asks the command, not its argument, to complete an option."""
+        from click.shell_completion import CompletionItem
+
+        return [CompletionItem(word) for word in _complete(ctx, None, incomplete)]
+
+
+@click.command(cls=_Verbatim, examples=("sudo kajitori kubectl get pods --all-namespaces",))
+@data_dir_option
+@click.argument("arguments", nargs=-1, type=click.UNPROCESSED, shell_complete=_complete)
+@click.pass_obj
+def kubectl(application: Application, data_dir: Path, arguments: tuple[str, ...]) -> None:
+    """Run the bundled kubectl against the cluster.
+
+    --data-dir must come before kubectl's arguments.
+    """
+    application.kubectl(data_dir, arguments)

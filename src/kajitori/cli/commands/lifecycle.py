@@ -1,0 +1,100 @@
+"""`kajitori up`, `down` and `restart`."""
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from kajitori.cli.console import progress
+from kajitori.cli.help import Command, help_all_option
+from kajitori.cli.interface import Application, UpOptions
+from kajitori.cli.options.apiserver import APISERVER
+from kajitori.cli.options.cluster import CLUSTER, sections
+from kajitori.cli.options.controllers import CONTROLLERS_OF_CLUSTER
+from kajitori.cli.options.proxy import PROXY
+from kajitori.cli.options.shared import EXISTING_FILE, data_dir_option, detach_option, wait_option, yes_option
+from kajitori.cli.options.table import OptionTable, OwnOptions
+
+_STORED: tuple[OwnOptions | OptionTable, ...] = (OwnOptions(sections()), APISERVER, CONTROLLERS_OF_CLUSTER, PROXY)
+_OF_RESTART = OwnOptions({"Options": [option for option in sections()[CLUSTER] if option.name == "log-level"]})
+
+
+def _load_config(context: click.Context, _parameter: click.Parameter, file: Path | None) -> None:
+    if file is not None and not context.resilient_parsing:
+        from kajitori.cli.options.config_file import read_config
+
+        context.default_map = read_config(file, context)
+
+
+@click.command(
+    cls=Command,
+    examples=(
+        "sudo kajitori up --detach --wait --nodes 3",
+        "kajitori up --nodes 0 --simulated-nodes 100    # needs no root",
+    ),
+)
+@detach_option
+@wait_option
+@data_dir_option
+@click.option(
+    "--config",
+    type=EXISTING_FILE,
+    is_eager=True,
+    expose_value=False,
+    callback=_load_config,
+    help="YAML file that maps option names to values.",
+)
+@click.option("--service/--no-service", default=None, help="Run as a systemd service that starts at boot.")
+@click.option(
+    "--secure-defaults/--no-secure-defaults",
+    default=None,
+    help="Audit log, encrypted Secrets, admin via RBAC; anonymous access only to health, version and "
+    "cluster-info/OIDC discovery. [default: on if new]",
+)
+@help_all_option
+@click.pass_obj
+def up(application: Application, /, **options: Any) -> None:
+    """Create or start a cluster on this machine.
+
+    Options are stored: an existing cluster keeps those that you omit.
+    """
+    given = {name: value for table in _STORED for name, value in table.take(options).items()}
+    application.up(UpOptions(given=given, **options))
+
+
+for _table in _STORED:
+    _table.add_to(up)
+
+
+@click.command(cls=Command, examples=("sudo kajitori down", "sudo kajitori down --purge --keep-volumes"))
+@data_dir_option
+@click.option("--purge", is_flag=True, help="Also delete data, containers, images, network and merged contexts.")
+@click.option("--force", is_flag=True, help="Purge a server even if the other servers lose quorum.")
+@click.option("--keep-volumes", is_flag=True, help="With --purge, keep the data of PersistentVolumes.")
+@yes_option
+@click.pass_obj
+def down(application: Application, data_dir: Path, purge: bool, force: bool, keep_volumes: bool, yes: bool) -> None:
+    """Stop the cluster on this machine, or delete it with --purge.
+
+    --purge lists the PersistentVolumes that it deletes, and asks for confirmation on a terminal.
+    """
+    stopped = application.down(data_dir, purge, force=force, yes=yes, keep_volumes=keep_volumes)
+    progress(f"{'removed' if purge else 'stopped'} {data_dir} in {stopped.seconds:.1f} s")
+    if stopped.kept_volumes:
+        progress(f"kept the data of PersistentVolumes in {stopped.kept_volumes}")
+    if stopped.kept_files:
+        progress(f"kept files in {data_dir} that do not belong to Kajitori: {', '.join(stopped.kept_files)}")
+
+
+@click.command(cls=Command, examples=("sudo kajitori restart --log-level debug",))
+@data_dir_option
+@click.pass_obj
+def restart(application: Application, /, data_dir: Path, **options: Any) -> None:
+    """Restart Kajitori's processes without stopping containers.
+
+    Use it after installing a new version. Containers, Services and the Ingress keep running.
+    """
+    application.restart(data_dir, _OF_RESTART.take(options))
+
+
+_OF_RESTART.add_to(restart)

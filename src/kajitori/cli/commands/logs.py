@@ -1,0 +1,58 @@
+"""`kajitori logs`."""
+
+import sys
+from pathlib import Path
+
+import click
+
+from kajitori.cli.console import progress
+from kajitori.cli.help import Command
+from kajitori.cli.interface import Application, CommandError
+from kajitori.cli.options.shared import NEW_FILE, data_dir_option, default_data_dir
+
+
+def _complete(context: click.Context, _parameter: click.Parameter, typed: str) -> list[str]:
+    try:
+        names = context.obj.log_names(context.params.get("data_dir") or default_data_dir())
+    except (CommandError, OSError):
+        return []
+    return [name for name in names if name.startswith(typed)]
+
+
+@click.command(
+    cls=Command,
+    examples=(
+        "sudo kajitori logs --tail 50",
+        "sudo kajitori logs apiserver --follow",
+        "sudo kajitori logs --bundle report.tar.gz",
+    ),
+)
+@data_dir_option
+@click.argument("component", default="", shell_complete=_complete)
+@click.option("-f", "--follow", is_flag=True, help="Keep printing new lines.")
+@click.option("--tail", type=click.IntRange(0), metavar="N", help="Print only the last N lines. [default: all]")
+@click.option(
+    "--bundle",
+    type=NEW_FILE,
+    help="Write logs, status and settings to a .tar.gz file for a bug report, without keys, tokens or Secret data.",
+)
+@click.pass_obj
+def logs(
+    application: Application, data_dir: Path, component: str, follow: bool, tail: int | None, bundle: Path | None
+) -> None:
+    """Print component logs, or collect them for a bug report.
+
+    COMPONENT is supervisor, a component that `kajitori status` lists, audit, NODE/containerd or NODE/envoy. Without it,
+    the logs of the supervisor and all components are merged by time. For pods, use `kajitori kubectl logs`.
+    """
+    if bundle is not None:
+        if component or follow or tail is not None:
+            raise click.UsageError("--bundle collects all logs: omit COMPONENT, --follow and --tail")
+        application.log_bundle(data_dir, bundle)
+        progress(f"wrote {bundle}; it contains host names, IP addresses and object names: review it before sharing")
+        return
+    for line in application.logs(data_dir, component, tail=tail, follow=follow):
+        sys.stdout.write(line)
+        if follow:
+            sys.stdout.flush()
+    sys.stdout.flush()

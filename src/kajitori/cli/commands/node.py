@@ -1,0 +1,77 @@
+"""`kajitori node`."""
+
+import copy
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+import click
+
+from kajitori.cli.commands.components import component_command
+from kajitori.cli.help import Group
+from kajitori.cli.interface import Application
+from kajitori.cli.options.shared import data_dir_option, output_option
+from kajitori.cli.output import print_json, print_table
+
+_run = component_command("node", "Run only a node's kubelet and networking, as the supervisor does.")
+
+
+@click.group(
+    cls=Group,
+    invoke_without_command=True,
+    subcommand_metavar="COMMAND [ARGS]...",
+    examples=("sudo kajitori node add", "sudo kajitori node list", "sudo kajitori node remove node-2"),
+)
+@click.pass_context
+def node(context: click.Context, /, **options: Any) -> None:
+    """List, add and remove nodes."""
+    if context.invoked_subcommand is None:
+        if not options["node"]:
+            raise click.exceptions.NoArgsIsHelpError(context)
+        assert _run.callback is not None
+        _run.callback(**options)
+
+
+# `kajitori node --node NAME` means `kajitori node run --node NAME`: supervisors of all versions use it.
+for _option in map(copy.copy, _run.params):
+    assert isinstance(_option, click.Option)
+    _option.hidden = True
+    node.params.append(_option)
+
+
+@node.command("list")
+@data_dir_option
+@output_option
+@click.pass_obj
+def list_nodes(application: Application, data_dir: Path, output: str) -> None:
+    """List the cluster's nodes: local, remote and simulated."""
+    nodes = application.node_list(data_dir)
+    if output == "json":
+        print_json({"nodes": [asdict(each) for each in nodes]})
+        return
+    rows = (
+        (each.name, each.status, each.type, ",".join(each.roles) or "<none>", each.address or "<none>", each.version)
+        for each in nodes
+    )
+    print_table([("NAME", "STATUS", "TYPE", "ROLES", "INTERNAL-IP", "VERSION"), *rows])
+
+
+@node.command()
+@data_dir_option
+@click.pass_obj
+def add(application: Application, data_dir: Path) -> None:
+    """Add a node on this machine to the running cluster."""
+    application.node_add(data_dir)
+
+
+@node.command()
+@data_dir_option
+@click.argument("name")
+@click.option("--force", is_flag=True, help="Skip draining: delete the pods at once, ignoring PodDisruptionBudgets.")
+@click.pass_obj
+def remove(application: Application, data_dir: Path, name: str, force: bool) -> None:
+    """Drain a node and remove it from the running cluster."""
+    application.node_remove(data_dir, name, force=force)
+
+
+node.add_command(_run, "run")

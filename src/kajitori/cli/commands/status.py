@@ -1,0 +1,89 @@
+"""`kajitori status` and `doctor`."""
+
+import sys
+import time
+from dataclasses import asdict
+from pathlib import Path
+
+import click
+
+from kajitori.cli.help import Command
+from kajitori.cli.interface import Application
+from kajitori.cli.options.shared import data_dir_option, output_option
+from kajitori.cli.output import print_json
+from kajitori.cli.reports import ClusterStatus, ComponentStatus, Finding
+
+
+@click.command(cls=Command, examples=("sudo kajitori status -o json",))
+@data_dir_option
+@output_option
+@click.pass_obj
+def status(application: Application, data_dir: Path, output: str) -> None:
+    """Show the health of the cluster's components and nodes.
+
+    The exit code is 1 unless everything is healthy.
+    """
+    found = application.status(data_dir)
+    if output == "json":
+        print_json(asdict(found) | {"healthy": found.healthy})
+    else:
+        _print_status(found)
+    sys.exit(0 if found.healthy else 1)
+
+
+def _print_status(found: ClusterStatus) -> None:
+    from kajitori.sim.node import NAME_PREFIX
+
+    cluster = [("cluster", f"{found.data_dir}: {'running' if found.running else 'stopped'}")]
+    cluster.append(("api", f"{found.server}: {found.api}"))
+    if found.disk != "ok":
+        cluster.append(("disk", found.disk))
+    if len(found.members) > 1 or "ok" not in found.members.values():
+        cluster += [("etcd member", f"{name}: {state}") for name, state in sorted(found.members.items())]
+    cluster += [("clock", f"{server}: its {skew}") for server, skew in found.clocks.items()]
+    tables = [cluster, [("COMPONENT", "PROCESS"), *((each.name, _process(each)) for each in found.parts)]]
+    nodes = sorted(row for row in found.nodes.items() if not row[0].startswith(NAME_PREFIX))
+    if simulated := [state for name, state in found.nodes.items() if name.startswith(NAME_PREFIX)]:
+        nodes.append(("simulated", f"{simulated.count('Ready')} of {len(simulated)} Ready"))
+    if nodes:
+        tables.append([("NODE", "STATUS"), *nodes])
+    click.echo("\n\n".join("\n".join(f"{name:12}  {text}" for name, text in rows) for rows in tables))
+
+
+def _process(component: ComponentStatus) -> str:
+    if not component.running:
+        return "not running"
+    since = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(component.since))
+    restarts = f", {component.restarts} restart{'s' * (component.restarts > 1)}" if component.restarts else ""
+    return f"pid {component.pid} since {since}{restarts}"
+
+
+@click.command(cls=Command, examples=("sudo kajitori doctor",))
+@data_dir_option
+@output_option
+@click.pass_obj
+def doctor(application: Application, data_dir: Path, output: str) -> None:
+    """Check whether this host can run nodes, and suggest fixes.
+
+    The exit code is 1 if a failed check prevents nodes from running.
+    """
+    findings = application.doctor(data_dir)
+    fatal = sum(finding.fatal for finding in findings)
+    if output == "json":
+        print_json({"checks": [asdict(finding) for finding in findings], "healthy": not fatal})
+    else:
+        for finding in findings:
+            _print_finding(finding)
+        click.echo(
+            f"this host cannot run nodes: {fatal} of {len(findings)} checks failed"
+            if fatal
+            else "this host can run nodes"
+        )
+    sys.exit(1 if fatal else 0)
+
+
+def _print_finding(finding: Finding) -> None:
+    mark = "no  " if finding.fatal else "warn" if finding.remedy else "ok  "
+    click.echo(f"{mark} {finding.name:15} {finding.found}")
+    if finding.remedy:
+        click.echo(f"     {'':15} -> {finding.remedy}")

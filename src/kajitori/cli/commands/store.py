@@ -1,0 +1,60 @@
+"""`kajitori store`, which recovers the embedded etcd."""
+
+from pathlib import Path
+
+import click
+
+from kajitori.cli.console import progress
+from kajitori.cli.help import Group
+from kajitori.cli.interface import Application
+from kajitori.cli.options.shared import data_dir_option, yes_option
+
+_START = "start it with `kajitori up --detach --wait`"
+
+
+@click.group(
+    cls=Group,
+    examples=(
+        "sudo kajitori store force-new-cluster      # on the surviving server",
+        "sudo kajitori store rejoin 192.168.1.10    # on each other server",
+    ),
+)
+def store() -> None:
+    """Recover the embedded etcd after losing a member or quorum.
+
+    Stop this server with `kajitori down` first. If quorum is lost, or most servers have new addresses, run
+    `store force-new-cluster` on one server and start it. Then run `store rejoin` with its address on the others.
+    """
+
+
+@store.command()
+@data_dir_option
+@click.argument("address", default="")
+@click.pass_obj
+def rejoin(application: Application, data_dir: Path, address: str) -> None:
+    """Discard this server's etcd data and resync it from the other servers.
+
+    Use it after `restore` or `store force-new-cluster` on another server, for an empty, corrupt or outdated disk, and
+    for a removed server. ADDRESS names a running server, if the known addresses have changed. Volumes are kept.
+    """
+    application.store_rejoin(data_dir, address)
+    progress(f"this server will resync its data from the other servers: {_START}")
+
+
+@store.command("force-new-cluster")
+@data_dir_option
+@yes_option
+@click.pass_obj
+def force_new_cluster(application: Application, data_dir: Path, yes: bool) -> None:
+    """Make this server the only etcd member, after quorum is permanently lost.
+
+    The cluster continues with this server's data, so writes that it had not received are lost. The other servers must
+    be stopped. Those that return need `kajitori store rejoin`.
+    """
+    if not yes:
+        click.confirm("Are the other servers down, and do you want to continue without them?", abort=True, err=True)
+    revision = application.store_force_new_cluster(data_dir)
+    progress(f"this server is now the only etcd member, at revision {revision}: {_START}")
+
+
+store.add_alias("alone", "force-new-cluster")

@@ -1,0 +1,49 @@
+"""`kajitori test` and `envtest`, which provide clusters for tests."""
+
+import sys
+from pathlib import Path
+
+import click
+
+from kajitori.cli.help import Command
+from kajitori.cli.interface import Application
+from kajitori.cli.options.number_or_file import NumberOrFile
+
+
+@click.command(
+    cls=Command,
+    context_settings={"ignore_unknown_options": True},
+    examples=("kajitori test -- pytest tests/", "kajitori test --nodes 3 -- kubectl get nodes"),
+)
+@click.option(
+    "--nodes",
+    type=NumberOrFile(1000),
+    default=1,
+    metavar="N|FILE",
+    help="Number of simulated nodes, or a YAML file with node groups. [default: 1]",
+)
+@click.option(
+    "--apiserver-arg",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="API server flag, such as enable-admission-plugins=NAME. Repeatable.",
+)
+@click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
+@click.pass_obj
+def test(application: Application, nodes: int | Path, apiserver_arg: tuple[str, ...], command: tuple[str, ...]) -> None:
+    """Run a command against a temporary cluster.
+
+    COMMAND finds the cluster in KUBECONFIG. The cluster is in memory, has controllers, a scheduler and simulated
+    nodes, and needs no root. The exit code is that of COMMAND.
+    """
+    sys.exit(application.test(command, nodes, apiserver_arg))
+
+
+@click.command(cls=Command, examples=("KUBEBUILDER_ASSETS=$(kajitori envtest) go test ./...",))
+@click.pass_obj
+def envtest(application: Application) -> None:
+    """Print a KUBEBUILDER_ASSETS directory for envtest.
+
+    The directory has replacements for the programs that controller-runtime's envtest starts.
+    """
+    click.echo(application.envtest())

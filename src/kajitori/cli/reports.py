@@ -1,0 +1,144 @@
+"""The values that commands return. Their field names are the keys of `-o json`, which scripts depend on."""
+
+from dataclasses import dataclass, field
+from pathlib import Path
+
+
+@dataclass(frozen=True, slots=True)
+class ComponentStatus:
+    """The state of one process. `since` is in seconds since the epoch."""
+
+    name: str
+    running: bool
+    pid: int
+    since: float
+    restarts: int
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterStatus:
+    """`api`, `disk` and each node are "ok" or "Ready", or describe the fault."""
+
+    data_dir: str
+    running: bool
+    server: str
+    api: str
+    parts: list[ComponentStatus]
+    nodes: dict[str, str]
+    disk: str = "ok"
+    members: dict[str, str] = field(default_factory=dict)
+    """The members of the embedded etcd, each "ok" or with its fault."""
+    clocks: dict[str, str] = field(default_factory=dict)
+    """The servers whose clocks differ from this machine's, each with the difference."""
+
+    @property
+    def healthy(self) -> bool:
+        return (
+            self.running
+            and all(state == "ok" for state in (self.api, self.disk, *self.members.values()))
+            and not self.clocks
+            and all(component.running for component in self.parts)
+            and all(state == "Ready" for state in self.nodes.values())
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class Finding:
+    """The result of one check of `doctor`. `remedy` is empty if it passed; a fatal one prevents nodes from running."""
+
+    name: str
+    found: str
+    remedy: str = ""
+    fatal: bool = False
+    version: tuple[int, ...] = ()
+    """The version of the program that was checked, if it is known."""
+
+
+@dataclass(frozen=True, slots=True)
+class CertificateStatus:
+    """One certificate. Times are in seconds since the epoch."""
+
+    file: Path
+    option: str
+    """The option that names the file, if the user provided it."""
+    subject: str
+    issuer: str
+    is_ca: bool
+    begins_s: float
+    expires_s: float
+    renewal_s: float | None
+    renewal: str
+    """How it is renewed."""
+    fault: str
+
+
+@dataclass(frozen=True, slots=True)
+class Token:
+    """A bootstrap token. `expires` is an RFC 3339 time, or None if it never expires."""
+
+    id: str
+    expires: str | None
+    expired: bool
+    description: str
+
+
+@dataclass(frozen=True, slots=True)
+class JoinCommand:
+    """A new bootstrap token, and the command that uses it."""
+
+    command: str
+    server: str
+    token: str
+    ca: str
+    expires: str | None
+
+
+@dataclass(frozen=True, slots=True)
+class NodeSummary:
+    """A Node. `type` is local (this machine runs it), remote or simulated."""
+
+    name: str
+    status: str
+    type: str
+    roles: list[str]
+    address: str
+    version: str
+
+
+@dataclass(frozen=True, slots=True)
+class ImageSummary:
+    """An image, and the local nodes that have it."""
+
+    name: str
+    digest: str
+    size: str
+    nodes: list[str]
+
+
+@dataclass(frozen=True, slots=True)
+class ObjectChange:
+    """An object that differs between two revisions. `change` is created, changed or deleted."""
+
+    kind: str
+    name: str
+    change: str
+    diff: str
+
+
+@dataclass(frozen=True, slots=True)
+class Stopped:
+    """The result of `down`."""
+
+    seconds: float
+    kept_volumes: Path | None
+    kept_files: list[str]
+    """Files in the data directory that do not belong to Kajitori."""
+
+
+@dataclass(frozen=True, slots=True)
+class MergedContext:
+    """The result of `kubeconfig --merge`."""
+
+    name: str
+    file: Path
+    is_current: bool
