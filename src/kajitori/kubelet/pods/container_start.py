@@ -52,7 +52,7 @@ Answer = TypeVar("Answer")
 class StartProblem(Exception):
     """The reason why a container does not run; `reason` and the message are shown in its waiting state."""
 
-    def __init__(self, reason: str, message: str, retry_s: float) -> None:
+    def __init__(self, reason: str, message: str, retry_s: float | None) -> None:
         super().__init__(message)
         self.reason = reason
         self.retry_s = retry_s
@@ -118,7 +118,7 @@ class ContainerStarter:
             await _whole(context.runtime.start_container(container_id))
         except RuntimeFailure as error:
             tell("Warning", "Failed", f"Error: {error.description}")
-            raise StartProblem("RunContainerError", error.description, 0.0) from None
+            raise StartProblem("RunContainerError", error.description, None) from None
         tell("Normal", "Started", "Container started")
         return container_id
 
