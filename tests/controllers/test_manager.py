@@ -40,7 +40,7 @@ def test_loops_are_chosen_by_upstreams_words(words: list[str], job: bool, cronjo
 def test_a_name_that_nobody_knows_is_refused() -> None:
     with pytest.raises(UnknownController, match=r'^"jobs" is not in the list of known controllers$'):
         Choice(["*", "-jobs"])
-    assert chosen(Choice(["attachdetach"])) == (DiscoveryController,)
+    assert chosen(Choice(["persistentvolume-expander"])) == (DiscoveryController,)
 
 
 class Steady(Controller):

@@ -1,8 +1,9 @@
 """Simulate some days and print the faults found. The exit code is 1 if there are any.
 
-    ./run chaos [--part loops|node|store] [--seed N] [--days N] [--steps N] [--verbose]
+    ./run chaos [--part loops|node|csi|store] [--seed N] [--days N] [--steps N] [--verbose]
 
-`loops` tests the controllers with a simulated cluster; `node` tests the agent of one node with an unreliable runtime.
+`loops` tests the controllers with a simulated cluster; `node` tests the agent of one node with an unreliable runtime;
+`csi` tests its volumes with a CSI driver that hangs, dies and loses responses.
 The same seed gives the same day.
 
 `store` is in real time and needs root: of three machines with a member of etcd each, one after the other is killed,
@@ -17,9 +18,10 @@ import sys
 import time
 
 from verify.chaos.controllers_run import live
+from verify.chaos.csi_run import run_csi
 from verify.chaos.node_run import live_on_node
 
-PARTS = {"loops": live, "node": live_on_node}
+PARTS = {"loops": live, "node": live_on_node, "csi": run_csi}
 
 
 def main() -> int:

@@ -22,6 +22,7 @@ ACCOUNTS = {
     "node-ipam-controller": "node-controller",
     "node-lifecycle-controller": "node-controller",
     "node-role-controller": "node-controller",
+    "persistentvolume-attach-detach-controller": "attachdetach-controller",
     "persistentvolume-binder-controller": "persistent-volume-binder",
     "persistentvolume-controller": "persistent-volume-binder",
     "pod-garbage-collector-controller": "pod-garbage-collector",

@@ -32,6 +32,7 @@ from kajitori.controllers.resource_claims import ClaimReleaseController, PodClai
 from kajitori.controllers.service_cidrs import ServiceCidrController
 from kajitori.controllers.stale_disruptions import StaleDisruptionController
 from kajitori.controllers.statefulset.controller import StatefulSetController
+from kajitori.controllers.volumes.attach_detach import AttachDetachController
 from kajitori.controllers.volumes.claims import ClaimBinder
 from kajitori.controllers.volumes.ephemeral import EphemeralVolumeController
 from kajitori.controllers.volumes.local_path import LocalPathProvisioner
@@ -59,6 +60,7 @@ LOOPS: dict[str, tuple[Factory, ...]] = {
     "node-ipam-controller": (NodeIpamController,),
     "node-lifecycle-controller": (NodeLifecycleController,),
     "node-role-controller": (NodeRoleController,),
+    "persistentvolume-attach-detach-controller": (AttachDetachController,),
     "persistentvolume-binder-controller": (ClaimBinder, VolumeController),
     "persistentvolume-protection-controller": (VolumeProtection,),
     "persistentvolumeclaim-protection-controller": (ClaimProtection,),

@@ -16,6 +16,7 @@ from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.config import KubeletConfig
+from kajitori.kubelet.csi.plugin import CsiPlugin
 from kajitori.kubelet.images.puller import Copy, Images
 from kajitori.kubelet.metrics import AgentFigures, rejection
 from kajitori.kubelet.node.document import allocatable, pods_limits
@@ -31,6 +32,7 @@ from kajitori.kubelet.node.resizes import Resizes
 from kajitori.kubelet.node.runtime_changes import RuntimeChanges
 from kajitori.kubelet.node.shutdown import REFUSAL, SHUTTING_DOWN, Shutdown
 from kajitori.kubelet.node.volume_duties import VolumeDuties
+from kajitori.kubelet.plugins.interface import CSI_PLUGIN
 from kajitori.kubelet.plugins.root import make_directories, share_root
 from kajitori.kubelet.plugins.watcher import PluginWatcher
 from kajitori.kubelet.pods.admission import AFFINITY, HostAbilities, refusal
@@ -101,7 +103,10 @@ class Kubelet:
             self.pods_known.is_set,
             self._check_node,
         )
+        self._objects = WatchedObjects(client, cache, clock, self._objects_changed)
+        self._csi = CsiPlugin(config, client, cache, clock, Contents(self._objects, clock), self._objects_changed)
         self.plugins = PluginWatcher(config, clock)
+        self.plugins.handlers[CSI_PLUGIN] = self._csi.drivers
         self._abilities = HostAbilities()
         self._resizes = Resizes(self.workers, self._allocatable, clock, self._share_again, self._push_out)
         self._cgroups: NodeCgroups | None = None
@@ -160,6 +165,7 @@ class Kubelet:
                 group.create_task(self._run_pods(), name="pods")
                 group.create_task(self._cgroups.run(), name="cgroups")
                 group.create_task(volumes.run(), name="volumes")
+                group.create_task(self._csi.run(), name="CSI")
                 group.create_task(self.plugins.run(), name="plugins")
                 if self.config.shutdown_stages:
                     group.create_task(self._new_shutdown().run(), name="shutdown")
@@ -173,7 +179,7 @@ class Kubelet:
             await events.close()
 
     def _new_context(self, events: EventRecorder, machine: Machine, volumes: VolumeDuties) -> NodeContext:
-        objects = WatchedObjects(self._client, self._cache, self._clock, self._objects_changed)
+        objects = self._objects
         return NodeContext(
             config=self.config,
             client=self._client,
@@ -193,6 +199,7 @@ class Kubelet:
             node=self._node_as_seen,
             cgroups=cgroup_traits(self.config, machine),
             host_dns=lambda: read_host_dns(self.config.resolv_conf),
+            volume_plugins={"csi": self._csi},
             mounted=volumes.mounted,
             guard=self._guard,
         )
@@ -207,6 +214,7 @@ class Kubelet:
         self._resizes.retry()
         try:
             await self._orphans.end_when_possible()
+            self._csi.release_orphans(self.workers)
             settle_logs(self.config, self.workers.keys())
             await asyncio.get_running_loop().create_future()
         finally:
@@ -220,6 +228,7 @@ class Kubelet:
     def _node_changed(self, kind: WatchEventType, node: Object, _old: Object | None) -> None:
         if self._registration is not None and kind is not WatchEventType.DELETED:
             self._registration.seen(node)
+            self._csi.node_changed(node)
 
     def _pod_changed(self, kind: WatchEventType, pod: Object, _old: Object | None) -> None:
         if MIRROR in annotations_of(pod):

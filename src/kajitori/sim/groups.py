@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from kajitori.api.formats import label_errors
+from kajitori.api.formats import label_errors, subdomain_errors
 from kajitori.api.gpus import GPU, GPU_MILLI, GPU_MODEL, GPUS_MAX, WHOLE
 from kajitori.api.meta import Object
 from kajitori.api.metadata import validate_labels
@@ -23,7 +23,10 @@ NAME_PREFIX = "simulated-"
 CAPACITY = {"cpu": "4", "memory": "32Gi", "ephemeral-storage": "100Gi", "pods": "110"}
 GROUP, ZONE = "kajitori.dev/node-group", "topology.kubernetes.io/zone"
 NODES_MAX = 50_000
-FIELDS = ("name", "count", "cpu", "memory", "pods", "gpus", "gpuModel", "resources", "labels", "zones", "taints")
+FIELDS = (
+    *("name", "count", "cpu", "memory", "pods", "gpus", "gpuModel", "resources", "labels", "zones", "taints"),
+    "csiDrivers",
+)
 _EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 _AMOUNT_MAX = 2**60
 
@@ -41,6 +44,8 @@ class NodeShape:
     labels: Mapping[str, str] = field(default_factory=dict)
     taints: Sequence[Object] = ()
     unschedulable: bool = False
+    csi_drivers: Mapping[str, int] = field(default_factory=dict)
+    """The attachment limit of each driver in the node's CSINode; 0 for none."""
 
 
 def checked_nodes(nodes: Nodes) -> int | list[Object]:
@@ -86,6 +91,7 @@ def read_groups(groups: Iterable[Section], prefix: str = "") -> list[NodeShape]:
             raise group.error("count", f"{count}: must be 0 or more, and at most {NODES_MAX} in all groups together")
         names.add(name)
         shape = NodeShape("", _capacity(group), {GROUP: name, **_labels(group)}, _taints(group))
+        shape = replace(shape, csi_drivers=_csi_drivers(group))
         zoned = [{**shape.labels, **checked_labels(group, "zones", {ZONE: zone})} for zone in group.texts("zones")]
         for number in range(count):
             labels = zoned[number % len(zoned)] if zoned else shape.labels
@@ -143,6 +149,16 @@ def _capacity(group: Section) -> dict[str, str]:
 def _labels(group: Section) -> dict[str, str]:
     model = checked_labels(group, "gpuModel", {GPU_MODEL: group.text("gpuModel")}) if group.has("gpuModel") else {}
     return model | checked_labels(group, "labels", group.section("labels").fields)
+
+
+def _csi_drivers(group: Section) -> dict[str, int]:
+    drivers = group.section("csiDrivers")
+    for name, limit in drivers.fields.items():
+        if len(name) > 63 or subdomain_errors(name.lower()):
+            raise drivers.error(name, "must be the name of a CSI driver, such as ebs.csi.aws.com")
+        if type(limit) is not int or not 0 <= limit < 2**31:
+            raise drivers.error(name, f"{limit!r}: must be the number of volumes that a node can attach, or 0 for any")
+    return dict(drivers.fields)
 
 
 def _taints(group: Section) -> list[Object]:

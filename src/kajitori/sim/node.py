@@ -5,6 +5,7 @@ from collections.abc import Mapping
 
 import orjson
 
+from kajitori.api.csi import MANAGED_ANNOTATION
 from kajitori.api.machines import SIMULATED
 from kajitori.api.meta import Object, annotations_of, condition_of, name_of, owner_reference
 from kajitori.api.node_fit import DECLARED_FEATURES
@@ -59,10 +60,10 @@ def new_node(number: int, *, tainted: bool, shape: NodeShape | None = None) -> O
     }
     taints = [{"key": SIMULATED, "value": "true", "effect": "NoSchedule"}] if tainted else []
     spec = {"taints": [*taints, *shape.taints], "unschedulable": shape.unschedulable}
-    metadata: Object = {"name": name, "labels": labels}
+    metadata: Object = {"name": name, "labels": labels, "annotations": {MANAGED_ANNOTATION: "true"}}
     if shape != NodeShape(name):
         digest = hashlib.sha256(orjson.dumps(shape, option=orjson.OPT_SORT_KEYS)).hexdigest()
-        metadata["annotations"] = {SHAPE: digest[:16]}
+        metadata["annotations"][SHAPE] = digest[:16]
     return {
         "apiVersion": "v1",
         "kind": "Node",

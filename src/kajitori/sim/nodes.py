@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from kajitori.api.coordination import LEASE
 from kajitori.api.core import CONFIG_MAP, NODE
+from kajitori.api.csi import MANAGED_ANNOTATION
 from kajitori.api.errors import AlreadyExists, Conflict, NotFound, StatusError
 from kajitori.api.machines import SIMULATED
 from kajitori.api.meta import Object, ObjectKey, annotations_of, condition_is, key_of, labels_of, name_of
@@ -39,6 +40,7 @@ from kajitori.sim.node import (
     node_status,
 )
 from kajitori.sim.running import SimulatedPods
+from kajitori.sim.volumes import SimulatedVolumes
 
 logger = logging.getLogger(__name__)
 
@@ -78,7 +80,8 @@ class SimulatedNodes:
         self._queue: WorkQueue[ObjectKey] = WorkQueue(clock, RETRY)
         self._events = Events(client, clock)
         record = None if config.fewest_writes else self._events.record
-        self._pods = SimulatedPods(self._numbers, client, cache, clock, self._queue, record)
+        self._volumes = SimulatedVolumes(self._numbers, client, cache, clock)
+        self._pods = SimulatedPods(self._numbers, client, cache, clock, self._queue, record, self._volumes)
         self._capacities: dict[str, Mapping[str, str]] = {shape.name: shape.capacity for shape in self._shapes}
         """The capacity that each node had at its last step."""
         self.ready = asyncio.Event()
@@ -92,6 +95,7 @@ class SimulatedNodes:
         await asyncio.gather(*(self._register_each(numbers) for _ in range(self._config.workers)))
         await self._pods.informer.synced()
         await self._settings.synced()
+        await self._volumes.synced()
         unsubscribe = [
             self._settings.subscribe(self._on_rules),
             self._pods.informer.subscribe(self._pods.on_pod),
@@ -101,6 +105,7 @@ class SimulatedNodes:
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(self._renew())
+                group.create_task(self._volumes.run())
                 for _ in range(self._config.workers):
                     group.create_task(self._work())
         finally:
@@ -144,6 +149,10 @@ class SimulatedNodes:
             if annotations_of(node).get(SHAPE) != annotations_of(wanted).get(SHAPE):
                 await self._client.delete(NODE, shape.name)
                 node = await self._client.create(NODE, wanted)
+            elif MANAGED_ANNOTATION not in annotations_of(node):
+                await self._client.patch(NODE, shape.name, {"metadata": {"annotations": {MANAGED_ANNOTATION: "true"}}})
+        if shape.csi_drivers:
+            await self._volumes.register(node, shape.csi_drivers)
         # Write the lease first: a node that reports ready without one would count as lost at once.
         await self._renew_lease(node)
         await self._report(name_of(node), node_status(number, self._clock.now(), failure_of(node), shape))

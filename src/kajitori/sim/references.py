@@ -29,10 +29,12 @@ class Missing(NamedTuple):
     environment: Mapping[str, str] = {}
     devices: str = ""
     """Why the pod's ResourceClaims cannot be prepared."""
+    attachment: bool = False
+    """Whether a CSI volume is not attached yet."""
 
     @property
     def blocks_sandbox(self) -> bool:
-        return bool(self.volume or self.devices)
+        return bool(self.volume or self.devices or self.attachment)
 
 
 NOTHING = Missing()

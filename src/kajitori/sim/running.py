@@ -32,6 +32,7 @@ from kajitori.sim.containers import Event
 from kajitori.sim.course import RESIZE_PENDING, Surroundings, next_status
 from kajitori.sim.node import failure_of, node_address
 from kajitori.sim.pods import Addresses, is_settled
+from kajitori.sim.volumes import SimulatedVolumes
 
 BY_NODE = "node of simulated pods"
 _POLL = Backoff(initial_s=0.25, max_s=10.0)
@@ -51,7 +52,9 @@ class SimulatedPods:
         clock: Clock,
         queue: WorkQueue[ObjectKey],
         record: Callable[[str, Object, Event], None] | None,
+        volumes: SimulatedVolumes,
     ) -> None:
+        self._volumes = volumes
         self._numbers, self._client, self._clock, self._queue, self._record = numbers, client, clock, queue, record
         self._nodes = cache.informer(NODE)
         self.informer = cache.informer(POD)
@@ -176,6 +179,8 @@ class SimulatedPods:
             if (each.kind, each.name) not in found:
                 found[each.kind, each.name] = await self._get(each, namespace_of(pod))
         missing = references.missing(pod, found) if found else references.NOTHING
+        if self._volumes.awaits_attachment(pod) and phase(pod) != "Running":
+            return missing._replace(attachment=True)
         try:
             if phase(pod) != "Running":
                 await fetch_claims(self._client, pod)

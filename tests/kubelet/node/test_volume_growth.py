@@ -5,11 +5,13 @@ from pathlib import Path
 
 import pytest
 
+from kajitori.api.claim_resize import grown
 from kajitori.api.core import EVENT, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
 from kajitori.api.meta import Object, uid_of
-from kajitori.kubelet.node import volume_growth
-from kajitori.kubelet.node.volume_growth import grown, wanted_size
-from kajitori.kubelet.volumes.host_mounts import CannotGrow, growing_command
+from kajitori.kubelet.node.volume_growth import wanted_size
+from kajitori.kubelet.volumes import in_tree
+from kajitori.kubelet.volumes.host_mounts import growing_command
+from kajitori.kubelet.volumes.problems import CannotGrow
 from kajitori.testing.node import FakeNode, fake_node, pod_object
 
 DEVICE, PLACE = Path("/dev/sdb"), Path("/mnt")
@@ -118,7 +120,7 @@ def test_a_disk_that_cannot_grow_is_told_and_tried_ever_more_seldom(
     async def story() -> None:
         async with fake_node() as node:
             await _with_volume(node, tmp_path)
-            monkeypatch.setattr(volume_growth, "grow_device", refuse)
+            monkeypatch.setattr(in_tree, "grow_device", refuse)
             monkeypatch.setattr(Path, "is_block_device", lambda path: path == tmp_path)
             assert await _grow(node) == "1Gi"
             await node.advance(30)

@@ -17,7 +17,7 @@ from kajitori.kubelet.volumes.host_path import WrongHostPath, settle_host_path
 from kajitori.kubelet.volumes.nested_mounts import make_nested_mount_points, nested_mount_points
 from kajitori.kubelet.volumes.ownership import own_by_group
 from kajitori.kubelet.volumes.payload import File, MissingPart, config_map_data, keyed_files
-from kajitori.kubelet.volumes.persistent import check_affinity, directory_of, persistent_volume
+from kajitori.kubelet.volumes.persistent import check_affinity, persistent_volume
 from kajitori.kubelet.volumes.pod_volumes import PodVolumes
 from kajitori.kubelet.volumes.problems import VolumeProblem
 from kajitori.kubelet.volumes.sub_path import WrongSubPath, open_sub_path, sub_path_of
@@ -300,12 +300,12 @@ def test_a_long_token_is_replaced_after_a_day():
     assert rotation_due_s(Token("t", NOW_S + 10 * 86400, NOW_S)) == NOW_S + 86400
 
 
-def test_a_claim_leads_to_the_directory_of_its_volume():
+def test_a_claim_leads_to_its_volume():
     claim = {"metadata": {"uid": "c-1"}, "spec": {"volumeName": "pv"}, "status": {"phase": "Bound"}}
     volume = {"metadata": {"name": "pv"}, "spec": {"hostPath": {"path": "/data/pv"}, "claimRef": {"uid": "c-1"}}}
     source = Objects(data=claim, pv=volume)
     wanted = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
-    assert directory_of(asyncio.run(persistent_volume(POD, wanted, source))) == (Path("/data/pv"), "")
+    assert asyncio.run(persistent_volume(POD, wanted, source)) == volume
 
 
 def set_up(directory, volume, pod=None, use="volumeMounts", **objects):

@@ -44,7 +44,11 @@ _OWN_ROLES = {
     # It runs many simulated kubelets with one identity, so the node authorizer does not apply. It may only end pods,
     # and read single Secrets and ConfigMaps to see whether a pod's references exist.
     "system:kajitori:simulator": (
-        "get,list,watch,create,delete core nodes",
+        "get,list,watch,create,patch,delete core nodes",
+        "list,watch core persistentvolumes",
+        "list,watch storage.k8s.io csidrivers,volumeattachments",
+        "patch storage.k8s.io volumeattachments/status",
+        "get,create,delete storage.k8s.io csinodes",
         "list,watch,delete core pods",
         "patch core nodes/status,pods/status",
         "get core configmaps,secrets",

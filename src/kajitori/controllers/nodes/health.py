@@ -9,7 +9,6 @@ from kajitori.api.times import timestamp
 NOT_READY = "node.kubernetes.io/not-ready"
 UNREACHABLE = "node.kubernetes.io/unreachable"
 UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
-OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 
 # condition -> status -> taint
 _BY_CONDITION = {

@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 
 from kajitori.api.core import NODE, POD
+from kajitori.api.csi import OUT_OF_SERVICE
 from kajitori.api.errors import NotFound
 from kajitori.api.meta import Object, ObjectKey, condition_is, is_deleting, key_of, name_of, namespace_of
 from kajitori.api.node_fit import taints_of
@@ -12,7 +13,6 @@ from kajitori.controllers.batches import all_at_once
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped
 from kajitori.controllers.nodes.eviction import disruption, with_condition
-from kajitori.controllers.nodes.health import OUT_OF_SERVICE
 from kajitori.controllers.nodes.lifecycle import BY_NODE, pod_node
 from kajitori.kit.series import Counter
 

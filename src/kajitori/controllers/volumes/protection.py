@@ -4,6 +4,7 @@ VolumeAttributesClasses that either of them names.
 
 from collections.abc import Iterable
 
+from kajitori.api import pod_claims
 from kajitori.api.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.meta import Object, ObjectKey, is_deleting, name_of, namespace_of
 from kajitori.api.pods import is_terminal, node_name
@@ -20,13 +21,7 @@ BY_CLAIM, BY_ATTRIBUTES = "claims of pod", "classes of attributes"
 
 def claims_of(pod: Object) -> list[ObjectKey]:
     """The claims behind the pod's volumes; an ephemeral volume's claim is named after pod and volume."""
-    names = []
-    for volume in pod["spec"].get("volumes") or ():
-        if volume.get("persistentVolumeClaim"):
-            names.append(volume["persistentVolumeClaim"]["claimName"])
-        elif volume.get("ephemeral"):
-            names.append(f"{name_of(pod)}-{volume['name']}")
-    return [ObjectKey(namespace_of(pod), name) for name in names]
+    return [ObjectKey(namespace_of(pod), name) for _, name in pod_claims.claims_of(pod)]
 
 
 def claim_values(pod: Object) -> list[str]:

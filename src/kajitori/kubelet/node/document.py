@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 
+from kajitori.api.csi import MANAGED_ANNOTATION
 from kajitori.api.meta import Object, set_condition
 from kajitori.api.node_fit import DECLARED_FEATURES
 from kajitori.api.quantity import compare, from_value, milli, sub, value
@@ -204,7 +205,7 @@ def new_node(machine: Machine, config: KubeletConfig, status: Object) -> Object:
     metadata: Object = {
         "name": config.node_name,
         "labels": node_labels(machine, config),
-        "annotations": {"volumes.kubernetes.io/controller-managed-attach-detach": "true"},
+        "annotations": {MANAGED_ANNOTATION: "true"},
     }
     spec: Object = {"taints": [dict(taint) for taint in config.taints]} if config.taints else {}
     if config.provider_id:

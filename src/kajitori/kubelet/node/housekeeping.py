@@ -33,7 +33,7 @@ from kajitori.kubelet.pods.ending import spec_grace_s
 from kajitori.kubelet.pods.state import PodEnd
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure
-from kajitori.kubelet.volumes.pod_volumes import PLUGINS
+from kajitori.kubelet.volumes.in_tree import EMPTY_DIRS
 
 logger = logging.getLogger(__name__)
 
@@ -114,7 +114,7 @@ class Housekeeping:
         for worker in limited:
             state, pod = worker.state, worker.state.pod
             logs = self._config.log_directory(namespace_of(pod), name_of(pod), state.uid)
-            volumes = self._config.pod_dir(state.uid) / "volumes" / PLUGINS["emptyDir"]
+            volumes = self._config.pod_dir(state.uid) / EMPTY_DIRS
             of_layers = {record.name: layers.get(record.id, 0) for record in state.running()}
             of_logs = await asyncio.to_thread(sizes, logs, tuple(of_layers))
             of_volumes = await asyncio.to_thread(sizes, volumes, tuple(disk_directories(pod)))

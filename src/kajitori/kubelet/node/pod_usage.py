@@ -14,7 +14,7 @@ from kajitori.kubelet.node.volume_stats import usage_of
 from kajitori.kubelet.pods.state import PodState
 from kajitori.kubelet.runtime.cgroup_names import container_cgroup
 from kajitori.kubelet.runtime.interface import Runtime
-from kajitori.kubelet.volumes.pod_volumes import PLUGINS
+from kajitori.kubelet.volumes.in_tree import EMPTY_DIRS
 
 VOLUMES = ""
 """Stands for all of a pod's volumes, among the names of its containers."""
@@ -55,7 +55,7 @@ def _written(state: PodState, config: KubeletConfig, *, inodes: bool) -> dict[st
     """Disk usage of the logs by container, and of the emptyDirs that lie on disk."""
     pod = state.pod
     logs = config.log_directory(namespace_of(pod), name_of(pod), state.uid)
-    volumes = config.pod_dir(state.uid) / "volumes" / PLUGINS["emptyDir"]
+    volumes = config.pod_dir(state.uid) / EMPTY_DIRS
     places = {name: [logs / name] for name in state.containers}
     places[VOLUMES] = [volumes / name for name in disk_directories(pod)]
     return {name: sum(usage_of(path)[inodes] for path in paths) for name, paths in places.items()}

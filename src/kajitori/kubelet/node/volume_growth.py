@@ -1,101 +1,123 @@
-"""Grows the file systems of `local` volumes while pods use them.
+"""Expands volumes on the node: the last step of a resize, after the PersistentVolume's capacity has grown.
 
-An administrator who has enlarged the disk writes that into the PersistentVolume's capacity; no control loop does it for
-local volumes. The node whose pods use the volume then grows the file system on the disk, and updates the claim.
+For a CSI volume the external-resizer raises the capacity; for a `local` volume an administrator does. A node whose
+pods use the volume then asks its plugin to grow the file system, and updates the claim.
 """
 
-import asyncio
 from collections.abc import Iterable, Iterator, Mapping
-from pathlib import Path
 
+from kajitori.api.claim_resize import ON_NODE, grown, stage_of, with_resize_error, with_stage
 from kajitori.api.core import PERSISTENT_VOLUME_CLAIM
 from kajitori.api.errors import NotFound
-from kajitori.api.meta import Object, name_of, namespace_of, uid_of
-from kajitori.api.quantity import compare
+from kajitori.api.meta import Object, annotations_of, name_of, uid_of
+from kajitori.api.quantity import compare, value
 from kajitori.client.events import NORMAL, WARNING, EventRecorder
 from kajitori.client.interface import Client
+from kajitori.kit.clock import Clock
 from kajitori.kubelet.pods.worker import PodWorker
-from kajitori.kubelet.volumes.host_mounts import grow_device
-from kajitori.kubelet.volumes.persistent import claims_of, is_block
+from kajitori.kubelet.volumes.pod_volumes import MountedVolume
+from kajitori.kubelet.volumes.problems import ExpansionInfeasible, ExpansionWhileInUse
 
-RESIZE_CONDITIONS = frozenset(("FileSystemResizePending", "Resizing", "ControllerResizeError", "NodeResizeError"))
-ON_NODE = ("NodeResizePending", "NodeResizeInProgress")
-"""Stages of a resize that another controller leads, in which it is the node's turn."""
+NOT_REQUIRED = "volume.kubernetes.io/node-expansion-not-required"
+CONTROLLER_POLL_S = 2.0
+"""The resizer updates the volume before the claim, and a node does not watch claims."""
 
 
 class VolumeGrowth:
-    def __init__(self, client: Client, events: EventRecorder, node_name: str, workers: Mapping[str, PodWorker]) -> None:
+    def __init__(
+        self, client: Client, clock: Clock, events: EventRecorder, node_name: str, workers: Mapping[str, PodWorker]
+    ) -> None:
         self._client = client
+        self._clock = clock
         self._events = events
         self._node_name = node_name
         self._workers = workers
 
     def concerns(self, volume: Object) -> bool:
-        return "local" in volume["spec"] and bool(volume["spec"].get("claimRef"))
+        return not {"local", "csi"}.isdisjoint(volume["spec"]) and bool(volume["spec"].get("claimRef"))
 
-    async def look(self, volume: Object) -> None:
-        """Grow the volume if a pod uses it here; otherwise it waits for the next pod. Raises OSError when it cannot
+    async def look(self, volume: Object) -> float | None:
+        """Expand the volume if a pod uses it here; otherwise it waits for the next pod. Raises OSError when it cannot
         grow."""
         user = next(_writers(volume, self._workers.values()), None)
         if user is None:
-            return
+            return None
         reference = volume["spec"]["claimRef"]
         try:
             claim = await self._client.get(PERSISTENT_VOLUME_CLAIM, reference["name"], reference["namespace"])
         except NotFound:
-            return
-        if uid_of(claim) != reference.get("uid") or not (size := wanted_size(volume, claim)):
-            return
-        worker, mounted_at = user
+            return None
+        if uid_of(claim) != reference.get("uid"):
+            return None
+        if size := wanted_size(volume, claim):
+            await self._expand(*user, claim, size)
+        elif _is_behind_other_nodes(volume, claim, user[1]):
+            await self._expand_file_system(user[1], _capacity(volume))
+        elif stage_of(claim) == "ControllerResizeInProgress" and compare(_status_size(claim), _capacity(volume)) < 0:
+            return CONTROLLER_POLL_S
+        return None
+
+    async def _expand(self, worker: PodWorker, mounted: MountedVolume, claim: Object, size: str) -> None:
+        if stage_of(claim) == ON_NODE[0]:
+            claim = await self._write(with_stage(claim, ON_NODE[1]))
         try:
-            await self._grow(volume, mounted_at)
+            await self._expand_file_system(mounted, size)
         except OSError as error:
-            why = f'NodeExpandVolume.NodeExpandVolume failed for volume "{name_of(volume)}" : {error}'
+            is_infeasible = isinstance(error, ExpansionInfeasible)
+            if stage_of(claim):
+                failed = with_resize_error(claim, f"failed to expand pvc with {error}", self._clock.now())
+                await self._write(with_stage(failed, "NodeResizeInfeasible") if is_infeasible else failed)
+            why = f'NodeExpandVolume.NodeExpandVolume failed for volume "{mounted.use.name}" : {error}'
             worker.tell(WARNING, "VolumeResizeFailed", why)
+            if is_infeasible or isinstance(error, ExpansionWhileInUse):
+                return
             raise
-        done = f'MountVolume.NodeExpandVolume succeeded for volume "{name_of(volume)}" {self._node_name}'
+        done = f'MountVolume.NodeExpandVolume succeeded for volume "{mounted.use.name}" {self._node_name}'
         worker.tell(NORMAL, "FileSystemResizeSuccessful", done)
         self._events.event(claim, NORMAL, "FileSystemResizeSuccessful", done)
-        await self._client.update(PERSISTENT_VOLUME_CLAIM, grown(claim, size), subresource="status")
+        await self._write(grown(claim, size))
 
-    async def _grow(self, volume: Object, mounted_at: Path | None) -> None:
-        """Grow the file system on the disk. A directory already has the room of its disk, and a block device is left to
-        its users."""
-        path = Path(volume["spec"]["local"]["path"])
-        if not is_block(volume) and mounted_at and await asyncio.to_thread(path.is_block_device):
-            await grow_device(path, mounted_at)
+    async def _expand_file_system(self, mounted: MountedVolume, size: str) -> None:
+        await mounted.plugin.expand(mounted.use, mounted.path, value(size))
+        mounted.size = size
+
+    async def _write(self, claim: Object) -> Object:
+        return await self._client.update(PERSISTENT_VOLUME_CLAIM, claim, subresource="status")
 
 
-def _writers(volume: Object, workers: Iterable[PodWorker]) -> Iterator[tuple[PodWorker, Path | None]]:
-    """The workers of pods that may write to the volume, each with the path where it is mounted."""
-    reference = volume["spec"]["claimRef"]
+def _writers(volume: Object, workers: Iterable[PodWorker]) -> Iterator[tuple[PodWorker, MountedVolume]]:
+    """The workers of pods that may write to the volume, each with its mount."""
     for worker in workers:
-        pod = worker.state.pod
-        if not worker.state.volumes_mounted or namespace_of(pod) != reference.get("namespace"):
-            continue
-        for own, claim in claims_of(pod):
-            if claim == reference.get("name") and not (own.get("persistentVolumeClaim") or {}).get("readOnly"):
-                yield worker, worker.volume_paths.get(own["name"])
+        for mounted in worker.volumes.values():
+            if mounted.use.persistent and mounted.use.name == name_of(volume) and not mounted.use.read_only:
+                yield worker, mounted
+
+
+def _capacity(volume: Object) -> str:
+    return (volume["spec"].get("capacity") or {}).get("storage") or "0"
+
+
+def _status_size(claim: Object) -> str:
+    return ((claim.get("status") or {}).get("capacity") or {}).get("storage") or "0"
+
+
+def _is_behind_other_nodes(volume: Object, claim: Object, mounted: MountedVolume) -> bool:
+    """Every node expands a ReadWriteMany volume, but only the first one finds the claim unfinished."""
+    assert mounted.use.persistent is not None
+    return (
+        "ReadWriteMany" in (claim["spec"].get("accessModes") or ())
+        and NOT_REQUIRED not in annotations_of(claim)
+        and compare(mounted.size or _capacity(mounted.use.persistent), _capacity(volume)) < 0
+        and compare(_status_size(claim), _capacity(volume)) >= 0
+    )
 
 
 def wanted_size(volume: Object, claim: Object) -> str:
     """The size that the claim does not show yet; "" when there is nothing to do, or it is not this node's turn."""
-    status = claim.get("status") or {}
-    size = (volume["spec"].get("capacity") or {}).get("storage") or "0"
-    stage = (status.get("allocatedResourceStatuses") or {}).get("storage")
-    if stage or status.get("allocatedResources"):
-        if stage not in ON_NODE:
+    allocated = (claim.get("status") or {}).get("allocatedResources")
+    size = _capacity(volume)
+    if stage_of(claim) or allocated:
+        if stage_of(claim) not in ON_NODE:
             return ""
-        size = (status.get("allocatedResources") or {}).get("storage") or "0"
-    known = (status.get("capacity") or {}).get("storage") or "0"
-    return size if compare(known, size) < 0 else ""
-
-
-def grown(claim: Object, size: str) -> Object:
-    """The claim as it should be once its volume has that size."""
-    status = dict(claim.get("status") or {})
-    status["capacity"] = {**(status.get("capacity") or {}), "storage": size}
-    stages = {name: stage for name, stage in (status.pop("allocatedResourceStatuses", {})).items() if name != "storage"}
-    conditions = [c for c in status.pop("conditions", ()) if c["type"] not in RESIZE_CONDITIONS]
-    rest = {"allocatedResourceStatuses": stages, "conditions": conditions}
-    return {**claim, "status": status | {key: value for key, value in rest.items() if value}}
+        size = (allocated or {}).get("storage") or "0"
+    return size if compare(_status_size(claim), size) < 0 else ""

@@ -7,8 +7,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.meta import Object, namespace_of
+from kajitori.api.pod_claims import CLAIMS, claim_name
 from kajitori.api.times import timestamp
 from kajitori.kit.clock import Clock
+from kajitori.kubelet.volumes.pod_volumes import MountedVolume
 
 HOLDS_MIN_S = 60.0
 REST = 20
@@ -28,37 +30,52 @@ class VolumeStats:
         self._clock = clock
         self._known: dict[str, _Measured] = {}
 
-    async def of(self, pods: Mapping[str, tuple[Object, Mapping[str, Path]]]) -> Mapping[str, list[Object]]:
-        """The volumes as the summary shows them, by the pods' uids. `pods` has each pod with the paths of its
-        volumes."""
-        self._known = {uid: found for uid, found in self._known.items() if uid in pods}
-        for uid, (pod, paths) in pods.items():
-            now_s = self._clock.monotonic()
-            if uid not in self._known or self._known[uid].until_s <= now_s:
-                found = await asyncio.to_thread(measured, pod, dict(paths), self._clock.now())
-                took_s = self._clock.monotonic() - now_s
-                self._known[uid] = _Measured(now_s + max(HOLDS_MIN_S, REST * took_s), found)
-        return {uid: self._known[uid].volumes for uid in pods}
+    async def of(self, pods: Mapping[str, tuple[Object, Mapping[str, MountedVolume]]]) -> Mapping[str, list[Object]]:
+        """The volumes as the summary shows them, by the pods' uids. `pods` has each pod with its volumes."""
+        known = self._known = {uid: found for uid, found in self._known.items() if uid in pods}
+        due = [uid for uid in pods if uid not in known or known[uid].until_s <= self._clock.monotonic()]
+        # Drivers are asked concurrently, so that those that hang cost one timeout in all.
+        reported = await asyncio.gather(*(self._reported(pods[uid][1]) for uid in due))
+        for uid, from_plugins in zip(due, reported, strict=True):
+            (pod, volumes), now_s = pods[uid], self._clock.monotonic()
+            paths = {name: v.path for name, v in volumes.items() if not v.plugin.reports_stats and not v.use.is_block}
+            found = await asyncio.to_thread(measured, pod, paths, self._clock.now())
+            took_s = self._clock.monotonic() - now_s
+            known[uid] = _Measured(now_s + max(HOLDS_MIN_S, REST * took_s), [*found, *from_plugins])
+        return {uid: known[uid].volumes for uid in pods}
+
+    async def _reported(self, volumes: Mapping[str, MountedVolume]) -> list[Object]:
+        asked = [each for each in volumes.values() if each.plugin.reports_stats]
+        results = await asyncio.gather(*(each.plugin.stats(each.use, each.path) for each in asked))
+        return [
+            {**_reference(each.use.pod, each.use.volume), "time": timestamp(self._clock.now()), **usage}
+            for each, usage in zip(asked, results, strict=True)
+            if usage is not None
+        ]
+
+
+def _reference(pod: Object, volume: Object) -> Object:
+    """The fields that identify a volume in the summary."""
+    if not any(kind in volume for kind in CLAIMS):
+        return {"name": volume["name"]}
+    return {"name": volume["name"], "pvcRef": {"name": claim_name(pod, volume), "namespace": namespace_of(pod)}}
 
 
 def measured(pod: Object, paths: Mapping[str, Path], now_s: float) -> list[Object]:
     """For a claim's volume this is the usage of its disk; for others, the files in them are counted."""
     found = []
     for volume in pod["spec"].get("volumes") or ():
-        path, claim = paths.get(volume["name"]), volume.get("persistentVolumeClaim")
-        if "ephemeral" in volume:
-            claim = {"claimName": f"{pod['metadata']['name']}-{volume['name']}"}
+        path = paths.get(volume["name"])
         if path is None or any(kind in volume for kind in _NOT_OURS):
             continue
         try:
             disk = disk_stats(path, now_s)
         except OSError:
             continue
-        if claim is not None:
-            disk["pvcRef"] = {"name": claim["claimName"], "namespace": namespace_of(pod)}
-        else:
+        reference = _reference(pod, volume)
+        if "pvcRef" not in reference:
             disk["usedBytes"], disk["inodesUsed"] = usage_of(path)
-        found.append({"name": volume["name"], **disk})
+        found.append({**reference, **disk})
     return found
 
 

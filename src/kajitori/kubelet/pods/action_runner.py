@@ -51,15 +51,15 @@ from kajitori.kubelet.pods.log_places import make_pod_logs, remove_log, remove_p
 from kajitori.kubelet.pods.resize_message import resize_message
 from kajitori.kubelet.pods.resizing import applied, exceeded, outdated_amounts, resizable, shrinks_memory
 from kajitori.kubelet.pods.sandbox_spec import sandbox_config
-from kajitori.kubelet.pods.state import PodState, Waiting, container_named
+from kajitori.kubelet.pods.state import PodEnd, PodState, Waiting, container_named
 from kajitori.kubelet.pods.user_namespaces import NoUserNamespace, has_own_users, refuse_without_support, user_range
 from kajitori.kubelet.probes.hooks import HookFailed, HookTarget, run_hook
 from kajitori.kubelet.runtime.interface import Resources, RuntimeFailure, RuntimeNotFound, UserRange
 from kajitori.kubelet.volumes.content import Downward
 from kajitori.kubelet.volumes.image import ImageMountFailed
 from kajitori.kubelet.volumes.local_directory import create_directory
-from kajitori.kubelet.volumes.pod_volumes import PodVolumes, VolumesNode
-from kajitori.kubelet.volumes.problems import VolumeProblem
+from kajitori.kubelet.volumes.pod_volumes import MountedVolume, PodVolumes, VolumesNode
+from kajitori.kubelet.volumes.problems import AttachLimitExceeded, VolumePending, VolumeProblem
 
 logger = logging.getLogger(__name__)
 
@@ -96,13 +96,14 @@ class PodActions:
                 self._mounted,
                 lambda volume: create_directory(context.client, volume),
                 lambda path: host_path(context.config, path),
+                context.volume_plugins,
             ),
         )
         self.starter = ContainerStarter(context, state, self._volumes)
 
     @property
-    def volume_paths(self) -> Mapping[str, Path]:
-        return self._volumes.paths
+    def volumes(self) -> Mapping[str, MountedVolume]:
+        return self._volumes.mounted
 
     async def perform(self, action: Action, status_written: Drained) -> None:
         """Raises ActionFailed."""
@@ -140,15 +141,24 @@ class PodActions:
 
     async def _mount(self) -> None:
         await self.set_up_volumes(Downward(self.starter.field, self.starter.resource))
+        await self._context.mounted(self._state.pod)
         self._state.volumes_mounted = True
-        self._context.mounted(self._state.pod)
 
     async def set_up_volumes(self, downward: Downward) -> None:
         try:
             await self._volumes.set_up(self._state.pod, downward)
-        except VolumeProblem as problem:
-            self._tell("Warning", "FailedMount", str(problem))
+        except AttachLimitExceeded as problem:
+            reason = "VolumeAttachmentLimitExceeded"
+            self._tell("Warning", reason, problem.args[0])
+            self._state.end = self._state.end or PodEnd(reason, f"Pod was rejected: {problem.args[0]}")
             raise ActionFailed from None
+        except VolumeProblem as problem:
+            self._report(problem)
+            raise ActionFailed from None
+
+    def _report(self, problem: VolumeProblem) -> None:
+        if not isinstance(problem, VolumePending):
+            self._tell("Warning", problem.reason, str(problem))
 
     def _mounted(self, plugin: str, status: str, took_s: float) -> None:
         self._context.figures.mounts.add(took_s, plugin, "volume_mount", status, "false")
@@ -171,7 +181,7 @@ class PodActions:
         except VolumeProblem as problem:
             # A namespace's Secrets and ConfigMaps may go before its pods do.
             if not self._state.is_leaving:
-                self._tell("Warning", "FailedMount", str(problem))
+                self._report(problem)
             raise ActionFailed from None
 
     async def _create_sandbox(self, action: CreateSandbox) -> None:
@@ -376,6 +386,9 @@ class PodActions:
         state, context = self._state, self._context
         try:
             await self._volumes.tear_down(state.pod)
+        except VolumeProblem as problem:
+            self._report(problem)
+            raise ActionFailed from None
         except OSError as error:
             logger.warning("pod %s keeps its volumes: %s", state.full_name, error)
             raise ActionFailed from None

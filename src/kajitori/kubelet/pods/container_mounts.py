@@ -9,11 +9,10 @@ from kajitori.api.meta import Object
 from kajitori.kubelet.pods.environment import ConfigProblem
 from kajitori.kubelet.runtime.interface import Device, Mount
 from kajitori.kubelet.volumes.pod_volumes import PodVolumes
-from kajitori.kubelet.volumes.sub_path import WrongSubPath, bind_sub_path, open_sub_path, sub_path_of
+from kajitori.kubelet.volumes.sub_path import SUB_PATHS, WrongSubPath, bind_sub_path, open_sub_path, sub_path_of
 
 logger = logging.getLogger(__name__)
 
-SUB_PATHS = "volume-subpaths"
 RELABELLED = frozenset(("emptyDir", "configMap", "secret", "downwardAPI", "projected"))
 """Volumes whose files are made for the pod, so that SELinux may give them the pod's label."""
 

@@ -1,6 +1,6 @@
 """Values and functions that all pod workers of a node share."""
 
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from kajitori.api.meta import Object
@@ -16,6 +16,7 @@ from kajitori.kubelet.pods.status import NodeAddress
 from kajitori.kubelet.runtime.interface import DnsConfig, Runtime
 from kajitori.kubelet.volumes.content import Contents
 from kajitori.kubelet.volumes.image import ImageMounter
+from kajitori.kubelet.volumes.interface import VolumePlugin
 
 Guard = Callable[[Object, Sequence[str]], Awaitable[str]]
 """Called with a pod and its addresses before one of its containers starts. Returns why it must not start yet, or ""."""
@@ -40,6 +41,8 @@ class NodeContext:
     """Returns the Node as the API has it; None when that is not known."""
     cgroups: CgroupTraits
     host_dns: Callable[[], DnsConfig]
-    mounted: Callable[[Object], None]
+    volume_plugins: Mapping[str, VolumePlugin]
+    """Plugins with state for the whole node, by the field that selects them."""
+    mounted: Callable[[Object], Awaitable[None]]
     """Called with each pod whose volumes have been set up."""
     guard: Guard | None = None

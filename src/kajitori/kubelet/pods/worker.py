@@ -42,6 +42,7 @@ from kajitori.kubelet.probes.prober import FIELDS, ProbeKind, Prober, Target
 from kajitori.kubelet.runtime import labels
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, RuntimeFailure
 from kajitori.kubelet.volumes.content import Downward
+from kajitori.kubelet.volumes.pod_volumes import MountedVolume
 
 logger = logging.getLogger(__name__)
 
@@ -165,9 +166,9 @@ class PodWorker:
         self._context.events.event(self.state.pod, type_, reason, message, field_path=path)
 
     @property
-    def volume_paths(self) -> Mapping[str, Path]:
-        """The paths of the pod's volumes on the node, by the names of the volumes."""
-        return self._actions.volume_paths
+    def volumes(self) -> Mapping[str, MountedVolume]:
+        """The volumes that are set up, by their names in the pod."""
+        return self._actions.volumes
 
     def subscribe(self, watcher: Callable[[], None]) -> Callable[[], None]:
         """Call `watcher` after every look at the runtime. Returns a function that ends the subscription."""

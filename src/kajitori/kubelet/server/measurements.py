@@ -120,7 +120,7 @@ class Measurements:
 
     async def _volume_stats(self) -> Mapping[str, list[Object]]:
         workers = self._node.workers.items()
-        return await self._volumes.of({uid: (worker.state.pod, worker.volume_paths) for uid, worker in workers})
+        return await self._volumes.of({uid: (worker.state.pod, worker.volumes) for uid, worker in workers})
 
     def _pods(self) -> Iterator[PodContainers]:
         for worker in self._node.workers.values():

@@ -91,13 +91,17 @@ class Contents:
                         files |= await self._keyed(pod, kind, source["name"], source, mode)
         return files
 
-    async def _token_file(self, pod: Object, source: Object, mode: int) -> File:
-        audience = source.get("audience") or ""
-        lifetime_s = int(source.get("expirationSeconds") or TOKEN_LIFETIME_DEFAULT_S)
+    async def token(self, pod: Object, audience: str, lifetime_s: int) -> Token:
+        """A cached token, replaced when it is due. Raises StatusError or Disconnected."""
         key = (uid_of(pod), audience, lifetime_s)
         token = self._tokens.get(key)
         if token is None or rotation_due_s(token) <= self._clock.now():
             token = self._tokens[key] = await self._source.token(pod, audience, lifetime_s)
+        return token
+
+    async def _token_file(self, pod: Object, source: Object, mode: int) -> File:
+        lifetime_s = int(source.get("expirationSeconds") or TOKEN_LIFETIME_DEFAULT_S)
+        token = await self.token(pod, source.get("audience") or "", lifetime_s)
         owner = common_user(pod)
         return File(token.text.encode(), mode if owner is None and _group(pod) is None else TOKEN_MODE, owner)
 

@@ -12,16 +12,13 @@ from kajitori.api.meta import Object
 from kajitori.kit.mounts import MOUNTINFO, mount_points
 from kajitori.kubelet.command import run
 from kajitori.kubelet.volumes.payload import MissingPart
+from kajitori.kubelet.volumes.problems import CannotGrow
 
 READ_ONLY = "ro"
 FORMATTING = {"ext3": ("-F", "-m0"), "ext4": ("-F", "-m0"), "xfs": ("-f",)}
 """Options of mkfs by kind: ask no questions, and reserve no room for root."""
 NOTHING_FOUND = 2
 """blkid's exit status for a device without any signature."""
-
-
-class CannotGrow(OSError):
-    """The file system on a disk cannot be enlarged; the message says why."""
 
 
 def growing_command(kind: str, device: Path, mounted_at: Path) -> tuple[str, ...]:

@@ -1,51 +1,31 @@
-"""Sets up, refreshes and takes down a pod's volumes below its directory on the node."""
+"""Sets up, refreshes and tears down the volumes of one pod, each through its plugin."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from kajitori.api.errors import StatusError
-from kajitori.api.local_path import NEW_ANNOTATION, is_local_path
-from kajitori.api.meta import Object, annotations_of, uid_of
-from kajitori.api.pods import containers_of
+from kajitori.api.local_path import is_local_path
+from kajitori.api.meta import Object, uid_of
+from kajitori.api.pod_claims import CLAIMS, used_volumes
 from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import Clock
-from kajitori.kit.mounts import is_mount, remove_tree, unmount_under
+from kajitori.kit.mounts import remove_tree, unmount_under
 from kajitori.kubelet.object_source import ObjectSource
-from kajitori.kubelet.volumes.atomic_writer import write_payload
+from kajitori.kubelet.volumes import in_tree
 from kajitori.kubelet.volumes.content import Contents, Downward
-from kajitori.kubelet.volumes.empty_dir import make_directory, make_empty_dir, make_in_memory, memory_size
-from kajitori.kubelet.volumes.host_mounts import READ_ONLY, mount_by_host, mount_device, nfs_source
-from kajitori.kubelet.volumes.host_path import WrongHostPath, settle_host_path
+from kajitori.kubelet.volumes.host_path import WrongHostPath
 from kajitori.kubelet.volumes.image import ImageMountFailed
-from kajitori.kubelet.volumes.local_directory import require_directory
-from kajitori.kubelet.volumes.nested_mounts import make_nested_mount_points
+from kajitori.kubelet.volumes.interface import Placement, VolumePlugin, VolumeUse
+from kajitori.kubelet.volumes.local_path import LocalPathPlugin
 from kajitori.kubelet.volumes.ownership import own_by_group
 from kajitori.kubelet.volumes.payload import MissingPart
-from kajitori.kubelet.volumes.persistent import (
-    CLAIMS,
-    check_affinity,
-    directory_of,
-    is_block,
-    no_driver,
-    persistent_volume,
-    supplemental_group,
-)
-from kajitori.kubelet.volumes.problems import VolumeProblem
+from kajitori.kubelet.volumes.persistent import COMMON, check_affinity, persistent_volume, supplemental_group
+from kajitori.kubelet.volumes.problems import VolumePending, VolumeProblem
+from kajitori.kubelet.volumes.sub_path import SUB_PATHS
 
-PLUGINS = {
-    "configMap": "kubernetes.io~configmap",
-    "secret": "kubernetes.io~secret",
-    "downwardAPI": "kubernetes.io~downward-api",
-    "projected": "kubernetes.io~projected",
-    "emptyDir": "kubernetes.io~empty-dir",
-}
-CONTENT = ("configMap", "secret", "downwardAPI", "projected")
-IN_MEMORY = ("secret", "projected", "downwardAPI")
-READ_ONLY_KINDS = frozenset((*CONTENT, "image"))
-"""Kinds of volumes that are never writable, whatever their mounts say."""
-ImageVolume = Callable[[Object, Path], Awaitable[None]]
 USES = ("volumeMounts", "volumeDevices")
 
 
@@ -63,10 +43,25 @@ class VolumesNode:
     """Creates the directory of a new local-path volume."""
     host_path: Callable[[str], Path] = Path
     """Translates the path of a hostPath volume."""
+    plugins: Mapping[str, VolumePlugin] = field(default_factory=dict)
+    """Plugins with state for the whole node, by the field that selects them."""
+
+
+@dataclass(slots=True)
+class MountedVolume:
+    plugin: VolumePlugin
+    use: VolumeUse
+    placement: Placement
+    size: str = ""
+    """The size to which this mount was last expanded."""
+
+    @property
+    def path(self) -> Path:
+        return self.placement.path
 
 
 class PodVolumes:
-    """The volumes of one pod. Once `set_up` has returned, `paths` has the place of each volume."""
+    """The volumes of one pod. Once `set_up` has returned, `mounted` has each volume that a container uses."""
 
     def __init__(
         self,
@@ -74,207 +69,146 @@ class PodVolumes:
         source: ObjectSource,
         contents: Contents,
         clock: Clock,
-        image_volume: ImageVolume,
+        image_volume: in_tree.ImageVolume,
         node: VolumesNode | None = None,
     ) -> None:
-        """`image_volume` is called with a volume's `image` field and a directory, and mounts the image there."""
-        self._node = node or VolumesNode()
-        self._image_volume = image_volume
+        self._node = node = node or VolumesNode()
         self._directory = directory
         self._source = source
-        self._contents = contents
         self._clock = clock
-        self.paths: dict[str, Path] = {}
-        self.devices: dict[str, Path] = {}
-        """Volumes that containers get as block devices."""
-        self.read_only: set[str] = set()
-        self.groups: tuple[int, ...] = ()
-        self._required: set[str] = set()
-        """Volumes whose path must exist."""
+        self._plugins: dict[str, VolumePlugin] = {
+            **{key: in_tree.ContentPlugin(key, contents, clock, node.memory_bytes) for key in in_tree.CONTENT_PLUGINS},
+            "emptyDir": in_tree.EmptyDirPlugin(node.memory_bytes),
+            "hostPath": in_tree.HostPathPlugin(node.host_path),
+            "image": in_tree.ImagePlugin(image_volume),
+            "local": in_tree.LocalPlugin(),
+            "nfs": in_tree.NfsPlugin(),
+            **node.plugins,
+        }
+        self.mounted: dict[str, MountedVolume] = {}
+        """The volumes that are set up, by their names in the pod."""
         self._lock = asyncio.Lock()
+
+    @property
+    def paths(self) -> dict[str, Path]:
+        return {name: each.path for name, each in self.mounted.items() if not each.use.is_block}
+
+    @property
+    def devices(self) -> dict[str, Path]:
+        return {name: each.path for name, each in self.mounted.items() if each.use.is_block}
+
+    @property
+    def read_only(self) -> set[str]:
+        return {name for name, each in self.mounted.items() if each.plugin.is_read_only or each.use.read_only}
+
+    @property
+    def groups(self) -> tuple[int, ...]:
+        """The supplemental groups that the pod's PersistentVolumes ask for."""
+        found = (supplemental_group(each.use.persistent) for each in self.mounted.values() if each.use.persistent)
+        return tuple(group for group in found if group is not None)
+
+    def is_ready(self, name: str) -> bool:
+        """Whether a volume is set up and still there."""
+        found = self.mounted.get(name)
+        return found is not None and (not found.placement.must_exist or found.path.exists())
 
     async def set_up(self, pod: Object, downward: Downward) -> None:
         """Raises VolumeProblem for the first volume that cannot be set up. May be called again. Volumes that no
         container uses are left out, so they cannot fail."""
         async with self._lock:
-            groups: list[int] = []
-            mounted, devices = used_volumes(pod)
+            used = set().union(*used_volumes(pod))
             for volume in pod["spec"].get("volumes") or ():
-                if volume["name"] not in mounted | devices:
-                    continue
-                if not READ_ONLY_KINDS.isdisjoint(volume):
-                    self.read_only.add(volume["name"])
-                began_s, status = self._clock.monotonic(), "fail-unknown"
-                try:
-                    if (path := await self._set_up_one(pod, volume, downward, groups)) is not None:
-                        self.paths[volume["name"]] = path
-                    status = "success"
-                except (MissingPart, WrongHostPath, StatusError, OSError, Disconnected, ImageMountFailed) as error:
-                    raise VolumeProblem(volume["name"], str(error)) from error
-                finally:
-                    self._node.took(self._plugin_of(volume), status, self._clock.monotonic() - began_s)
-            self.groups = tuple(groups)
+                if volume["name"] in used:
+                    with _as_problem(volume["name"]):
+                        await self._set_up_one(*await self._resolve(pod, volume, downward))
 
-    def is_ready(self, name: str) -> bool:
-        """Whether a volume is set up and still there. The runtime would create a missing path as an empty directory."""
-        return name in self.devices or (
-            name in self.paths and (name not in self._required or self.paths[name].exists())
-        )
-
-    def _plugin_of(self, volume: Object) -> str:
-        """The plugin's name, as upstream has it; for a claim, that of the plugin by which its volume is mounted."""
-        kind = next((kind for kind in PLUGINS if kind in volume), "")
-        path = self.paths.get(volume["name"])
-        is_own = path is not None and path.is_relative_to(self._directory.resolve())
-        plugin = PLUGINS.get(kind) or (path.parent.name if path and is_own else "kubernetes.io~host-path")
-        return plugin.replace("~", "/")
-
-    async def refresh(self, pod: Object, downward: Downward) -> bool:
-        """Rewrite the files that have changed in the API. Returns whether any did. A volume that became incomplete
-        stays as it was."""
-        changed = False
-        async with self._lock:
-            for volume in pod["spec"].get("volumes") or ():
-                if any(kind in volume for kind in CONTENT) and volume["name"] in self.paths:
-                    try:
-                        changed |= await self._write(pod, volume, self.paths[volume["name"]], downward)
-                    except (MissingPart, StatusError, OSError, Disconnected) as error:
-                        raise VolumeProblem(volume["name"], str(error)) from error
-        return changed
-
-    async def _set_up_one(self, pod: Object, volume: Object, downward: Downward, groups: list[int]) -> Path | None:
-        """The place of a volume; None for a block device, which has no directory."""
-        if (host := volume.get("hostPath")) is not None:
-            translated = self._node.host_path(host["path"])
-            settle_host_path(translated, host.get("type") or "")
-            if host.get("type"):
-                self._required.add(volume["name"])
-            return translated
+    async def _resolve(self, pod: Object, volume: Object, downward: Downward) -> tuple[VolumePlugin, VolumeUse]:
+        persistent = None
         if any(kind in volume for kind in CLAIMS):
-            return await self._claimed(pod, volume, groups)
-        if "image" in volume:
-            return await self._image(volume)
-        if (nfs := volume.get("nfs")) is not None:
-            if nfs.get("readOnly"):
-                self.read_only.add(volume["name"])
-            return await self._nfs(volume["name"], nfs, {READ_ONLY} if nfs.get("readOnly") else set())
-        if (csi := volume.get("csi")) is not None:
-            raise no_driver(csi)
-        kind = next((kind for kind in PLUGINS if kind in volume), None)
-        if kind is None:
-            raise MissingPart(
-                f"no volume plugin matched: this node does not know volumes of kind "
-                f"{', '.join(sorted(set(volume) - {'name'}))}"
-            )
-        path: Path = self._directory / "volumes" / PLUGINS[kind] / volume["name"]
-        if kind == "emptyDir":
-            make_empty_dir(path, volume["emptyDir"] or {}, pod, fs_group(pod), self._node.memory_bytes)
-            return path
-        if kind in IN_MEMORY:
-            make_in_memory(path, memory_size({}, pod, self._node.memory_bytes), None)
-        else:
-            make_directory(path, None)
-        make_nested_mount_points(pod, volume["name"], path)
-        await self._write(pod, volume, path, downward)
-        return path
+            persistent = await persistent_volume(pod, volume, self._source)
+            check_affinity(persistent, self._node.own())
+        fields = persistent["spec"] if persistent else volume
+        key = next((key for key in fields if key in self._plugins), None)
+        if key is None:
+            kinds = ", ".join(sorted(set(fields) - COMMON - {"name"}))
+            raise MissingPart(f"no volume plugin matched: volumes of type {kinds} are not supported; use a CSI driver")
+        use = VolumeUse(
+            pod=pod,
+            volume=volume,
+            persistent=persistent,
+            source=fields[key] or {},
+            pod_dir=self._directory,
+            downward=downward,
+        )
+        if persistent:
+            _check_mode(use)
+        if persistent and key == "hostPath" and is_local_path(persistent):
+            return LocalPathPlugin(self._node.create), use
+        return self._plugins[key], use
 
-    def _own_mount(self, plugin: str, name: str) -> Path:
-        """The directory where the host's `mount` mounts a volume for this pod."""
-        path: Path = self._directory.resolve() / "volumes" / f"kubernetes.io~{plugin}" / name
-        return path
+    async def _set_up_one(self, plugin: VolumePlugin, use: VolumeUse) -> None:
+        began_s, status = self._clock.monotonic(), "fail-unknown"
+        try:
+            placement = await plugin.set_up(use)
+            if placement.takes_fs_group and use.volume["name"] not in self.mounted:
+                await self._apply_fs_group(use, placement.path)
+            self.mounted[use.volume["name"]], status = MountedVolume(plugin, use, placement), "success"
+        except VolumePending:
+            status = ""
+            raise
+        finally:
+            if status:
+                self._node.took(plugin.name, status, self._clock.monotonic() - began_s)
 
-    async def _nfs(self, name: str, source: Object, options: set[str]) -> Path:
-        path = self._own_mount("nfs", name)
-        await mount_by_host(nfs_source(source), path, "nfs", options)
-        return path
+    async def _apply_fs_group(self, use: VolumeUse, path: Path) -> None:
+        """Once a container has been created, by this kubelet or the one before, its changes of modes and owners stay.
+        Each container has a directory for its termination messages."""
+        if use.fs_group is None or use.read_only or (self._directory / "containers").exists():
+            return
+        policy = use.pod["spec"]["securityContext"].get("fsGroupChangePolicy")
+        await asyncio.to_thread(own_by_group, path, use.fs_group, on_mismatch_only=policy == "OnRootMismatch")
 
-    async def _image(self, volume: Object) -> Path:
-        path: Path = self._directory / "volumes" / "kubernetes.io~image" / volume["name"]
-        if not is_mount(path):
-            await self._image_volume(volume["image"], path)
-        return path
-
-    async def _write(self, pod: Object, volume: Object, path: Path, downward: Downward) -> bool:
-        payload = await self._contents.payload(pod, volume, downward)
-        return write_payload(path, payload, fs_group(pod), self._clock.now())
-
-    async def _claimed(self, pod: Object, volume: Object, groups: list[int]) -> Path | None:
-        found, name = await persistent_volume(pod, volume, self._source), volume["name"]
-        read_only = bool((volume.get("persistentVolumeClaim") or {}).get("readOnly"))
-        if read_only:
-            self.read_only.add(name)
-        check_affinity(found, self._node.own())
-        options = {*(found["spec"].get("mountOptions") or ()), *((READ_ONLY,) if read_only else ())}
-        if (nfs := found["spec"].get("nfs")) is not None:
-            return await self._nfs(name, nfs, options)
-        path, kind = directory_of(found)
-        _check_mode(pod, name, found)
-        if is_block(found):
-            settle_host_path(path, "BlockDevice")
-            self.devices[name] = path
-            return None
-        if "local" in found["spec"] and (path.is_block_device() or found["spec"].get("mountOptions")):
-            path = await self._local(name, path, found["spec"]["local"].get("fsType") or "ext4", options)
-        elif found["spec"].get("mountOptions"):
-            raise MissingPart("mount options are not supported for this volume type")
-        if is_local_path(found):
-            if NEW_ANNOTATION in annotations_of(found) and self._node.create is not None:
-                await self._node.create(found)
-            require_directory(found)
-        else:
-            settle_host_path(path, kind)
-        if kind:
-            self._required.add(name)
-        if (extra := supplemental_group(found)) is not None:
-            groups.append(extra)
-        group = fs_group(pod)
-        if group is not None and "local" in found["spec"] and not read_only and not self._is_in_use:
-            policy = (pod["spec"].get("securityContext") or {}).get("fsGroupChangePolicy")
-            await asyncio.to_thread(own_by_group, path, group, on_mismatch_only=policy == "OnRootMismatch")
-        return path
-
-    async def _local(self, name: str, source: Path, kind: str, options: set[str]) -> Path:
-        """Mount a device's file system, or a directory with mount options of its own."""
-        path = self._own_mount("local-volume", name)
-        if source.is_block_device():  # noqa: ASYNC240 -- one look at a local directory
-            await mount_device(source, path, kind, options)
-        else:
-            await mount_by_host(str(source), path, "", {"bind", *options})
-        return path
-
-    @property
-    def _is_in_use(self) -> bool:
-        """Whether containers of the pod have been made, by this agent or the one before: their changes of modes and
-        owners stay. Each has its own directory for termination messages."""
-        return (self._directory / "containers").exists()
+    async def refresh(self, pod: Object, downward: Downward) -> None:
+        """Update the content of all volumes. One that fails stays as it was; the first VolumeProblem is raised last."""
+        problems = []
+        async with self._lock:
+            for name, each in self.mounted.items():
+                try:
+                    with _as_problem(name):
+                        await each.plugin.refresh(replace(each.use, pod=pod, downward=downward), each.path)
+                except VolumeProblem as problem:
+                    problems.append(problem)
+        if problems:
+            raise problems[0]
 
     async def tear_down(self, pod: Object) -> None:
         """Unmount and delete the volumes that belong to the pod alone; claims and host paths stay.
 
-        Raises OSError when something stays mounted; then nothing is deleted, because it may be somebody else's.
+        Raises VolumeProblem or OSError when something stays mounted. Then nothing is deleted.
         """
         async with self._lock:
-            self._contents.forget(uid_of(pod))
+            self.mounted.clear()
+            # A driver must not release a volume while parts of it are still bind-mounted.
+            if (self._directory / SUB_PATHS).exists():
+                await asyncio.to_thread(unmount_under, self._directory / SUB_PATHS)
+            for plugin in self._plugins.values():
+                await plugin.tear_down(uid_of(pod))
             await asyncio.to_thread(unmount_under, self._directory)
-            self.paths.clear()
-            for name in ("volumes", "volume-subpaths"):
+            for name in ("volumes", SUB_PATHS):
                 await asyncio.to_thread(remove_tree, self._directory / name)
 
 
-def used_volumes(pod: Object) -> tuple[set[str], set[str]]:
-    """The names of the volumes that containers mount, and of those that they use as devices."""
-    containers = list(containers_of(pod["spec"]))
-    mounted = {mount["name"] for container in containers for mount in container.get("volumeMounts") or ()}
-    return mounted, {device["name"] for container in containers for device in container.get("volumeDevices") or ()}
+@contextmanager
+def _as_problem(volume: str) -> Iterator[None]:
+    try:
+        yield
+    except (MissingPart, WrongHostPath, StatusError, OSError, Disconnected, ImageMountFailed) as error:
+        raise VolumeProblem(volume, str(error)) from error
 
 
-def _check_mode(pod: Object, name: str, volume: Object) -> None:
+def _check_mode(use: VolumeUse) -> None:
     """Raises MissingPart."""
-    mode = "Block" if is_block(volume) else "Filesystem"
-    for names, wanted, field in zip(used_volumes(pod), ("Filesystem", "Block"), USES, strict=True):
+    name, mode = use.volume["name"], "Block" if use.is_block else "Filesystem"
+    for names, wanted, where in zip(used_volumes(use.pod), ("Filesystem", "Block"), USES, strict=True):
         if name in names and mode != wanted:
-            raise MissingPart(f"volume {name} has volumeMode {mode}, but is specified in {field}")
-
-
-def fs_group(pod: Object) -> int | None:
-    return (pod["spec"].get("securityContext") or {}).get("fsGroup")
+            raise MissingPart(f"volume {name} has volumeMode {mode}, but is specified in {where}")

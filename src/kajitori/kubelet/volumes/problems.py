@@ -1,12 +1,38 @@
-"""The error for a volume that cannot be set up."""
+"""The errors of volume plugins."""
+
+MOUNT = "MountVolume.SetUp"
+_REASONS = {"MapVolume": "FailedMapVolume", "UnmountVolume": "FailedUnMount"}
 
 
 class VolumeProblem(Exception):
-    """`volume` is the pod's name for the volume; the message is that of the FailedMount event."""
+    """A volume cannot be set up. `str()` is the message of the pod's event, and `reason` its reason."""
 
-    def __init__(self, volume: str, message: str) -> None:
+    def __init__(self, volume: str, message: str, step: str = MOUNT) -> None:
         super().__init__(message)
         self.volume = volume
+        self.step = step
+        self.reason = _REASONS.get(step.partition(".")[0], "FailedMount")
 
     def __str__(self) -> str:
-        return f'MountVolume.SetUp failed for volume "{self.volume}" : {self.args[0]}'
+        return f'{self.step} failed for volume "{self.volume}" : {self.args[0]}'
+
+
+class VolumePending(VolumeProblem):
+    """The volume waits for something that is expected soon, such as its attachment. No event is recorded, and the
+    plugin wakes the pod when the wait is over."""
+
+
+class AttachLimitExceeded(VolumeProblem):
+    """The node cannot attach another volume. The pod fails, so that its controller creates one elsewhere."""
+
+
+class CannotGrow(OSError):
+    """A volume cannot be expanded; the message says why."""
+
+
+class ExpansionInfeasible(CannotGrow):
+    """Retrying with the same size will not help."""
+
+
+class ExpansionWhileInUse(CannotGrow):
+    """The volume can only be expanded when it is mounted the next time."""

@@ -9,6 +9,9 @@ from pathlib import Path
 from kajitori.kit.mounts import MS_BIND, is_mount, mount, unmount
 from kajitori.kubelet.probes.expansion import expand, references
 
+SUB_PATHS = "volume-subpaths"
+"""The location of the bind mounts in a pod's directory."""
+
 
 class WrongSubPath(Exception):
     """The message is shown while the container waits."""

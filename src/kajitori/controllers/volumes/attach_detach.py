@@ -1,0 +1,193 @@
+"""The attach-detach controller: creates and deletes the VolumeAttachments of CSI volumes as pods need them, and lists
+attached volumes in the status of each Node. A driver's external-attacher does the attaching itself.
+
+The key of this controller is a volume's unique name. `kubelet.csi.attachments` describes the handshake with the node.
+"""
+
+import asyncio
+from collections.abc import Iterable, Iterator, Sequence
+from weakref import WeakValueDictionary
+
+from kajitori.api import csi
+from kajitori.api.core import NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
+from kajitori.api.csi import VolumeId
+from kajitori.api.meta import (
+    Object,
+    ObjectKey,
+    annotations_of,
+    condition_is,
+    controller_of,
+    name_of,
+    namespace_of,
+    uid_of,
+)
+from kajitori.api.pod_claims import claims_of, used_volumes
+from kajitori.api.pods import is_terminal
+from kajitori.api.storage import CSI_DRIVER, VOLUME_ATTACHMENT
+from kajitori.controllers.context import Context
+from kajitori.controllers.controller import Controller, Source, mapped
+from kajitori.controllers.volumes.attach_events import AttachEvents
+from kajitori.controllers.volumes.attach_plan import Observed, is_exclusive, plan
+
+BY_VOLUME, BY_DRIVER, BY_NODE = "CSI volume", "CSI driver", "node that uses volumes"
+BY_CLAIM, BY_PERSISTENT_VOLUME = "claim of a scheduled pod", "attached PersistentVolume"
+
+
+class AttachDetachController(Controller):
+    name = "persistentvolume-attach-detach-controller"
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self.pods = context.informer(POD)
+        self.claims = context.informer(PERSISTENT_VOLUME_CLAIM)
+        self.volumes = context.informer(PERSISTENT_VOLUME)
+        self.nodes = context.informer(NODE)
+        self.drivers = context.informer(CSI_DRIVER)
+        self.attachments = context.informer(VOLUME_ATTACHMENT)
+        self._events = AttachEvents(context.recorder("attachdetach-controller"), context.clock)
+        self.pods.add_index(BY_CLAIM, _claims_of_scheduled)
+        self.volumes.add_index(
+            BY_VOLUME, lambda volume: [found.unique_name] if (found := csi.volume_id(volume)) else []
+        )
+        self.volumes.add_index(BY_DRIVER, lambda volume: [found.driver] if (found := csi.volume_id(volume)) else [])
+        self.nodes.add_index(BY_VOLUME, csi.attached_names)
+        self.attachments.add_index(BY_PERSISTENT_VOLUME, lambda each: [_persistent_volume_of(each)])
+        self.attachments.add_index(BY_NODE, lambda each: [each["spec"]["nodeName"]])
+        self.pods.add_index(BY_NODE, lambda pod: [pod["spec"]["nodeName"]] if _claims_of_scheduled(pod) else [])
+        self._unwanted_since_s: dict[VolumeId, dict[str, float]] = {}
+        self._node_locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+
+    def sources(self) -> Iterable[Source]:
+        return (
+            mapped(POD, self._of_pod, changed=lambda new, old: _claims_of_scheduled(new) != _claims_of_scheduled(old)),
+            mapped(PERSISTENT_VOLUME_CLAIM, lambda claim: self._of_name(claim["spec"].get("volumeName") or "")),
+            mapped(PERSISTENT_VOLUME, lambda volume: _keys([volume])),
+            mapped(CSI_DRIVER, lambda driver: _keys(self.volumes.by_index(BY_DRIVER, name_of(driver)))),
+            mapped(VOLUME_ATTACHMENT, lambda attachment: self._of_name(_persistent_volume_of(attachment))),
+            mapped(NODE, self._of_node, changed=lambda new, old: _node_facts(new) != _node_facts(old)),
+        )
+
+    def _of_name(self, name: str) -> list[ObjectKey]:
+        volume = self.volumes.get(ObjectKey("", name))
+        return _keys([volume]) if volume else []
+
+    def _of_pod(self, pod: Object) -> Iterator[ObjectKey]:
+        for _, name in claims_of(pod):
+            if claim := self.claims.get(ObjectKey(namespace_of(pod), name)):
+                yield from self._of_name(claim["spec"].get("volumeName") or "")
+
+    def _of_node(self, node: Object) -> list[ObjectKey]:
+        listed = [ObjectKey("", name) for name in (*csi.attached_names(node), *csi.names_in_use(node))]
+        attachments = self.attachments.by_index(BY_NODE, name_of(node))
+        needed = (key for pod in self.pods.by_index(BY_NODE, name_of(node)) for key in self._of_pod(pod))
+        return [*listed, *needed, *(key for each in attachments for key in self._of_name(_persistent_volume_of(each)))]
+
+    async def reconcile(self, key: ObjectKey) -> float | None:
+        volume = csi.parse_unique_name(key.name)
+        if volume is None:
+            return None
+        persistent = sorted(self.volumes.by_index(BY_VOLUME, key.name), key=name_of)
+        pods, sources = self._demand_for(volume, persistent)
+        listing = {name_of(node) for node in self.nodes.by_index(BY_VOLUME, key.name)}
+        attachments = self._attachments_of(volume, persistent, {*listing, *pods})
+        nodes = {name: node for name in (*attachments, *pods) if (node := self.nodes.get(ObjectKey("", name)))}
+        unwanted_s = self._unwanted_s(volume, attachments.keys() - pods.keys())
+        seen = Observed(volume, any(map(is_exclusive, persistent)), pods, attachments, nodes, unwanted_s)
+        todo = plan(seen)
+        for name in sorted(listing ^ todo.attached):
+            await self._list(name, volume, is_attached=name in todo.attached)
+        for name, is_forced in todo.detach.items():
+            # The cache may not show yet that the kubelet has just begun to use the volume.
+            if is_forced or key.name not in csi.names_in_use(await self.client.get(NODE, name)):
+                await self.writes.delete(VOLUME_ATTACHMENT, attachments[name])
+        for name in todo.attach:
+            await self.writes.create(VOLUME_ATTACHMENT, _new_attachment(volume, sources[name], name))
+        overdue_s = self._events.report(seen, sources, todo.blocked)
+        return min(filter(None, (todo.again_s, overdue_s)), default=None)
+
+    def _demand_for(
+        self, volume: VolumeId, persistent: Sequence[Object]
+    ) -> tuple[dict[str, list[Object]], dict[str, str]]:
+        """The pods that need the volume attached and the PersistentVolume through which they use it, by node."""
+        pods: dict[str, list[Object]] = {}
+        sources: dict[str, str] = {}
+        if csi.requires_attachment(self.drivers.get(ObjectKey("", volume.driver))):
+            for each in persistent:
+                for pod in self._users(each):
+                    pods.setdefault(pod["spec"]["nodeName"], []).append(pod)
+                    sources.setdefault(pod["spec"]["nodeName"], name_of(each))
+        return pods, sources
+
+    def _users(self, volume: Object) -> Iterator[Object]:
+        reference = volume["spec"].get("claimRef") or {}
+        claim = self.claims.get(ObjectKey(reference.get("namespace") or "", reference.get("name") or ""))
+        if claim is None or uid_of(claim) != reference.get("uid") or claim["spec"].get("volumeName") != name_of(volume):
+            return
+        owner = (controller_of(claim) or {}).get("uid")
+        for pod in self.pods.by_index(BY_CLAIM, f"{namespace_of(claim)}/{name_of(claim)}"):
+            node = self.nodes.get(ObjectKey("", pod["spec"]["nodeName"]))
+            entries = (entry for entry, name in claims_of(pod) if name == name_of(claim))
+            may_use = any("ephemeral" not in entry or owner == uid_of(pod) for entry in entries)
+            if may_use and node is not None and csi.MANAGED_ANNOTATION in annotations_of(node):
+                yield pod
+
+    def _attachments_of(self, volume: VolumeId, persistent: Sequence[Object], nodes: set[str]) -> dict[str, Object]:
+        """The attachments by node. Those with other names were created by hand, and are left alone."""
+        for each in persistent:
+            nodes |= {
+                found["spec"]["nodeName"] for found in self.attachments.by_index(BY_PERSISTENT_VOLUME, name_of(each))
+            }
+        candidates = {name: self.attachments.get(ObjectKey("", volume.attachment_name(name))) for name in sorted(nodes)}
+        return {name: attachment for name, attachment in candidates.items() if attachment is not None}
+
+    def _unwanted_s(self, volume: VolumeId, nodes: Iterable[str]) -> dict[str, float]:
+        now_s, before = self.clock.monotonic(), self._unwanted_since_s.pop(volume, {})
+        if since := {name: before.get(name, now_s) for name in nodes}:
+            self._unwanted_since_s[volume] = since
+        return {name: now_s - since_s for name, since_s in since.items()}
+
+    async def _list(self, node_name: str, volume: VolumeId, *, is_attached: bool) -> None:
+        """Add the volume to the Node's `volumesAttached`, or remove it."""
+        async with self._node_locks.setdefault(node_name, asyncio.Lock()):
+            if (node := self.nodes.get(ObjectKey("", node_name))) is None:
+                return
+            entries = [e for e in node["status"].get("volumesAttached") or () if e["name"] != volume.unique_name]
+            if is_attached:
+                entries.append({"name": volume.unique_name, "devicePath": ""})
+            patch = {
+                "metadata": {"resourceVersion": node["metadata"]["resourceVersion"]},
+                "status": {"volumesAttached": entries or None},
+            }
+            await self.writes.patch(NODE, node, patch, subresource="status")
+
+
+def _keys(volumes: Iterable[Object]) -> list[ObjectKey]:
+    return [ObjectKey("", found.unique_name) for volume in volumes if (found := csi.volume_id(volume))]
+
+
+def _persistent_volume_of(attachment: Object) -> str:
+    return attachment["spec"]["source"].get("persistentVolumeName") or ""
+
+
+def _claims_of_scheduled(pod: Object) -> list[str]:
+    """The claims that the containers of a scheduled, unfinished pod use."""
+    if not pod["spec"].get("nodeName") or not (claims := list(claims_of(pod))) or is_terminal(pod):
+        return []
+    used = set().union(*used_volumes(pod))
+    return sorted({f"{namespace_of(pod)}/{name}" for entry, name in claims if entry["name"] in used})
+
+
+def _node_facts(node: Object) -> tuple[object, ...]:
+    if not (csi.names_in_use(node) or csi.attached_names(node)):
+        return (csi.MANAGED_ANNOTATION in annotations_of(node),)
+    taints = (node.get("spec") or {}).get("taints")
+    return csi.names_in_use(node), csi.attached_names(node), condition_is(node, "Ready"), taints
+
+
+def _new_attachment(volume: VolumeId, persistent_volume: str, node: str) -> Object:
+    return {
+        "apiVersion": "storage.k8s.io/v1",
+        "kind": "VolumeAttachment",
+        "metadata": {"name": volume.attachment_name(node)},
+        "spec": {"attacher": volume.driver, "nodeName": node, "source": {"persistentVolumeName": persistent_volume}},
+    }

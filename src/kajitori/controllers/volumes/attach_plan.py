@@ -1,0 +1,68 @@
+"""Decides which nodes a CSI volume is attached to and detached from. Pure."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from kajitori.api.csi import OUT_OF_SERVICE, VolumeId, names_in_use
+from kajitori.api.meta import Object, condition_is, is_deleting
+
+UNMOUNT_TIMEOUT_S = 360.0
+"""How long an unhealthy node has to unmount a volume before it is detached anyway."""
+
+
+@dataclass(frozen=True, slots=True)
+class Observed:
+    """All mappings are by node name."""
+
+    volume: VolumeId
+    is_exclusive: bool
+    pods: Mapping[str, Sequence[Object]]
+    """The pods that need the volume."""
+    attachments: Mapping[str, Object]
+    nodes: Mapping[str, Object]
+    unwanted_s: Mapping[str, float]
+    """How long no pod has needed each attachment."""
+
+
+@dataclass(slots=True)
+class Plan:
+    attach: list[str] = field(default_factory=list)
+    detach: dict[str, bool] = field(default_factory=dict)
+    """For each node, whether the detach is forced, even if the node reports the volume as in use."""
+    attached: set[str] = field(default_factory=set)
+    """The nodes that list the volume in `volumesAttached`."""
+    blocked: list[str] = field(default_factory=list)
+    """The nodes that wait for the volume to be detached from another one."""
+    again_s: float | None = None
+
+
+def plan(seen: Observed) -> Plan:
+    result = Plan()
+    for name, attachment in seen.attachments.items():
+        if is_deleting(attachment):
+            continue
+        node = seen.nodes.get(name)
+        if name not in seen.pods:
+            left_s = UNMOUNT_TIMEOUT_S - seen.unwanted_s[name]
+            is_forced = node is None or _is_out_of_service(node) or (left_s <= 0 and not condition_is(node, "Ready"))
+            if is_forced or seen.volume.unique_name not in names_in_use(node or {}):
+                result.detach[name] = is_forced
+                continue
+            if left_s > 0:
+                result.again_s = min(left_s, result.again_s or left_s)
+        if (attachment.get("status") or {}).get("attached"):
+            result.attached.add(name)
+    for name in sorted(seen.pods.keys() - seen.attachments.keys()):
+        is_taken = seen.is_exclusive and bool(seen.attachments or result.attach)
+        (result.blocked if is_taken else result.attach).append(name)
+    return result
+
+
+def is_exclusive(volume: Object) -> bool:
+    """Whether the PersistentVolume can be attached to only one node at a time."""
+    modes = set(volume["spec"].get("accessModes") or ())
+    return bool(modes) and modes.isdisjoint(("ReadWriteMany", "ReadOnlyMany"))
+
+
+def _is_out_of_service(node: Object) -> bool:
+    return any(taint["key"] == OUT_OF_SERVICE for taint in (node.get("spec") or {}).get("taints") or ())

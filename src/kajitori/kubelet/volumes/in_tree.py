@@ -1,0 +1,142 @@
+"""The volume plugins that are built into the kubelet."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+
+from kajitori.api.meta import Object
+from kajitori.kit.clock import Clock
+from kajitori.kit.mounts import is_mount
+from kajitori.kubelet.volumes.atomic_writer import write_payload
+from kajitori.kubelet.volumes.content import Contents
+from kajitori.kubelet.volumes.empty_dir import make_directory, make_empty_dir, make_in_memory, memory_size
+from kajitori.kubelet.volumes.host_mounts import READ_ONLY, grow_device, mount_by_host, mount_device, nfs_source
+from kajitori.kubelet.volumes.host_path import settle_host_path
+from kajitori.kubelet.volumes.interface import Placement, VolumePlugin, VolumeUse
+from kajitori.kubelet.volumes.nested_mounts import make_nested_mount_points
+from kajitori.kubelet.volumes.payload import MissingPart
+
+ImageVolume = Callable[[Object, Path], Awaitable[None]]
+"""Called with a volume's `image` field and a directory; mounts the image there."""
+CONTENT_PLUGINS = {
+    "configMap": "kubernetes.io/configmap",
+    "secret": "kubernetes.io/secret",
+    "downwardAPI": "kubernetes.io/downward-api",
+    "projected": "kubernetes.io/projected",
+}
+EMPTY_DIRS = "volumes/kubernetes.io~empty-dir"
+"""The location of emptyDir volumes in a pod's directory."""
+
+
+class ContentPlugin(VolumePlugin):
+    """Files that are generated from API objects. All but ConfigMaps are kept in memory."""
+
+    is_read_only = True
+
+    def __init__(self, field: str, contents: Contents, clock: Clock, node_memory_bytes: int) -> None:
+        self.name = CONTENT_PLUGINS[field]
+        self._in_memory = field != "configMap"
+        self._contents = contents
+        self._clock = clock
+        self._node_memory_bytes = node_memory_bytes
+
+    async def set_up(self, use: VolumeUse) -> Placement:
+        path = use.directory(self.name)
+        if self._in_memory:
+            make_in_memory(path, memory_size({}, use.pod, self._node_memory_bytes), None)
+        else:
+            make_directory(path, None)
+        make_nested_mount_points(use.pod, use.volume["name"], path)
+        await self.refresh(use, path)
+        return Placement(path)
+
+    async def refresh(self, use: VolumeUse, path: Path) -> None:
+        payload = await self._contents.payload(use.pod, use.volume, use.downward)
+        write_payload(path, payload, use.fs_group, self._clock.now())
+
+    async def tear_down(self, pod_uid: str) -> None:
+        self._contents.forget(pod_uid)
+
+
+class EmptyDirPlugin(VolumePlugin):
+    name = "kubernetes.io/empty-dir"
+
+    def __init__(self, node_memory_bytes: int) -> None:
+        self._node_memory_bytes = node_memory_bytes
+
+    async def set_up(self, use: VolumeUse) -> Placement:
+        path = use.directory(self.name)
+        make_empty_dir(path, use.source, use.pod, use.fs_group, self._node_memory_bytes)
+        return Placement(path)
+
+
+class ImagePlugin(VolumePlugin):
+    name = "kubernetes.io/image"
+    is_read_only = True
+
+    def __init__(self, mount: ImageVolume) -> None:
+        self._mount = mount
+
+    async def set_up(self, use: VolumeUse) -> Placement:
+        path = use.directory(self.name)
+        if not is_mount(path):
+            await self._mount(use.source, path)
+        return Placement(path)
+
+
+class HostPathPlugin(VolumePlugin):
+    name = "kubernetes.io/host-path"
+
+    def __init__(self, translate: Callable[[str], Path]) -> None:
+        self._translate = translate
+
+    async def set_up(self, use: VolumeUse) -> Placement:
+        if use.spec.get("mountOptions") and not use.is_block:
+            raise MissingPart("mount options are not supported for this volume type")
+        path, kind = self._translate(use.source["path"]), use.source.get("type") or ""
+        settle_host_path(path, "BlockDevice" if use.is_block else kind)
+        return Placement(path, must_exist=bool(kind))
+
+
+class NfsPlugin(VolumePlugin):
+    name = "kubernetes.io/nfs"
+
+    async def set_up(self, use: VolumeUse) -> Placement:
+        path = mount_point(use, self.name)
+        await mount_by_host(nfs_source(use.source), path, "nfs", mount_options(use))
+        return Placement(path)
+
+
+class LocalPlugin(VolumePlugin):
+    """A directory, a disk with a file system, or a raw disk."""
+
+    name = "kubernetes.io/local-volume"
+
+    async def set_up(self, use: VolumeUse) -> Placement:
+        source = path = Path(use.source["path"])
+        if use.is_block:
+            settle_host_path(source, "BlockDevice")
+            return Placement(source)
+        if await asyncio.to_thread(source.is_block_device):
+            path = mount_point(use, self.name)
+            await mount_device(source, path, use.source.get("fsType") or "ext4", mount_options(use))
+        elif use.spec.get("mountOptions"):
+            path = mount_point(use, self.name)
+            await mount_by_host(str(source), path, "", {"bind", *mount_options(use)})
+        settle_host_path(path, "Directory")
+        return Placement(path, must_exist=True, takes_fs_group=True)
+
+    async def expand(self, use: VolumeUse, path: Path, size_bytes: int) -> None:
+        """A directory already has the capacity of its disk, and a raw disk is left to its users."""
+        source = Path(use.source["path"])
+        if not use.is_block and await asyncio.to_thread(source.is_block_device):
+            await grow_device(source, path)
+
+
+def mount_point(use: VolumeUse, plugin: str) -> Path:
+    """The volume's directory as the kernel's mount table spells it, found without touching the mount itself."""
+    return use.pod_dir.resolve() / use.directory(plugin).relative_to(use.pod_dir)
+
+
+def mount_options(use: VolumeUse) -> set[str]:
+    return {*(use.spec.get("mountOptions") or ()), *((READ_ONLY,) if use.read_only else ())}

@@ -1,0 +1,305 @@
+"""CSI volumes from attachment to detachment, with a kubelet, the attach-detach controller and a mock driver."""
+
+import asyncio
+import contextlib
+import functools
+import inspect
+import json
+import os
+
+import pytest
+
+from kajitori.api.core import EVENT, NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD, SECRET
+from kajitori.api.csi import VolumeId, attached_names, names_in_use
+from kajitori.api.storage import CSI_DRIVER, CSI_NODE, VOLUME_ATTACHMENT
+from kajitori.controllers.run import ControllerManager
+from kajitori.controllers.volumes.attach_detach import AttachDetachController
+from kajitori.kubelet.csi.client import Capability
+from kajitori.kubelet.node.volume_stats import VolumeStats
+from kajitori.kubelet.object_source import Token
+from kajitori.kubelet.plugins.interface import PluginRejected
+from kajitori.kubelet.pods.objects import WatchedObjects
+from kajitori.testing.csi import DATA, DRIVER, TIMEOUT, Fault, MockDriver, attach_all, bound_claim, using
+from kajitori.testing.node import NODE_NAME, fake_node, pod_object
+from tests.support.controllers.permissions import Judged
+from verify.chaos.csi_run import run_csi
+
+VOLUME = VolumeId(DRIVER, "data")
+
+
+class Setup:
+    def __init__(self, node):
+        self.node, self.client, self.driver = node, node.client, MockDriver(node)
+
+    async def install(self, **spec):
+        await self.client.create(CSI_DRIVER, {"metadata": {"name": DRIVER}, "spec": {"attachRequired": False, **spec}})
+        await self.driver.register()
+
+    async def run(self, name="web", **spec):
+        await self.node.create(pod_object(name, terminationGracePeriodSeconds=1, **{**using("data"), **spec}))
+        return await self.phase(name)
+
+    async def phase(self, name="web"):
+        return (await self.node.pod(name))["status"]["phase"]
+
+    async def delete(self, name="web"):
+        await self.client.delete(POD, name, "default")
+        await self.node.advance(3)
+
+    async def events(self, reason):
+        await self.node.reasons()
+        return [event["message"] for event in (await self.client.list(EVENT)).items if event["reason"] == reason]
+
+    def fail(self, method, fault):
+        self.driver.fault = lambda name, request: fault if name == method else None
+
+
+def scenario(test):
+    """Runs a coroutine function whose first parameter is a `Setup`."""
+
+    async def run(**parameters):
+        async with fake_node() as node:
+            manager = ControllerManager(Judged(node.client), node.clock, [AttachDetachController])
+            task, setup = asyncio.create_task(manager.run()), Setup(node)
+            try:
+                await test(setup, **parameters)
+                assert setup.driver.violations == []
+            finally:
+                task.cancel()
+                with contextlib.suppress(asyncio.CancelledError):
+                    await task
+
+    @functools.wraps(test)
+    def wrapper(**parameters):
+        asyncio.run(run(**parameters))
+
+    wrapper.__signature__ = inspect.Signature(list(inspect.signature(test).parameters.values())[1:])
+    return wrapper
+
+
+@scenario
+async def test_a_driver_is_listed_while_it_is_registered(s):
+    s.driver.info = {
+        "node_id": "n1",
+        "max_volumes_per_node": 3,
+        "accessible_topology": {"segments": {"a.io/zone": "z"}},
+    }
+    await s.install()
+    entry = {"name": DRIVER, "nodeID": "n1", "topologyKeys": ["a.io/zone"], "allocatable": {"count": 3}}
+    assert (await s.client.get(CSI_NODE, NODE_NAME))["spec"]["drivers"] == [entry]
+    metadata = (await s.client.get(NODE, NODE_NAME))["metadata"]
+    assert metadata["labels"]["a.io/zone"] == "z"
+    assert json.loads(metadata["annotations"]["csi.volume.kubernetes.io/nodeid"]) == {DRIVER: "n1"}
+    await s.driver.deregister()
+    await s.node.settle()
+    assert not (await s.client.get(CSI_NODE, NODE_NAME))["spec"]["drivers"]
+    s.driver.info["accessible_topology"] = {"segments": {"a.io/zone": "other"}}
+    with pytest.raises(PluginRejected, match="topology value collision"):
+        await s.driver.register()
+
+
+@scenario
+async def test_a_volume_is_attached_staged_once_published_for_each_pod_and_released_in_reverse(s):
+    await s.install(attachRequired=True)
+    await bound_claim(s.client, "data", {"fsType": "ext4"}, mountOptions=["noatime"])
+    assert await s.run() == "Pending"
+    assert s.driver.calls == []
+    await attach_all(s.client)
+    await s.node.settle()
+    assert (await s.phase(), await s.run("second")) == ("Running", "Running")
+    node = await s.client.get(NODE, NODE_NAME)
+    assert names_in_use(node) == attached_names(node) == [f"kubernetes.io/csi/{DRIVER}^data"]
+    request, uid = s.driver.last("Publish"), (await s.node.pod("second"))["metadata"]["uid"]
+    assert request.target_path == f"/var/lib/kubelet/pods/{uid}/volumes/kubernetes.io~csi/data/mount"
+    assert request.staging_target_path.startswith(f"/var/lib/kubelet/plugins/kubernetes.io/csi/{DRIVER}/")
+    assert request.publish_context == {"device": "/dev/mock"}
+    assert list(request.volume_capability.mount.mount_flags) == ["noatime"]
+    await s.delete()
+    await s.delete("second")
+    assert s.driver.methods() == ["Stage", "Publish", "Publish", "Unpublish", "Unpublish", "Unstage"]
+    assert (await s.client.list(VOLUME_ATTACHMENT)).items == []
+    assert await s.events("FailedMount") == []
+
+
+@pytest.mark.parametrize(("code", "last"), [("InvalidArgument", "Stage"), ("Aborted", "Unstage")])
+@scenario
+async def test_only_an_uncertain_stage_is_undone(s, code, last):
+    await s.install()
+    await bound_claim(s.client, "data")
+    s.fail("Stage", Fault(code))
+    assert await s.run() == "Pending"
+    why = f"rpc error: code = {code} desc = injected fault"
+    assert await s.events("FailedMount") == [f'MountVolume.MountDevice failed for volume "data" : {why}']
+    await s.delete()
+    assert s.driver.methods()[-1] == last
+
+
+@scenario
+async def test_a_failed_unstage_does_not_hold_the_pod_and_the_next_pod_stages_again(s):
+    await s.install()
+    await bound_claim(s.client, "data")
+    await s.run()
+    s.fail("Unstage", Fault("Unavailable", takes_effect=True))
+    await s.delete()
+    assert not await s.node.exists()
+    assert await s.run("second") == "Running"
+    assert s.driver.methods()[-2:] == ["Stage", "Publish"]
+
+
+@scenario
+async def test_a_pod_and_its_data_stay_until_the_driver_has_unpublished(s):
+    await s.install()
+    await bound_claim(s.client, "data")
+    await s.run()
+    (target,) = s.driver.published
+    s.fail("Unpublish", Fault(TIMEOUT))
+    await s.delete()
+    await s.node.advance(130)
+    assert await s.node.exists()
+    assert (target / DATA).exists()
+    assert await s.events("FailedUnMount")
+
+
+@scenario
+async def test_the_next_kubelet_releases_the_volumes_of_a_pod_that_never_started(s):
+    await s.install()
+    await bound_claim(s.client, "data")
+    s.fail("Publish", Fault("Unavailable", takes_effect=True))
+    await s.run()
+    await s.node.stop()
+    await s.client.delete(POD, "web", "default", grace_period_s=0)
+    await s.node.start()
+    await s.driver.register()
+    await s.node.settle()
+    assert (s.driver.staged, s.driver.published) == ({}, {})
+
+
+@scenario
+async def test_an_inline_volume_gets_pod_info_secrets_and_tokens_and_is_republished(s, monkeypatch):
+    async def token(_self, _pod, audience, lifetime_s):
+        return Token(f"for {audience}", s.node.clock.now() + lifetime_s, s.node.clock.now())
+
+    monkeypatch.setattr(WatchedObjects, "token", token)
+    features = {"podInfoOnMount": True, "requiresRepublish": True, "tokenRequests": [{"audience": "vault"}]}
+    await s.install(volumeLifecycleModes=["Ephemeral"], **features)
+    await s.client.create(SECRET, {"metadata": {"name": "login"}, "stringData": {"user": "me"}}, "default")
+    source = {"driver": DRIVER, "volumeAttributes": {"a": "b"}, "nodePublishSecretRef": {"name": "login"}}
+    assert await s.run(volumes=[{"name": "data", "csi": source}]) == "Running"
+    await s.node.advance(62)
+    assert s.driver.methods() == ["Publish"] * 3
+    request = s.driver.last("Publish")
+    context = {key.removeprefix("csi.storage.k8s.io/"): value for key, value in request.volume_context.items()}
+    assert json.loads(context["serviceAccount.tokens"])["vault"]["token"] == "for vault"
+    assert (context["a"], context["pod.name"], context["ephemeral"]) == ("b", "web", "true")
+    assert request.secrets == {"user": "me"}
+
+
+@scenario
+async def test_a_driver_must_declare_inline_volumes(s):
+    await s.install()
+    assert await s.run(volumes=[{"name": "data", "csi": {"driver": DRIVER}}]) == "Pending"
+    assert 'volume mode "Ephemeral" not supported' in (await s.events("FailedMount"))[0]
+
+
+@scenario
+async def test_a_block_volume_has_upstreams_paths(s):
+    await s.install()
+    await bound_claim(s.client, "data", volumeMode="Block")
+    assert await s.run(**using("data", use="volumeDevices")) == "Running"
+    request = s.driver.last("Publish")
+    assert request.volume_capability.WhichOneof("access_type") == "block"
+    assert "/kubernetes.io/csi/volumeDevices/publish/data/" in request.target_path
+    await s.delete()
+    assert s.driver.methods() == ["Stage", "Publish", "Unpublish", "Unstage"]
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="changing owners needs root")
+@pytest.mark.parametrize(
+    ("policy", "fs_type", "delegates", "group"),
+    [
+        ("File", "", False, 4242),
+        ("File", "", True, 0),
+        ("None", "ext4", False, 0),
+        ("ReadWriteOnceWithFSType", "ext4", False, 4242),
+        ("ReadWriteOnceWithFSType", "", False, 0),
+    ],
+)
+@scenario
+async def test_fs_group_follows_the_policy(s, policy, fs_type, delegates, group):
+    s.driver.capabilities |= {Capability.MOUNT_GROUP} if delegates else set()
+    await s.install(fsGroupPolicy=policy)
+    await bound_claim(s.client, "data", {"fsType": fs_type})
+    await s.run(securityContext={"fsGroup": 4242})
+    assert [(path / DATA).stat().st_gid for path in s.driver.published] == [group]
+    assert s.driver.last("Stage").volume_capability.mount.volume_mount_group == ("4242" if delegates else "")
+
+
+@scenario
+async def test_read_write_once_pod_admits_one_pod(s):
+    await s.install()
+    await bound_claim(s.client, "data", accessModes=["ReadWriteOncePod"])
+    assert (await s.run(), await s.run("second")) == ("Running", "Pending")
+    assert "already in use by another pod" in (await s.events("FailedMount"))[0]
+    await s.delete()
+    await s.node.advance(10)
+    assert await s.phase("second") == "Running"
+
+
+@pytest.mark.parametrize(
+    ("fault", "size", "stages"),
+    [
+        (None, "2Gi", None),
+        (Fault("OutOfRange"), "1Gi", {"storage": "NodeResizeInfeasible"}),
+        (Fault("Internal"), "1Gi", {"storage": "NodeResizeInProgress"}),
+    ],
+)
+@scenario
+async def test_the_node_expands_a_volume_when_the_resizer_is_done(s, fault, size, stages):
+    async def resizer(stage):
+        status = {"allocatedResources": {"storage": "2Gi"}, "allocatedResourceStatuses": {"storage": stage}}
+        await s.client.patch(PERSISTENT_VOLUME_CLAIM, "data", {"status": status}, "default", subresource="status")
+
+    await s.install()
+    await bound_claim(s.client, "data")
+    await s.run()
+    s.fail("Expand", fault)
+    await resizer("ControllerResizeInProgress")
+    await s.client.patch(PERSISTENT_VOLUME, "data", {"spec": {"capacity": {"storage": "2Gi"}}})
+    await s.node.advance(1)
+    assert "Expand" not in s.driver.methods()
+    await resizer("NodeResizePending")
+    await s.node.advance(3)
+    assert s.driver.last("Expand").capacity_range.required_bytes == 2 * 2**30
+    status = (await s.client.get(PERSISTENT_VOLUME_CLAIM, "data", "default"))["status"]
+    assert (status["capacity"]["storage"], status.get("allocatedResourceStatuses")) == (size, stages)
+    assert [each["type"] for each in status.get("conditions", ())] == (["NodeResizeError"] if fault else [])
+
+
+@scenario
+async def test_statistics_come_from_the_driver(s):
+    await s.install()
+    await bound_claim(s.client, "data")
+    await s.run()
+    pods = {uid: (worker.state.pod, worker.volumes) for uid, worker in s.node.kubelet.workers.items()}
+    ((found,),) = (await VolumeStats(s.node.clock).of(pods)).values()
+    assert (found["pvcRef"]["name"], found["usedBytes"], found["capacityBytes"]) == ("data", 30, 100)
+
+
+@scenario
+async def test_a_pod_fails_when_the_node_has_reached_its_attachment_limit(s):
+    await s.install(attachRequired=True, nodeAllocatableUpdatePeriodSeconds=10)
+    await bound_claim(s.client, "data")
+    await s.run()
+    s.driver.info["max_volumes_per_node"] = 1
+    patch = {"status": {"attachError": {"message": "full", "errorCode": 8}}}
+    await s.client.patch(VOLUME_ATTACHMENT, VOLUME.attachment_name(NODE_NAME), patch, subresource="status")
+    await s.node.advance(11)
+    assert (await s.client.get(CSI_NODE, NODE_NAME))["spec"]["drivers"][0]["allocatable"] == {"count": 1}
+    await s.node.advance(150)
+    assert (await s.node.pod())["status"]["reason"] == "VolumeAttachmentLimitExceeded"
+    assert await s.events("FailedAttachVolume") == ['AttachVolume.Attach failed for volume "data" : full']
+
+
+@pytest.mark.parametrize("seed", range(2))
+def test_a_chaos_run_breaks_no_invariant(seed):
+    assert asyncio.run(run_csi(seed, 25)).broken == []
