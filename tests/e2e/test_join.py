@@ -49,7 +49,7 @@ def test_a_machine_joins_and_comes_back_after_a_power_failure(machines: Laborato
 def test_the_name_of_a_living_machine_is_refused_and_nothing_is_left(machines: Laboratory) -> None:
     line = machines["a1"].run("kajitori", "token").stdout.split()[1:]
     refused = machines["a3"].run("kajitori", *line, "--name", "a2", check=False)
-    assert (refused.returncode, "another machine is the node a2" in refused.stderr) == (1, True)
+    assert (refused.returncode, "another machine is already running as the node a2" in refused.stderr) == (1, True)
     assert machines["a3"].run("ls", "/var/lib/kajitori").stdout == ""
 
 
@@ -86,7 +86,7 @@ def test_a_node_removed_on_a_server_stops_and_needs_a_new_line(machines: Laborat
 
     eventually(stopped, "the removed machine has stopped")
     again = machines["a2"].run("kajitori", "up", "--detach", check=False)
-    assert "in no cluster" in again.stderr
+    assert "not in a cluster" in again.stderr
     join(machines, "a2")
     assert nodes(machines)["a2"] == "Ready"
 

@@ -32,7 +32,7 @@ def test_a_cluster_as_a_service_leaves_its_containers_alone_when_it_starts_again
         machine = machines["a1"]
         refused = machine.run("kajitori", "up", "--service", check=False)
         assert refused.returncode == 1
-        assert "systemd does not run this machine" in refused.stderr
+        assert "this machine does not use systemd" in refused.stderr
         first = _start(machine)
         eventually(lambda: "Ready" in machine.kubectl("get", "nodes").split(), "a node that is Ready")
         containerd = machine.run("pgrep", "-x", "containerd").stdout

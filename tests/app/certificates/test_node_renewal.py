@@ -183,7 +183,7 @@ def test_a_machine_tries_again_until_the_wanted_authorities_are_there(world: _Wo
 
     async def story(server: Secured, node: LocalClient) -> None:
         await annotate(node, "worker", WANTED, "others")
-        with pytest.raises(CommandError, match="not all servers"):
+        with pytest.raises(CommandError, match="not reached all servers"):
             await world.renew(server, node, VirtualClock(NOW_S + 330 * DAY_S))
 
     before = world.files()
@@ -192,5 +192,5 @@ def test_a_machine_tries_again_until_the_wanted_authorities_are_there(world: _Wo
 
 
 def test_a_machine_that_slept_past_the_end_is_told_how_to_come_back(world: _World) -> None:
-    with pytest.raises(CommandError, match=r"ended on 2028-01-15.*kajitori down.*kajitori token"):
+    with pytest.raises(CommandError, match=r"expired on 2028-01-15.*kajitori down.*kajitori token"):
         asyncio.run(renew_node(world.layout, RECORD, VirtualClock(NOW_S + 400 * DAY_S)))

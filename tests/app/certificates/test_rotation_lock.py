@@ -26,7 +26,7 @@ def test_the_second_server_is_told_who_the_first_is() -> None:
             await clock.advance(1)
             second = asyncio.ensure_future(alone(plane.client, clock, "a2", rotate))
             await clock.advance(4 * TIMING.retry_s)
-            with pytest.raises(CommandError, match="being replaced by a1, pid"):
+            with pytest.raises(CommandError, match="in progress on a1, pid"):
                 await second
             finish.set()
             await first

@@ -72,7 +72,7 @@ def test_nothing_is_overwritten(layout: Layout, tmp_path: Path) -> None:
     back_up(layout.root, archive)
     with pytest.raises(CommandError, match="already exists"):
         back_up(layout.root, archive)
-    with pytest.raises(CommandError, match="is no data directory"):
+    with pytest.raises(CommandError, match="is not a Kajitori data directory"):
         restore(tmp_path, archive)
 
 
@@ -229,7 +229,7 @@ def test_a_backup_with_another_ca_needs_force(layout: Layout, archive: Path, tmp
     other.root.mkdir()
     write_record(other, RECORD)
     prepare(other, RECORD, 1_800_000_000.0)
-    with pytest.raises(CommandError, match="another CA"):
+    with pytest.raises(CommandError, match="different CA"):
         restore(other.root, archive)
     assert not other.store.exists()
     restore(other.root, archive, force=True)

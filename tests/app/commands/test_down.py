@@ -63,7 +63,7 @@ def test_a_folder_of_others_is_refused_by_up_and_down(tmp_path: Path) -> None:
     (tmp_path / "logs").mkdir()
     with pytest.raises(CommandError, match="no cluster in"):
         down(tmp_path, purge=True)
-    with pytest.raises(CommandError, match="no data directory of Kajitori"):
+    with pytest.raises(CommandError, match="not a Kajitori data directory"):
         refuse_foreign(Layout(tmp_path))
     assert (tmp_path / "logs").exists()
 
@@ -118,7 +118,7 @@ def test_a_path_that_overlayfs_cannot_take_is_refused(tmp_path: Path, name: str)
 
 def test_a_file_where_a_folder_should_be_is_named(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
-    with pytest.raises(CommandError, match=r"file.*choose another place"):
+    with pytest.raises(CommandError, match=r"file.*choose another directory"):
         data_dir.make(Layout(tmp_path / "file" / "data"), with_runtime=False)
     with pytest.raises(CommandError, match="is a file"):
         data_dir.entries(Layout(tmp_path / "file"))

@@ -41,7 +41,7 @@ def test_the_kubeconfig_for_others_names_this_machine(tmp_path: Path) -> None:
     assert server("https://K8s.example.org:443") == "https://K8s.example.org:443"
     with pytest.raises(CommandError, match=r"up --tls-san other\.test"):
         server("https://other.test")
-    with pytest.raises(CommandError, match="write https://HOST:PORT"):
+    with pytest.raises(CommandError, match="must be https://HOST:PORT"):
         server("k8s.example.org")
 
 

@@ -117,7 +117,7 @@ def test_no_server_goes_on_alone_beside_its_cluster(layout: Layout, monkeypatch:
     with pytest.raises(CommandError, match=r"\(192\.0\.2\.8:2379\).*store rejoin"):
         asyncio.run(membership.go_on_alone(layout, ALONE, SystemClock()))
     faults["192.0.2.8:2379"] = "does not answer"
-    with pytest.raises(CommandError, match=r"no etcd with a quorum.*rejoin ADDRESS.*store alone"):
+    with pytest.raises(CommandError, match=r"no etcd with a quorum.*rejoin ADDRESS.*store force-new-cluster"):
         asyncio.run(membership.begin_anew(layout, ALONE, SystemClock()))
     asyncio.run(membership.go_on_alone(layout, ALONE, SystemClock()))
     assert known_members(layout) == ("127.0.0.1:2379",)

@@ -72,7 +72,7 @@ def test_an_end_of_its_own_is_a_fault_with_its_last_words(tmp_path: Path, monkey
                 "panic: tocommit(9) is out of range [lastIndex(5)]. Was the raft log corrupted, truncated, or lost?",
                 "go.etcd.io/etcd/raft/node.go:242 +0x24a",
             ),
-            "disk is an old copy.*`kajitori store rejoin`",
+            "disk is an outdated copy.*`kajitori store rejoin`",
         ),
         (("panic: something else", "goroutine 141 [running]:"), "etcd ended: panic: something else"),
     ],

@@ -77,7 +77,7 @@ def test_a_node_does_not_start_while_another_living_machine_is_it() -> None:
             await started(renews=False)
             await plane.add(_node("other", "other"))
             await plane.add(_lease(clock.now()))
-            with pytest.raises(CommandError, match="another machine is the node web-2 by now"):
+            with pytest.raises(CommandError, match="another machine has taken over the node web-2"):
                 await started(renews=True)
             await started(renews=False)
 
@@ -112,7 +112,7 @@ def test_a_leaving_server_takes_only_its_own_member_along() -> None:
     assert leaving_member((first, own), "web-2", own_url) is own
     assert leaving_member((first, unborn), "web-2", own_url) is unborn
     assert leaving_member((first,), "web-2", own_url) is None
-    with pytest.raises(Namesake, match=r"web-2 of etcd is at 192\.0\.2\.8, not on this machine"):
+    with pytest.raises(Namesake, match=r"etcd member web-2 is at 192\.0\.2\.8, not on this machine"):
         leaving_member((first, new), "web-2", own_url)
     assert leaving_member((first, new), "web-2", "") is new
 
@@ -131,7 +131,7 @@ def test_a_living_member_with_a_fault_is_not_replaced() -> None:
 
     cluster, member = Cluster(), _member("web-2", "192.0.2.8")
     cluster.status_of = MemberStatus("NOSPACE", size_bytes=8 << 30)
-    with pytest.raises(CommandError, match=r"alive at 192\.0\.2\.8"):
+    with pytest.raises(CommandError, match=r"running at 192\.0\.2\.8"):
         asyncio.run(_remove_dead(cast(EtcdCluster, cluster), member))
     assert not removed
     cluster.status_of = MemberStatus("does not answer")
@@ -156,7 +156,7 @@ def test_a_copy_of_a_living_servers_disk_is_no_second_member(tmp_path: Path, mon
     start_at("192.0.2.1")
     for _ in range(2):
         with pytest.raises(
-            CommandError, match=r"copy of the disk of the server node-1, which is alive at 192\.0\.2\.1"
+            CommandError, match=r"cloned disk of the server node-1, which is running at 192\.0\.2\.1"
         ):
             start_at("192.0.2.2")
     del alive["192.0.2.1"]

@@ -119,7 +119,7 @@ def test_an_authority_signs_for_all_or_each_for_its_own() -> None:
     stem = "--cluster-signing-kubelet-serving"
     serving = (f"{stem}-cert-file=/ca.crt", f"{stem}-key-file=/ca.key")
     assert server_loops(serving).authorities == {"kubernetes.io/kubelet-serving": ca}
-    with pytest.raises(BadConfiguration, match="cannot be combined with those of single signers"):
+    with pytest.raises(BadConfiguration, match="cannot be combined with the flags for individual signers"):
         server_loops((*serving, "--cluster-signing-cert-file=/ca.crt", "--cluster-signing-key-file=/ca.key"))
 
 
@@ -143,11 +143,11 @@ def test_files_that_cannot_sign_are_refused_at_the_start(tmp_path: Path) -> None
         ("--controllers=jobs", '"jobs" is not in the list of known controllers'),
         ("--node-monitor-grace-period=soon", "must be a duration like 30s or 5m"),
         ("--cluster-cidr=10.0.0.0/33", "does not appear to be an IPv4 or IPv6 network"),
-        ("--cluster-cidr=10.8.0.0/16,10.9.0.0/16", "has two ranges of IPv4"),
+        ("--cluster-cidr=10.8.0.0/16,10.9.0.0/16", "has two IPv4 ranges"),
         ("--node-cidr-mask-size-ipv4=8", "--node-cidr-mask-size-ipv4 8: must be from 16 to 30"),
         ("--max-endpoints-per-slice=1001", "must be from 1 to 1000"),
         ("--node-cidr-mask-size=8", "must be from 16 to 30"),
-        ("--concurrent-job-syncs=0", "give at least 1"),
+        ("--concurrent-job-syncs=0", "set at least 1"),
         ("--feature-gates=A", "must be NAME=true or NAME=false"),
         ("--leader-elect-lease-duration=1s", "a lease needs duration > renew > retry"),
         ("--tls-cert-file=/none", "needs --tls-private-key-file too"),

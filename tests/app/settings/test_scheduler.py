@@ -192,7 +192,7 @@ profiles:
 
 
 def test_a_file_that_cannot_be_written_is_named(tmp_path: Path) -> None:
-    with pytest.raises(CommandError, match=f"--write-config-to {tmp_path}: Is a directory: name a file"):
+    with pytest.raises(CommandError, match=f"--write-config-to {tmp_path}: Is a directory: choose a writable file"):
         write_configuration(ComponentOptions(data_dir=tmp_path, scheduler=(f"--write-config-to={tmp_path}",)))
 
 

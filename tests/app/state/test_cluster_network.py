@@ -67,7 +67,7 @@ def test_a_cluster_may_have_ipv6_alone():
 def test_a_machine_without_ipv6_is_told_so(tmp_path):
     refuse_missing_family(ClusterRecord(), tmp_path / "none")
     refuse_missing_family(services("fd00:9::/112"), tmp_path)
-    with pytest.raises(CommandError, match="kernel runs without IPv6"):
+    with pytest.raises(CommandError, match="IPv6 is disabled"):
         refuse_missing_family(services("fd00:9::/112"), tmp_path / "none")
 
 
@@ -86,15 +86,15 @@ def services(cidr):
     [
         (None, ClusterRecord(controllers=("--cluster-cidr=10.0.0.0/8",)), "overlaps with 10.96.0.0/16"),
         (None, ClusterRecord(node_network="10.96.7.0/24"), "overlaps with 10.96.0.0/16"),
-        (ClusterRecord(), ClusterRecord(controllers=("--cluster-cidr=10.8.0.0/16",)), "made with 10.244.0.0/16"),
-        (ClusterRecord(), services("10.8.0.0/16"), "made with 10.96.0.0/16: keep that"),
+        (ClusterRecord(), ClusterRecord(controllers=("--cluster-cidr=10.8.0.0/16",)), "created with 10.244.0.0/16"),
+        (ClusterRecord(), services("10.8.0.0/16"), "created with 10.96.0.0/16: keep that"),
         (None, services("10.8.0.7/16"), "has host bits set"),
         (None, services("10.8.0.0"), "between /12 and /28"),
-        (None, services("tea"), "give a range such as 10.20.0.0/16 or fd00:20::/56"),
+        (None, services("tea"), "use a CIDR such as 10.20.0.0/16 or fd00:20::/56"),
         (None, services("fd00::/48"), "between /64 and /124"),
-        (None, services("10.8.0.0/16,10.9.0.0/16"), "has two ranges of IPv4"),
-        (None, replace(CHOSEN, node_network="fd00::/64"), "does not begin with the address family of"),
-        (ClusterRecord(), services("10.96.0.0/16,fd00::/112"), "made with 10.244.0.0/16: keep that"),
+        (None, services("10.8.0.0/16,10.9.0.0/16"), "has two IPv4 ranges"),
+        (None, replace(CHOSEN, node_network="fd00::/64"), "does not start with the IP family of"),
+        (ClusterRecord(), services("10.96.0.0/16,fd00::/112"), "created with 10.244.0.0/16: keep that"),
         (None, services("10.8.0.0/29"), "between /12 and /28"),
         (None, ClusterRecord(node_network="10.8.0.0/28"), "between /16 and /25"),
     ],

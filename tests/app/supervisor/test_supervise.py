@@ -171,7 +171,7 @@ def test_it_gives_up_on_a_part_that_keeps_dying_and_says_why(tmp_path: Path, mon
     harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": failing})
     _run(harness)
     reports = os.read(harness.reader, 4096).decode()
-    assert reports.count("b ended before it was ready and is started again: ValueError: no such thing") == 1
+    assert reports.count("b exited before it was ready and is being restarted: ValueError: no such thing") == 1
     log = harness.layout.log("b")
     assert harness.supervisor.failure == (
         f"b ended 5 times before it was ready: ValueError: no such thing (log: {log})"

@@ -38,4 +38,4 @@ def test_what_does_not_run_is_asked_for_where_upstreams_is(tmp_path: Path, monke
     assert not processes.is_part(2**22 + 1, Layout(tmp_path))
     says = found(tmp_path, ClusterRecord(disable=("scheduler",)))
     assert says["scheduler"] == refused
-    assert says["controller-manager"].startswith("the process controllers (pid 4194305) does not run: see ")
+    assert says["controller-manager"].startswith("the process controllers (pid 4194305) is not running: see ")

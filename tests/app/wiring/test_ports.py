@@ -22,8 +22,8 @@ def taken(request: pytest.FixtureRequest) -> Iterator[tuple[socket.SocketKind, i
 def test_a_taken_port_names_its_use_and_the_remedy(taken: tuple[socket.SocketKind, int]) -> None:
     """This includes an address that the host gets later, such as the bridge's."""
     kind, port = taken
-    claim = Claim("the name server", "10.89.0.1", port, kind=kind)
-    with pytest.raises(CommandError, match=f"port {port} of the name server is taken.*ss -.*stop what listens there"):
+    claim = Claim("the DNS server", "10.89.0.1", port, kind=kind)
+    with pytest.raises(CommandError, match=f"port {port} of the DNS server is in use.*ss -.*stop that process"):
         refuse_taken_ports([claim])
 
 

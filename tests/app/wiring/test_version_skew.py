@@ -58,7 +58,7 @@ def test_a_server_two_releases_away_from_another_is_refused() -> None:
     async def main() -> None:
         async with ControlPlane() as plane:
             await refuse_distant_server(plane.client, "192.0.2.1:6443", VERSION)
-            with pytest.raises(CommandError, match="take every release between them"):
+            with pytest.raises(CommandError, match="one release at a time"):
                 await refuse_distant_server(plane.client, "192.0.2.1:6443", "v1.36.2+kajitori99.0.0")
 
     asyncio.run(main())

@@ -170,7 +170,7 @@ class ServerSwitch:
         """Log when the last server falls silent, and when one answers again."""
         if answers is not self._answers:
             self._answers = answers
-            word = f"{self._chosen} answers again" if answers else f"none answers: {', '.join(self._all)}"
+            word = f"{self._chosen} responds again" if answers else f"no API server responds: {', '.join(self._all)}"
             logger.log(logging.INFO if answers else logging.WARNING, "API servers: %s", word)
 
     def _order(self, server: str) -> tuple[bool, str]:
@@ -191,7 +191,7 @@ class ServerSwitch:
 
     def _lead_to(self, server: str) -> None:
         if server != self._chosen:
-            logger.info("API server %s instead of %s", server, self._chosen or "none")
+            logger.info("switched to API server %s from %s", server, self._chosen or "none")
         self._chosen = server
         self._found.set()
 
@@ -221,7 +221,7 @@ class ServerSwitch:
             try:
                 listed = await self._servers.listed(self._chosen)
             except (StatusError, Disconnected) as error:
-                logger.info("the list of API servers stays as it is: %s", one_line(error))
+                logger.info("cannot refresh the list of API servers: %s", one_line(error))
                 listed = ()
             if (known := remembered(listed, self._known)) != self._known:
                 self._known = known
@@ -243,13 +243,13 @@ async def run_switch(options: ComponentOptions, stopping: asyncio.Event) -> None
     outside = with_port(record.machine_ip, record.port) if own else ""
     known = read_servers(layout.servers)
     if not known and not own:
-        raise CommandError(f"{layout.servers} names no API server: let this machine leave the cluster, and join again")
+        raise CommandError(f"{layout.servers} lists no API server: run `kajitori down --purge`, then join again")
 
     def remember(servers: Sequence[str]) -> None:
         try:
             write_servers(layout.servers, servers)
         except OSError as error:
-            logger.warning("the list of API servers is not saved: %s", one_line(error))
+            logger.warning("cannot save the list of API servers: %s", one_line(error))
 
     servers = KnownServers(access_of(options, record.node_names[0]), clock)
     switch = ServerSwitch(own, known, servers, clock, remember, alias=outside)
@@ -258,7 +258,7 @@ async def run_switch(options: ComponentOptions, stopping: asyncio.Event) -> None
         # The first machine's further nodes have a loopback of their own, and reach the machine by its address.
         await relay.listen((HOST,) if record.role.has_joined else (HOST, record.api_address), PORT)
     except OSError as error:
-        raise CommandError(f"port {PORT} cannot be listened on ({error.strerror}): end what uses it") from error
+        raise CommandError(f"cannot listen on port {PORT} ({error.strerror}): stop the process that uses it") from error
 
     async def notify() -> None:
         await switch.choose()

@@ -80,7 +80,7 @@ class Relay:
         if len(self._near) >= self._most:
             self._refused += 1
             if self._refused & (self._refused - 1) == 0:  # the first, and then ever fewer
-                logger.warning("%d connections are open, the most there may be: others are refused", self._most)
+                logger.warning("reached the limit of %d connections; rejecting new ones", self._most)
             return False
         self._near.add(near)
         return True
@@ -94,7 +94,7 @@ class Relay:
         try:
             await within(self._clock, HOLD_S, self._connect(near))
         except TimeoutError:
-            logger.debug("no server took a connection within %g s", HOLD_S)
+            logger.debug("no server accepted a connection within %g s", HOLD_S)
             near.close()
 
     async def _connect(self, near: "_Near") -> None:

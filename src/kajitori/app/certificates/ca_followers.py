@@ -139,4 +139,4 @@ def _described(node: Object, *, is_old: bool) -> str:
         return f"{name_of(node)}, which has an older version of Kajitori: upgrade it"
     if condition_is(node, "Ready"):
         return name_of(node)
-    return f"{name_of(node)}, which is not Ready: start it, or give `--without {name_of(node)}` and let it join again"
+    return f"{name_of(node)}, which is not Ready: start it, or pass `--without {name_of(node)}` and join it again later"

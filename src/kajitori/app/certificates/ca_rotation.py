@@ -58,9 +58,9 @@ class AuthorityRotation:
         """The stages that are left. The last that has begun is repeated, because not all machines may have followed it.
         The end of the old authority would lock out those with its certificates."""
         stages = (
-            _Stage("the new authorities are trusted beside the old ones", self._begin),
-            _Stage("the new authorities sign all certificates", self._switch),
-            _Stage("the old authorities are trusted no longer", self._finish),
+            _Stage("trusting the new CAs in addition to the old ones", self._begin),
+            _Stage("reissuing all certificates with the new CAs", self._switch),
+            _Stage("removing the old CAs from the trust bundles", self._finish),
         )
         signing = any(rotation.step() is Step.SIGNING for rotation in self._authorities)
         return stages[1:] if signing else stages
@@ -88,7 +88,7 @@ def rotate_ca(data_dir: Path, without: Sequence[str]) -> None:
     record = require_server(layout)
     require_running(layout)
     if not handles(supervisor_of(layout), RENEW_NOW):
-        raise CommandError("this cluster was started by an older version: run `kajitori restart`, then this again")
+        raise CommandError("this cluster was started by an older version: run `kajitori restart`, then retry")
     asyncio.run(_rotate(layout, record, without, SystemClock()))
 
 
@@ -148,5 +148,5 @@ async def _own_parts(layout: Layout, clock: Clock) -> None:
                 return
         await clock.sleep(_POLL_S)
     raise CommandError(
-        f"the certificates of this machine are not issued anew: see {layout.log('supervisor')}, then run this again"
+        f"this machine's certificates were not reissued: see {layout.log('supervisor')}, then run this again"
     )

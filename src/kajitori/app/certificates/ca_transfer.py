@@ -64,8 +64,8 @@ def _unseal(pki: Path, copies: Iterable[bytes]) -> dict[str, str]:
                 found: dict[str, str] = orjson.loads(cipher.decrypt(sealed[:_NONCE_BYTES], sealed[_NONCE_BYTES:], None))
                 return found
     raise CommandError(
-        f"the Secret {NAMESPACE}/{NAME} is not from a server of this cluster, or this server missed a change of the "
-        "authorities: take it out with `kajitori down --purge --force`, and let it join again"
+        f"the Secret {NAMESPACE}/{NAME} is not from a server of this cluster, or this server missed a CA rotation: "
+        "remove it with `kajitori down --purge --force`, then join it again"
     )
 
 

@@ -42,7 +42,7 @@ def at_present_address(layout: Layout, record: ClusterRecord) -> ClusterRecord:
         with contextlib.suppress(CommandError):
             address = own_address(server, family_of(record.ranges[0].nodes))
             return replace(record, machine_ip=address)
-    raise CommandError("this machine has no way to any server of its cluster: check its network, then start it again")
+    raise CommandError("this machine has no route to any server of its cluster: check its network, then start it again")
 
 
 def write_identity(layout: Layout, record: ClusterRecord, identity: Identity) -> None:

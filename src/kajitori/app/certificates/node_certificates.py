@@ -93,12 +93,12 @@ async def _certificate(client: Client, request: str, clock: Clock) -> bytes:
         for refusal in ("Denied", "Failed"):
             if condition := condition_of(found, refusal):
                 error = NodeIsAlive if condition.get("reason") == NODE_IS_ALIVE else CommandError
-                raise error(f"the cluster does not sign a certificate: {condition.get('message') or refusal}")
+                raise error(f"the cluster did not sign the certificate: {condition.get('message') or refusal}")
         if clock.monotonic() > until_s:
             raise CommandError(
-                f"nobody approved the signing request {request} within {PATIENCE_S:.0f} s. If a server or another node "
-                "has this machine's name or address: join with another --name, or correct the address. Else try again, "
-                "and meanwhile approve the new request on a server: `kajitori kubectl get csr`, then `kajitori kubectl "
-                "certificate approve NAME`"
+                f"the CertificateSigningRequest {request} was not approved within {PATIENCE_S:.0f} s. If a server or "
+                "another node has this machine's name or address, join with another --name or correct the address. "
+                "Otherwise retry, and approve the new request on a server: `kajitori kubectl get csr`, then "
+                "`kajitori kubectl certificate approve NAME`"
             )
         await clock.sleep(LOOK_S)

@@ -28,7 +28,7 @@ from kajitori.kit.clock import Clock
 PATIENCE_S, LOOK_S, AGAIN_S = 30.0, 1.0, 3.0
 """The time in which all servers publish changed authorities and sign with them, and the pauses between two looks and
 between two requests."""
-_REJOIN = "run `kajitori down` here, and then the line that `kajitori token` prints on a server"
+_REJOIN = "run `kajitori down` here, then the join command that `kajitori token create` prints on a server"
 
 
 async def renew_node(layout: Layout, record: ClusterRecord, clock: Clock) -> None:
@@ -42,9 +42,9 @@ async def renew_node(layout: Layout, record: ClusterRecord, clock: Clock) -> Non
     try:
         await renew_identity(client, layout, record, present, clock)
     except Unauthorized as error:
-        raise CommandError(f"the cluster does not know this node's certificate any more: {_REJOIN}") from error
+        raise CommandError(f"the cluster no longer accepts this node's certificate: {_REJOIN}") from error
     except (StatusError, Disconnected) as error:
-        raise CommandError(f"the cluster cannot be asked for new certificates: {error}") from error
+        raise CommandError(f"cannot request new certificates: {error}") from error
     finally:
         await client.close()
 
@@ -65,7 +65,7 @@ async def renew_identity(
         write_identity(layout, record, found)
     await annotate(client, node, FOLLOWED, fingerprint_of(found.authority))
     if await wanted_of(client, node) not in ("", fingerprint_of(found.authority)):
-        raise CommandError("not all servers have the authorities that one of them wants: see `kajitori status` there")
+        raise CommandError("the CA rotation has not reached all servers: see `kajitori status` on them")
 
 
 async def _renewed(
@@ -85,7 +85,7 @@ async def _renewed(
         if not any(is_from(found, authority) for authority in earlier):
             return pair
         if clock.monotonic() > until_s:
-            raise CommandError("a server still signs with an earlier authority: see its log of the supervisor")
+            raise CommandError("a server still signs with an old CA: see `kajitori logs supervisor` on it")
         await clock.sleep(AGAIN_S)
 
 
@@ -103,8 +103,8 @@ def _refuse_ended(pair: Pair, now_s: float) -> None:
     if ends.timestamp() <= now_s:
         clock = datetime.fromtimestamp(now_s, UTC)
         raise CommandError(
-            f"this node's certificate ended on {ends:%Y-%m-%d}, as the clock says {clock:%Y-%m-%d}: set the clock if "
-            f"that is wrong; else {_REJOIN}"
+            f"this node's certificate expired on {ends:%Y-%m-%d}, and the system date is {clock:%Y-%m-%d}: correct "
+            f"the clock if it is wrong; otherwise {_REJOIN}"
         )
 
 

@@ -22,8 +22,7 @@ async def alone(client: Client, clock: Clock, server: str, act: Callable[[], Awa
         await election.run(act, waits=False)
     except LeaseHeld as held:
         raise CommandError(
-            f"the authorities are being replaced by {held.holder}: wait until that is done, then run this only if you "
-            "want them replaced once more"
+            f"a CA rotation is already in progress on {held.holder}: wait until it is complete"
         ) from held
     except LeadershipLost as lost:
-        raise CommandError(f"{lost}; run this again, and it goes on where it was") from lost
+        raise CommandError(f"{lost}; run this again to resume") from lost

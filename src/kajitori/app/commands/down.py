@@ -26,11 +26,11 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
     layout = Layout(root)
     began = time.monotonic()
     if not data_dir.entries(layout) or not data_dir.is_ours(layout):
-        raise CommandError(f"there is no cluster in {root}, so there is nothing to stop: name another with --data-dir")
+        raise CommandError(f"there is no cluster in {root}, so there is nothing to stop: check --data-dir")
     record = _record(layout)
     nodes = sorted({*layout.node_folders(), *record.node_names})
     if nodes and os.geteuid() != 0:
-        raise CommandError(f"the nodes of {root} can be stopped by root only: sudo kajitori down --data-dir {root}")
+        raise CommandError(f"only root can stop the nodes of {root}: sudo kajitori down --data-dir {root}")
     if purge and not keep_volumes:
         _confirm_loss_of_volumes(layout, yes=yes)
     if purge and record.runs_etcd:
@@ -64,7 +64,7 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
     finally:
         os.close(held)
     if failure:
-        raise CommandError(f"not everything of {root} could be stopped: {failure}; run this again")
+        raise CommandError(f"the cluster in {root} was not stopped completely: {failure}; run this again")
     return Stopped(time.monotonic() - began, layout.volumes if purge and layout.volumes.exists() else None, left)
 
 
@@ -83,7 +83,7 @@ def _record(layout: Layout) -> ClusterRecord:
     try:
         return read_record(layout) or _record_of_folders(layout)
     except BrokenRecord as error:
-        progress(f"{error}; using the folders instead")
+        progress(f"{error}; using the node directories instead")
         return _record_of_folders(layout)
 
 
@@ -110,8 +110,8 @@ def stop_supervisor(layout: Layout, record: ClusterRecord) -> None:
         raise CommandError(f"the cluster belongs to another user (pid {pid}): run this as root (sudo)") from error
     if not gone:
         raise CommandError(
-            f"the supervisor (pid {pid}) did not stop within {limit_s:.0f} s: end it with `kill -9 {pid}`, "
-            "then run this again"
+            f"the supervisor (pid {pid}) did not stop within {limit_s:.0f} s: kill it with `kill -9 {pid}`, then run "
+            "this again"
         )
 
 

@@ -124,8 +124,8 @@ def _client(data_dir: Path, kubeconfig: Path | None, since: str) -> Iterator[Blo
     except ApiFailure as error:
         if error.code == _GONE:
             raise CommandError(
-                f"the cluster no longer keeps revision {since}: old ones go after some minutes; take a newer one"
+                f"revision {since} has been compacted, which happens after a few minutes: use a newer one"
             ) from error
         raise CommandError(str(error)) from error
     except OSError as error:
-        raise CommandError(f"the API server does not answer ({error}): see `kajitori status`") from error
+        raise CommandError(f"the API server does not respond ({error}): see `kajitori status`") from error

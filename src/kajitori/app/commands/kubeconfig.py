@@ -23,11 +23,11 @@ def kubeconfig_text(data_dir: Path, server: str) -> str:
     url = server or f"https://{reached_at(record)}"
     host = urlsplit(url).hostname
     if not url.startswith("https://") or not host:
-        raise CommandError(f"--server {server}: write https://HOST:PORT")
+        raise CommandError(f"--server {server}: must be https://HOST:PORT")
     if host not in {name.lower() for name in alternative_names(record)}:
         raise CommandError(
-            f"the API server's certificate does not name {host}: stop the cluster, and start it with "
-            f"`kajitori up --tls-san {host}`"
+            f"the API server's certificate is not valid for {host}: stop the cluster, and start it with `kajitori up "
+            f"--tls-san {host}`"
         )
     document = yaml.safe_load(layout.kubeconfig.read_text())
     cluster = document["clusters"][0]["cluster"]

@@ -53,7 +53,7 @@ def remove_node(data_dir: Path, name: str, *, force: bool) -> None:
     layout = Layout(data_dir)
     record = require_record(layout)
     if name == record.joined_as:
-        raise CommandError(f"{name} is this machine itself: it leaves its cluster with `kajitori down --purge`")
+        raise CommandError(f"{name} is this machine: remove it from the cluster with `kajitori down --purge`")
     if name not in record.node_names:
         _remove_remote(layout, record, name, force=force)
         return
@@ -76,15 +76,18 @@ def _refuse_what_cannot_change(layout: Layout, before: ClusterRecord, after: Clu
         raise CommandError(f"the cluster in {layout.root} is not running: start it with `kajitori up --nodes N`")
     if before.role.has_joined:
         raise CommandError(
-            f"this machine is the node {before.joined_as} and no other: add machines with `kajitori token`"
+            f"this machine joined as {before.joined_as} and can run only that node: add machines with `kajitori token "
+            "create`"
         )
     restart = f"run `kajitori down --data-dir {layout.root}`, then `kajitori up` with the same options"
     if replace(after, nodes=before.nodes, vacant=before.vacant) != before:
         raise CommandError(f"only the number of nodes can change while the cluster runs: {restart}")
     if not before.nodes:
-        raise CommandError(f"this cluster was started without nodes, so nothing else reaches its API server: {restart}")
+        raise CommandError(
+            f"this cluster was started without nodes, so its API server is not reachable for new nodes: {restart}"
+        )
     if FIRST not in after.node_names:
-        raise CommandError(f"{FIRST} is this machine itself and cannot leave: stop the cluster with `kajitori down`")
+        raise CommandError(f"{FIRST} is this machine and cannot be removed: stop the cluster with `kajitori down`")
     if os.geteuid() != 0:
         raise CommandError("real nodes need root: run this with sudo")
     if not handles(supervisor_of(layout), READ_AGAIN):
@@ -98,7 +101,9 @@ def _alone(layout: Layout) -> Iterator[None]:
         fcntl.flock(folder, fcntl.LOCK_EX | fcntl.LOCK_NB)
         yield
     except BlockingIOError as error:
-        raise CommandError(f"another command changes the nodes of {layout.root}: try again when it is done") from error
+        raise CommandError(
+            f"another command is changing the nodes of {layout.root}: try again when it is done"
+        ) from error
     finally:
         os.close(folder)
 
@@ -136,7 +141,7 @@ def _not_ready(layout: Layout, name: str) -> CommandError:
     log = layout.log(name)
     why = last_words(log.with_suffix(".err")) or last_words(log)
     return CommandError(
-        f"{name} is not ready after {READY_LIMIT_S:.0f} s ({why or 'it gave no reason'}), and is still starting: "
+        f"{name} is not ready after {READY_LIMIT_S:.0f} s ({why or 'no error was logged'}), and is still starting: "
         f"see {log}, or remove it with `kajitori node remove {name}`"
     )
 
@@ -155,8 +160,8 @@ def _take(layout: Layout, record: ClusterRecord, name: str, *, force: bool) -> N
         asyncio.run(_end(layout, record, name, state.pid if state else None))
     except* (NetworkError, OSError) as errors:
         raise CommandError(
-            f"{name} has left the cluster, but not all of it could be removed: {one_line(errors)}; "
-            "`kajitori down --purge` will try again"
+            f"{name} has left the cluster, but its cleanup failed: {one_line(errors)}; `kajitori down --purge` will "
+            "try again"
         ) from errors
     progress(f"{name} removed")
 
@@ -185,7 +190,9 @@ def _remove_remote(layout: Layout, record: ClusterRecord, name: str, *, force: b
         if forget(layout, record, name, force=force):
             return
         nodes = ask(layout, lambda client: client.list(NODE)).items
-        raise CommandError(f"there is no node {name}: there are {', '.join(map(name_of, nodes)) or 'none'}") from error
+        raise CommandError(
+            f"there is no node {name}; existing nodes: {', '.join(map(name_of, nodes)) or 'none'}"
+        ) from error
     is_alive = condition_is(node, "Ready")
     if is_alive and not force:
         is_alive = drain_node(layout, name)
@@ -199,8 +206,9 @@ def _remove_remote(layout: Layout, record: ClusterRecord, name: str, *, force: b
         ask(layout, lambda client: forget_server(client, node))
     progress(f"{name} removed")
     if MACHINE_IP not in annotations_of(node):
-        progress("its agent is another kubelet: end that on its machine, or it is a node again")
+        progress("its kubelet is not Kajitori's: stop it on its machine, or the node will register again")
     elif not agreed:
         progress(
-            "its machine did not answer: should it come back, run `kajitori down --purge` there, or it is a node again"
+            "its machine did not respond: if it comes back, run `kajitori down --purge` there, or the node will "
+            "register again"
         )

@@ -24,18 +24,18 @@ def restart(data_dir: Path, given: Mapping[str, Any]) -> None:
     layout = Layout(data_dir)
     record = require_record(layout)
     if not is_running(layout):
-        raise CommandError(f"the cluster in {data_dir} does not run: start it with `kajitori up --detach`")
+        raise CommandError(f"the cluster in {data_dir} is not running: start it with `kajitori up --detach`")
     if _is_in_foreground(supervisor_of(layout)):
         raise CommandError(
-            f"the cluster in {data_dir} runs in the foreground of another program, and its containers end with it: "
-            "restart it there"
+            f"the cluster in {data_dir} runs in the foreground, where stopping it also stops its containers: restart "
+            "it from there"
         )
     # A check that fails after the stop would leave the machine down.
     check_settings(layout, record)
     check_host(layout, record)
     refuse_skew(layout, record)
     stop_supervisor(layout, record)
-    progress(f"starting again with Kajitori {__version__}")
+    progress(f"restarting with Kajitori {__version__}")
     up(UpOptions(data_dir=data_dir, given=given, detach=True, wait=True))
 
 

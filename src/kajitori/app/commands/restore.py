@@ -84,9 +84,9 @@ def _stopped_server(layout: Layout) -> ClusterRecord | None:
         raise CommandError(f"this machine is the worker {record.joined_as}: restore the backup on a server")
     if running := asyncio.run(running_members(layout, SystemClock())):
         raise CommandError(
-            f"other servers are still running ({', '.join(running)}) and would continue as a second cluster: stop them "
-            "with `kajitori down`, then run this again; if one of them is restored already, run `kajitori store "
-            "rejoin` here instead"
+            f"other servers are still running ({', '.join(running)}) and would continue as a second cluster: stop "
+            "them with `kajitori down`, then run this again; if one of them has already been restored, run `kajitori "
+            "store rejoin` here instead"
         )
     return record
 
@@ -129,7 +129,7 @@ def _content(path: Path) -> bytes | None:
 def _confirm(layout: Layout, archive: Path, record: ClusterRecord, *, other_ca: bool, force: bool, yes: bool) -> None:
     if other_ca and (layout.pki / "ca.key").exists() and not force:
         raise CommandError(
-            f"{archive} has another CA than {layout.root}: it is a backup of another cluster, or older than a CA "
+            f"{archive} has a different CA than {layout.root}: it is a backup of another cluster, or older than a CA "
             "rotation; --force restores it with its CA, and the other machines must then join again"
         )
     replaced = "all objects" if record.store in _OWN_STORES else "the keys and settings"
@@ -140,11 +140,11 @@ def _confirm(layout: Layout, archive: Path, record: ClusterRecord, *, other_ca: 
 def _advice_for_others(layout: Layout, saved: Layout, *, keeps_keys: bool) -> str:
     if len(known_members(layout)) == 1 and len(read_servers(layout.servers)) < 2:
         return ""
-    join = "the join command that `kajitori token --control-plane` prints here"
+    join = "the join command that `kajitori token create --control-plane` prints here"
     if not keeps_keys:
         return f"`kajitori down --purge --force --keep-volumes`, and {join}"
     if any(_content(path) != _content(layout.settings / path.name) for path in saved.settings.glob("*")):
-        return f"{join}, because the backup has other files in {layout.settings}"
+        return f"{join}, because the backup has different files in {layout.settings}"
     return "`kajitori store rejoin` and `kajitori up`"
 
 

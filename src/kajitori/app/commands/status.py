@@ -62,7 +62,7 @@ async def ask_api(layout: Layout) -> tuple[str, dict[str, str]]:
     except (Disconnected, StatusError) as error:
         return str(error), {}
     except TimeoutError:
-        return f"no answer within {ANSWER_LIMIT_S:.0f} s", {}
+        return f"no response within {ANSWER_LIMIT_S:.0f} s", {}
     finally:
         await client.close()
     return "ok", {name_of(node): "Ready" if condition_is(node, "Ready") else "NotReady" for node in nodes.items}

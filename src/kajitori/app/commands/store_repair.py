@@ -54,9 +54,7 @@ def _stopped_server(layout: Layout, other: str = "") -> Iterator[ClusterRecord]:
     `other` is the host of another server."""
     record = require_record(layout)
     if not record.runs_etcd:
-        raise CommandError(
-            f"{layout.root} is no server with an etcd of the cluster's own, so there is nothing to repair"
-        )
+        raise CommandError(f"{layout.root} is not a server with embedded etcd, so there is nothing to repair")
     held = lock_data_dir(layout)
     try:
         if record.machine_ip and record.machine_ip not in outside_addresses():

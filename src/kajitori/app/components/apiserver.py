@@ -87,7 +87,7 @@ def _look_after(layout: Layout, storage: Storage, clock: Clock) -> asyncio.Task[
     from kajitori.storage.etcd import EtcdStorage
 
     assert isinstance(storage, EtcdStorage)
-    return asyncio.create_task(Upkeep(layout, storage, clock).run(), name="upkeep of etcd")
+    return asyncio.create_task(Upkeep(layout, storage, clock).run(), name="etcd maintenance")
 
 
 async def _answering(storage: Storage, clock: Clock) -> None:
@@ -100,7 +100,7 @@ async def _answering(storage: Storage, clock: Clock) -> None:
         except Unavailable as error:
             if str(error) != told:
                 told = str(error)
-                log.info("waiting for the store: %s", told)
+                log.info("waiting for the datastore: %s", told)
             await clock.sleep(STORE_LOOK_S)
 
 
@@ -118,7 +118,7 @@ def _tls(settings: TlsSettings) -> ServingTls:
     except (OSError, ValueError) as error:
         files = ", ".join(map(str, settings.files))
         raise BadConfiguration(
-            f"TLS cannot be served ({error}): give certificates and keys that fit: {files}"
+            f"cannot serve TLS ({error}): provide matching certificates and keys: {files}"
         ) from error
 
 
@@ -185,9 +185,9 @@ async def _serve(
     guard = wiring.build(config, server.objects, registry, clock)
     server.install(guard.extension)
     await guard.start()
-    tasks = [asyncio.create_task(reloads.reloader(guard, tls).run(), name="reloading of changed files")]
+    tasks = [asyncio.create_task(reloads.reloader(guard, tls).run(), name="configuration reload")]
     if encrypted is not None and settings.encryption_file == layout.settings / ENCRYPTION:
-        tasks.append(asyncio.create_task(encrypted.renew(), name="encryption of what was stored before"))
+        tasks.append(asyncio.create_task(encrypted.renew(), name="re-encryption of stored objects"))
     addresses = record.listen_addresses
     try:
         await server.serve(addresses, record.port, tls.front)
@@ -199,7 +199,7 @@ async def _serve(
     try:
         await server.serve_locally(layout.api_socket)
     except OSError as error:
-        log.info("no socket at %s (%s): the control loops use the port", layout.api_socket, error)
+        log.info("cannot create the socket %s (%s): the controllers use TCP", layout.api_socket, error)
     notify_ready()
     presence = Presence(server.objects, clock, place_of(record, network, server.objects))
     tasks.append(asyncio.create_task(presence.run(), name="identity lease"))

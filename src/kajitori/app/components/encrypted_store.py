@@ -37,11 +37,9 @@ class Encrypted:
         """Rewrite stored objects as the configuration says, after the server has read them all."""
         try:
             if renewed := await self.storage.renew():
-                log.info("%d objects were rewritten as the encryption configuration says", renewed)
+                log.info("rewrote %d objects to match the encryption configuration", renewed)
         except StorageError as error:
-            log.warning(
-                "some objects are not stored as the encryption configuration says until the next start: %s", error
-            )
+            log.warning("some objects do not match the encryption configuration until the next start: %s", error)
 
 
 async def encrypted_storage(storage: Storage, path: Path | None, clock: Clock) -> Encrypted | None:

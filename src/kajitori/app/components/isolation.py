@@ -47,7 +47,7 @@ class Parts:
             recovery = self._clock.call_later(STABLE_AFTER_S, lambda: self._recovered(name))
             try:
                 await run()
-                why = "it ended"
+                why = "it exited"
             except Exception as error:
                 why = "; ".join(dict.fromkeys(_sentence(leaf) for leaf in leaves(error)))
                 logger.debug("%s", name, exc_info=True)
@@ -55,7 +55,7 @@ class Parts:
                 recovery.cancel()
             failures = 1 if self._clock.monotonic() - began_s >= STABLE_AFTER_S else failures + 1
             delay_s = RESTART.delay_s(failures)
-            logger.warning("%s failed: %s; starting it again in %.1f s", name, why, delay_s)
+            logger.warning("%s failed: %s; restarting it in %.1f s", name, why, delay_s)
             self._failing[name] = why
             if failures >= PATIENCE:
                 self._given_up(name).set()
@@ -76,7 +76,7 @@ class Parts:
 
     def _recovered(self, name: str) -> None:
         if self._failing.pop(name, None) is not None:
-            logger.info("%s works again", name)
+            logger.info("%s has recovered", name)
             self._recovery()
 
 

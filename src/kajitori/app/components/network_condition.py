@@ -37,7 +37,7 @@ class NetworkCondition:
     async def run(self) -> None:
         """Write the condition after each change, until cancelled."""
         await self._changes.follow(
-            self._write, _RETRY, lambda error: logger.info("condition %s of the Node: %s", PROBLEM, error)
+            self._write, _RETRY, lambda error: logger.info("cannot update the node condition %s: %s", PROBLEM, error)
         )
 
     async def _write(self) -> None:
@@ -61,7 +61,7 @@ class NetworkCondition:
             message = "; ".join(f"{name}: {why}" for name, why in sorted(self._failing.items()))
             wanted = {"type": PROBLEM, "status": "True", "reason": "PartsFailing", "message": message}
         elif found is not None:
-            wanted = {"type": PROBLEM, "status": "False", "reason": "AllPartsWork", "message": "the network works"}
+            wanted = {"type": PROBLEM, "status": "False", "reason": "AllPartsWork", "message": "the network is ready"}
         else:
             return None
         if found is not None and all(found.get(name) == value for name, value in wanted.items()):

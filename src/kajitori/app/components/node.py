@@ -76,7 +76,7 @@ def enter(options: ComponentOptions) -> None:
     Pods on the node's network see its host name: programs take it for the node's name.
     """
     if not options.node:
-        raise CommandError("node: which one? Give --node NAME")
+        raise CommandError("the node's name is missing: pass --node NAME")
     try:
         enter_netns(netns_of(require_record(Layout(options.data_dir)).number_of(options.node)))
         take_hostname(options.node)
@@ -176,7 +176,7 @@ class _Node:
     def _tell(self, part: str, why: str) -> None:
         node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": self._name, "uid": self._name}}
         self._condition.changed()
-        self._events.event(node, WARNING, "NetworkPartFailed", f"{part} failed and is started again: {why}")
+        self._events.event(node, WARNING, "NetworkPartFailed", f"{part} failed and is being restarted: {why}")
 
     def _client(self, identity: str) -> HttpClient:
         return client_of(self._options, identity, self._clock)
@@ -193,16 +193,16 @@ class _Node:
         links = LinkKeeper(network, self._number, self._node_numbers, kernel, clock)
         services = [
             keep("the Node's condition", self._condition.run),
-            keep("watching the kernel's tables", kernel.run),
+            keep("the nftables watch", kernel.run),
             keep("the pod network", pods.run),
             keep("routes to other nodes", routes.run),
-            keep("the machine's address", machine.run),
-            keep("the cluster's links", links.run),
+            keep("the machine IP watch", machine.run),
+            keep("the cluster's network interfaces", links.run),
             keep("network policies", self._policies.run),
         ]
         if self._number == 1:
             reach = Reachability(self._name, network, cache, clock, self._parts.failing, self._condition.changed)
-            services.append(keep("reaching other machines", reach.run))
+            services.append(keep("the reachability check", reach.run))
         if "proxy" not in self._options.disable:
             services += self._proxies(network, client, cache)
         if "dns" not in self._options.disable:
@@ -225,13 +225,13 @@ class _Node:
             server = DnsServer(config, cache, clock, (own, own_cache))
             figures = StatusPort(clock, Health(), server.figures)
             services += [
-                keep("watching rules for names", own_cache.run),
-                keep("figures of the name server", partial(figures.run, addresses[0], METRICS_PORT)),
+                keep("the custom DNS rules watch", own_cache.run),
+                keep("DNS metrics", partial(figures.run, addresses[0], METRICS_PORT)),
             ]
             announcer = Announcer(own, cache.informer(NODE), clock, self._name, addresses)
-            self._waited.append(self._parts.settled("the name server", announcer.announced))
-            announcing = keep("announcing the name server", partial(_announce, server, announcer))
-            services += [keep("the name server", server.run), announcing]
+            self._waited.append(self._parts.settled("the DNS server", announcer.announced))
+            announcing = keep("DNS endpoint registration", partial(_announce, server, announcer))
+            services += [keep("the DNS server", server.run), announcing]
         return [keep("watching Services", cache.run), *services]
 
     def _proxies(self, network: ClusterNetwork, client: HttpClient, cache: Cache) -> list[Coroutine[Any, Any, None]]:
@@ -239,8 +239,8 @@ class _Node:
         clock, keep = self._clock, self._parts.keep
         reports = Reports(self._name, cache, clock, [FAMILIES[number] for number in network.families])
         services = [
-            keep("health of the Service proxy", partial(serve_health, reports, clock)),
-            keep("figures of the Service proxy", partial(serve_figures, reports, client, clock)),
+            keep("Service proxy health checks", partial(serve_health, reports, clock)),
+            keep("Service proxy metrics", partial(serve_figures, reports, client, clock)),
         ]
         settings = read_proxy_settings(self._record.proxy)
         own = network.gateways if network.machine_ip else network.node_ips(self._number)
@@ -267,7 +267,7 @@ class _Node:
             self._parts.keep("watching Ingresses", cache.run),
             self._parts.keep("the Ingress", controller.run),
             self._parts.keep(
-                "figures of the Ingress",
+                "Ingress metrics",
                 partial(figures.run, self._record.node_address(self._name), ENVOY_METRICS_PORT),
             ),
         ]

@@ -67,5 +67,5 @@ class Reloads:
         async def shown() -> None:
             tls.reload()
 
-        found = [Reload("the certificates of TLS", tls.settings.files, shown)]
-        return [*found, Reload("the authorities of clients", guard.trust_files, guard.trust_anew)]
+        found = [Reload("the TLS certificates", tls.settings.files, shown)]
+        return [*found, Reload("the client CAs", guard.trust_files, guard.trust_anew)]

@@ -27,5 +27,5 @@ async def label_own_node(client: Client, node: str, clock: Clock) -> None:
         except (StatusError, Disconnected) as error:
             failures += 1
             if not isinstance(error, NotFound):
-                logger.info("%s has no label of its role yet: %s; trying again", node, error)
+                logger.info("cannot set the role label of %s: %s; retrying", node, error)
             await clock.sleep(RETRY.delay_s(failures))

@@ -57,7 +57,7 @@ def run_component(part: str, options: ComponentOptions) -> None:
         logger.error("%s", error)
         raise
     except Exception as error:
-        logger.exception("%s ends", name)
+        logger.exception("%s failed", name)
         raise CommandError(f"{name} failed: {one_line(error)}") from error
 
 

@@ -95,7 +95,7 @@ class Scheduling:
             await asked.wait()
             asked.clear()
             if self._scheduler is None:
-                log.info("there is no state to log: another scheduler leads")
+                log.info("there is no state to log: another scheduler is the leader")
                 continue
             for entry in self._scheduler.dump():
                 log.info("%s", entry)

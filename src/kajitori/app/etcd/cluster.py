@@ -71,8 +71,8 @@ async def refuse_clone(layout: Layout, record: ClusterRecord, clock: Clock) -> N
         found = await _member_at(layout, clock, before)
         if found is not None and found.name == member_name(record):
             raise CommandError(
-                f"this machine has a copy of the disk of the server {found.name}, which is alive at {before}: clean "
-                "this one with `kajitori down --purge`"
+                f"this machine has a cloned disk of the server {found.name}, which is running at {before}: reset this "
+                "machine with `kajitori down --purge`"
             )
     layout.etcd.root.mkdir(mode=0o700, exist_ok=True)
     replace_file(layout.etcd.address, address.encode())

@@ -20,7 +20,7 @@ def read_members(layout: Layout) -> dict[str, str]:
     except CommandError as error:
         return {"etcd": f"{error}{_MOVED}"}
     except TimeoutError:
-        return {"etcd": f"no answer within {PATIENCE_S:.0f} s: most members must be up{_MOVED}"}
+        return {"etcd": f"no response within {PATIENCE_S:.0f} s: etcd needs a quorum{_MOVED}"}
 
 
 async def _states(layout: Layout) -> dict[str, str]:

@@ -17,7 +17,7 @@ def leave(layout: Layout, record: ClusterRecord, *, force: bool) -> None:
     own_url = peer_url(member_address(record))
     if len(known_members(layout)) > 1 and forget(layout, record, member_name(record), own_url, force=force):
         for name in () if record.role.has_joined else record.node_names:
-            progress(f"the cluster keeps the node {name} until `kajitori node remove {name}` on a server")
+            progress(f"the node {name} remains in the cluster until you run `kajitori node remove {name}` on a server")
 
 
 def forget(layout: Layout, record: ClusterRecord, name: str, own_url: str = "", *, force: bool) -> bool:
@@ -28,13 +28,15 @@ def forget(layout: Layout, record: ClusterRecord, name: str, own_url: str = "", 
     try:
         removed = asyncio.run(remove_member(layout, SystemClock(), name, own_url, force=force))
     except Namesake as error:
-        progress(f"{error}, and stays: should it be lost, run `kajitori node remove {name}` on a server")
+        progress(
+            f"{error}, so it was not removed: if that server is lost, run `kajitori node remove {name}` on a server"
+        )
         return False
     except CommandError as error:
         if not force:
-            raise CommandError(f"{name} cannot leave the servers: {error}; --force removes it all the same") from error
-        progress(f"{name} stays among the members of etcd: {error}")
+            raise CommandError(f"cannot remove the server {name}: {error}; --force removes it anyway") from error
+        progress(f"{name} is still an etcd member: {error}")
         return False
     if removed:
-        progress(f"{name} is no server any more")
+        progress(f"{name} is no longer a server")
     return removed

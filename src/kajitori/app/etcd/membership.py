@@ -55,7 +55,7 @@ async def _remove_dead(cluster: EtcdCluster, member: Member) -> None:
     if (await cluster.status(member)).answers:
         place = urlsplit(member.peer_urls[0]).hostname
         raise CommandError(
-            f"the cluster already has a server {member.name}, which is alive at {place}: choose another name with "
+            f"the cluster already has a server {member.name}, which is running at {place}: choose another name with "
             f"--name, or remove that one with `kajitori node remove {member.name}`"
         )
     await cluster.remove(member)
@@ -83,7 +83,7 @@ async def _add_learner(cluster: EtcdCluster, own_url: str, clock: Clock) -> Memb
             if not isinstance(error, Unanswered) and not any(word in str(error) for word in ("learner", "unhealthy")):
                 raise
             if not is_reported:
-                progress("waiting until etcd accepts another member: all its present members must run")
+                progress("waiting until etcd accepts another member: all current members must be running")
                 is_reported = True
             if clock.monotonic() > until_s:
                 if not await _remove_unborn(cluster):
@@ -104,7 +104,7 @@ def leaving_member(members: Sequence[Member], name: str, own_url: str) -> Member
         return found
     own = next((member for member in members if member.name in (name, "") and own_url in member.peer_urls), None)
     if own is None and found is not None:
-        raise Namesake(f"the member {name} of etcd is at {urlsplit(found.peer_urls[0]).hostname}, not on this machine")
+        raise Namesake(f"the etcd member {name} is at {urlsplit(found.peer_urls[0]).hostname}, not on this machine")
     return own
 
 
@@ -122,8 +122,8 @@ async def remove_member(layout: Layout, clock: Clock, name: str, own_url: str = 
         if alive <= len(voters) // 2 and not force:
             silent = ", ".join(member.name for member, status in zip(voters, statuses, strict=True) if status.fault)
             raise CommandError(
-                f"without {name} the cluster would stop, because {silent} {'do' if ',' in silent else 'does'} not "
-                "answer: start those servers, or remove them first with `kajitori node remove`"
+                f"without {name} etcd would lose quorum, because {silent} {'do' if ',' in silent else 'does'} not "
+                "respond: start those servers, or remove them first with `kajitori node remove`"
             )
         await cluster.remove(leaving)
         return True
@@ -135,14 +135,14 @@ async def begin_anew(layout: Layout, record: ClusterRecord, clock: Clock, others
     others = others or known_members(layout)[1:]
     if not others:
         raise CommandError(
-            "this server knows no others that have the data: name one with `kajitori store rejoin ADDRESS`, or restore "
-            "a backup with `kajitori restore`"
+            "this server knows no other etcd member: name one with `kajitori store rejoin ADDRESS`, or restore a "
+            "backup with `kajitori restore`"
         )
     if not (serving := await _serving(layout, clock, others)):
         raise CommandError(
             f"no etcd with a quorum responds at {', '.join(others)}: start the servers that are down, or name a new "
-            "address with `kajitori store rejoin ADDRESS`; if most servers are lost for good, run `kajitori down`, "
-            "`kajitori store alone` and `kajitori up` on the one with the newest data, then this again"
+            "address with `kajitori store rejoin ADDRESS`; if quorum is permanently lost, run `kajitori down`, "
+            "`kajitori store force-new-cluster` and `kajitori up` on the one with the newest data, then retry"
         )
     await take_part(layout, record, clock, serving)
 
@@ -172,8 +172,8 @@ async def go_on_alone(layout: Layout, record: ClusterRecord, clock: Clock) -> in
         raise CommandError(f"{layout.etcd.data} has no data: restore a backup, or run this on another server")
     if serving := await _serving(layout, clock, known_members(layout)[1:]):
         raise CommandError(
-            f"the cluster goes on without this server ({', '.join(serving)}), and there would be two of it: take part "
-            "again with `kajitori store rejoin`"
+            f"the cluster still has a quorum ({', '.join(serving)}), and this would create a second cluster: rejoin "
+            "it with `kajitori store rejoin`"
         )
     async with brief_member(layout, record, clock, ("--force-new-cluster",)) as store:
         revision = await store.revision()

@@ -43,7 +43,7 @@ def keep_store(layout: Layout, before: ClusterRecord | None, record: ClusterReco
 def move_to_etcd(layout: Layout, record: ClusterRecord, skipped: Revision = 0) -> None:
     """Copy all objects into a new etcd; `record` already names it as the store. Raises CommandError."""
     began_s, held = time.monotonic(), lock_data_dir(layout)
-    progress(f"moving the objects of {layout.store} to etcd")
+    progress(f"migrating the objects from {layout.store} to etcd")
     try:
         shutil.rmtree(layout.etcd.root, ignore_errors=True)
         permit_birth(layout, {member_name(record): peer_url(member_address(record))}, joins=False)
@@ -54,11 +54,11 @@ def move_to_etcd(layout: Layout, record: ClusterRecord, skipped: Revision = 0) -
         open_writer(layout.store, whole=False).close()  # the last one to close brings the log into the file
         layout.store.replace(layout.moved_store)
     except StorageError as error:
-        raise CommandError(f"the objects stay in {layout.store}: {error}") from error
+        raise CommandError(f"the migration failed, and the objects remain in {layout.store}: {error}") from error
     finally:
         os.close(held)
     progress(
-        f"moved {count} objects in {time.monotonic() - began_s:.1f} s; {layout.moved_store} is what was there before, "
+        f"migrated {count} objects in {time.monotonic() - began_s:.1f} s; {layout.moved_store} is the old datastore "
         "and can be deleted"
     )
 
@@ -84,7 +84,7 @@ async def forget_servers(store: Storage) -> None:
 def move_to_sqlite(layout: Layout, before: ClusterRecord, record: ClusterRecord) -> None:
     """Copy all objects from the only member into a new SQLite file. Raises CommandError."""
     draft, held = layout.store.with_name(f".{layout.store.name}"), lock_data_dir(layout)
-    progress(f"moving the objects of etcd to {layout.store}")
+    progress(f"migrating the objects from etcd to {layout.store}")
     try:
         draft.unlink(missing_ok=True)
         count = asyncio.run(_empty(layout, before, draft))
@@ -92,17 +92,17 @@ def move_to_sqlite(layout: Layout, before: ClusterRecord, record: ClusterRecord)
         write_record(layout, record)
         shutil.rmtree(layout.etcd.root, ignore_errors=True)
     except StorageError as error:
-        raise CommandError(f"the objects stay in etcd: {error}") from error
+        raise CommandError(f"the migration failed, and the objects remain in etcd: {error}") from error
     finally:
         os.close(held)
-    progress(f"moved {count} objects")
+    progress(f"migrated {count} objects")
 
 
 async def _empty(layout: Layout, before: ClusterRecord, draft: Path) -> int:
     async with brief_member(layout, before, SystemClock()) as source:
         if len(await EtcdCluster(source.calls).members()) > 1:
             raise CommandError(
-                "SQLite is for one server, and this cluster has several: remove the others first with "
+                "SQLite supports only one server, and this cluster has several: remove the others first with "
                 "`kajitori down --purge` on each"
             )
         return await copy_to_sqlite(source, draft)

@@ -87,8 +87,8 @@ def _birth(layout: Layout, alone: dict[str, str]) -> tuple[dict[str, str], bool,
         return dict(found["members"]), bool(found["joins"]), str(found.get("token", "begun"))
     except FileNotFoundError:
         raise CommandError(
-            f"{layout.etcd.data} is empty, but this server had data there: mount its disk again; or take the data from "
-            f"the other servers with `kajitori store rejoin`; or restore a backup"
+            f"{layout.etcd.data} is empty, but this server had data there: mount its disk again; or resync from the "
+            "other servers with `kajitori store rejoin`; or restore a backup"
         ) from None
 
 
@@ -99,7 +99,7 @@ async def run_etcd(options: ComponentOptions, stopping: asyncio.Event) -> None:
     await refuse_clone(layout, record, SystemClock())
     await refuse_superseded(layout, record, SystemClock())
     while await _run_once(layout, record, stopping):
-        logger.info("etcd starts again, because an authority was given up that it trusted")
+        logger.info("restarting etcd, because a CA that it trusted was removed")
 
 
 async def _run_once(layout: Layout, record: ClusterRecord, stopping: asyncio.Event) -> bool:
@@ -138,7 +138,7 @@ async def _other_address(record: ClusterRecord, address: str) -> str:
     while True:
         await asyncio.sleep(ADDRESS_LOOK_S)
         if (found := await asyncio.to_thread(member_address, record)) not in (address, LOOPBACK):
-            return f"this machine's address is {found} now and was {address}; etcd starts again"
+            return f"this machine's IP changed from {address} to {found}; restarting etcd"
 
 
 async def _last_request(layout: Layout, record: ClusterRecord) -> None:
@@ -151,15 +151,15 @@ async def _last_request(layout: Layout, record: ClusterRecord) -> None:
 def _reason(last: str, code: int) -> str:
     if _REMOVED in last:
         return (
-            "this server's etcd member was removed from the cluster: take part again with `kajitori store rejoin`, or "
-            "clean this machine with `kajitori down --purge`"
+            "this server's etcd member was removed from the cluster: rejoin with `kajitori store rejoin`, or reset "
+            "this machine with `kajitori down --purge`"
         )
     if _OUTDATED in last:
         return (
-            "this server's disk is an old copy, and lacks writes that the cluster has counted on it for: take the data "
-            "from the other servers with `kajitori down` and `kajitori store rejoin`"
+            "this server's disk is an outdated copy and lacks writes that it had acknowledged: resync from the other "
+            "servers with `kajitori down` and `kajitori store rejoin`"
         )
-    return f"etcd ended: {last or f'exit code {code}'}"
+    return f"etcd exited: {last or f'exit code {code}'}"
 
 
 async def _follow(records: asyncio.StreamReader, layout: Layout) -> str:

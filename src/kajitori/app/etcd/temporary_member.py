@@ -38,7 +38,7 @@ async def brief_member(
         until_s = clock.monotonic() + ANSWER_LIMIT_S
         while not await _answers(store):
             if process.returncode is not None or clock.monotonic() > until_s:
-                raise CommandError(f"etcd does not answer: {last_words(log)} (see {log})")
+                raise CommandError(f"etcd does not respond: {last_words(log)} (see {log})")
             await clock.sleep(LOOK_S)
         yield store
     finally:

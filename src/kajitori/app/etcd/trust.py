@@ -62,4 +62,4 @@ async def until_trusted(layout: Layout, clock: Clock) -> None:
                 if not (await cluster.status(Member(0, own, (), (own,)))).fault:
                     return
         await clock.sleep(ANSWER_LOOK_S)
-    raise CommandError(f"etcd has not started again with the new authorities: see {layout.log('etcd')}")
+    raise CommandError(f"etcd has not restarted with the new CAs: see {layout.log('etcd')}")

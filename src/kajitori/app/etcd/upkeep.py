@@ -45,7 +45,7 @@ class Upkeep:
             try:
                 learns = await self.look()
             except (StorageError, grpc.aio.AioRpcError, OSError) as error:
-                log.info("this server's etcd member is looked after later: %s", error)
+                log.info("etcd maintenance failed and will be retried: %s", error)
             await self._clock.sleep(LEARNER_LOOK_S if learns else LOOK_S)
 
     async def look(self) -> bool:
@@ -78,9 +78,9 @@ class Upkeep:
         try:
             await self._cluster.promote(own)
         except StorageError as error:
-            log.info("this server's etcd member does not vote yet: %s", error)
+            log.info("this server's etcd member is still a learner: %s", error)
             return False
-        log.info("this server's etcd member votes from now on")
+        log.info("this server's etcd member was promoted to a voting member")
         return True
 
     async def _correct_address(self, own: Member) -> None:
@@ -88,7 +88,7 @@ class Upkeep:
         host = own.client_addresses[0].rpartition(":")[0] if own.client_addresses else ""
         wanted = f"https://{host}:{PEER_PORT}"
         if host and own.peer_urls != (wanted,):
-            log.info("the other servers reach this one's etcd member at %s now", wanted)
+            log.info("changed the peer URL of this server's etcd member to %s", wanted)
             await self._cluster.move(own, wanted)
 
     async def _forget_unborn(self, members: tuple[Member, ...]) -> None:
@@ -100,11 +100,15 @@ class Upkeep:
         for member in members:
             if now_s - self._unborn_since_s.get(member.id, now_s) > UNBORN_MAX_S:
                 await self._cluster.remove(member)
-                log.warning("the machine at %s never finished joining, and is no server", ", ".join(member.peer_urls))
+                log.warning("removed the etcd learner at %s, which never finished joining", ", ".join(member.peer_urls))
 
     async def _shrink(self, own: Member, status: MemberStatus) -> None:
         await self._cluster.defragment(own)
-        log.info("etcd's file had %d MiB, of which %d MiB were free", status.size_bytes >> 20, _free(status) >> 20)
+        log.info(
+            "defragmented etcd's database of %d MiB, of which %d MiB were free",
+            status.size_bytes >> 20,
+            _free(status) >> 20,
+        )
 
     async def _make_room(self, own: Member) -> None:
         # If the last attempt was not enough, objects that were deleted since then must not stay as old revisions.
@@ -113,7 +117,10 @@ class Upkeep:
         await self._store.compact(await self._store.revision() - kept)
         await self._cluster.defragment(own)
         await self._cluster.disarm()
-        log.warning("etcd's database was full: old revisions are forgotten; delete objects, or this happens again")
+        log.warning(
+            "etcd's database reached its quota, and old revisions were compacted: delete objects to prevent a "
+            "recurrence"
+        )
 
 
 def _free(status: MemberStatus) -> int:

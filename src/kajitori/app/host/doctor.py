@@ -150,20 +150,20 @@ def _firewall() -> Finding:
     except NetworkError as error:
         return Finding("firewall", f"not checked: {error}")
     if not dropping:
-        return Finding("firewall", "lets traffic pass")
+        return Finding("firewall", "allows traffic")
     if any(is_firewalld(chain) for _, chain in dropping):
         return Finding(
             "firewall",
             "firewalld drops traffic",
-            "nodes add the cluster's networks to the zone trusted; open ports for others, such as `firewall-cmd "
-            "--add-port=443/tcp` for Ingresses, and 6443/tcp for machines that are to join",
+            "nodes add the cluster's networks to the zone trusted; open ports for external clients, such as "
+            "`firewall-cmd --add-port=443/tcp` for Ingresses, and 6443/tcp for joining machines",
         )
     chains = ", ".join(f"{hook}: {chain.family} {chain.table} {chain.name}" for hook, chain in dropping)
     return Finding(
         "firewall",
         f"drops traffic ({chains})",
-        "nodes allow the cluster's own traffic; open ports for others, such as `ufw allow 443/tcp` for Ingresses, and "
-        "6443/tcp for machines that are to join",
+        "nodes allow the cluster's own traffic; open ports for external clients, such as `ufw allow 443/tcp` for "
+        "Ingresses, and 6443/tcp for joining machines",
     )
 
 

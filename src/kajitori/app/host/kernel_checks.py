@@ -46,7 +46,9 @@ def version(release: str) -> Finding:
     match = re.match(r"(\d+)\.(\d+)", release)
     if match and (int(match[1]), int(match[2])) < KERNEL_MIN:
         wanted = ".".join(map(str, KERNEL_MIN))
-        return Finding("kernel", f"{release} is older than {wanted}", "install a newer one: Services may lose sessions")
+        return Finding(
+            "kernel", f"{release} is older than {wanted}", "install a newer kernel: Services may lose session affinity"
+        )
     return Finding("kernel", release)
 
 
@@ -117,7 +119,7 @@ def security_module(containerd: tuple[int, ...], sys: Path = Path("/sys")) -> Fi
         return Finding("AppArmor", "enabled, but apparmor_parser is not found", remedy)
     if (1, 7) <= containerd < (1, 7, 16) and Path("/etc/apparmor.d/runc").exists():
         remedy = f"{install_command('containerd')}, for version 1.7.16 or newer"
-        return Finding("AppArmor", "keeps this containerd from stopping containers: pods stay Terminating", remedy)
+        return Finding("AppArmor", "prevents this containerd from stopping containers: pods stay Terminating", remedy)
     return Finding("AppArmor", "enabled")
 
 

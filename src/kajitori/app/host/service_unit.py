@@ -83,8 +83,8 @@ class Service:
         """Raises CommandError where no service can be installed."""
         if not self._booted.is_dir():
             raise CommandError(
-                "--service: systemd does not run this machine: let your own service manager run "
-                f"`kajitori up --data-dir {self._layout.root}`, or start the cluster with `kajitori up --detach`"
+                "--service: this machine does not use systemd: configure your service manager to run `kajitori up "
+                f"--data-dir {self._layout.root}`, or start the cluster with `kajitori up --detach`"
             )
         if os.geteuid() != 0:
             raise CommandError("--service: only root may install a service: run `sudo kajitori up --service`")

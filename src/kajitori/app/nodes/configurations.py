@@ -70,15 +70,15 @@ def pod_network_config(layout: Layout, record: ClusterRecord, node: str) -> PodN
 
 def _own_ports(record: ClusterRecord) -> dict[int, str]:
     """The ports of this cluster's parts, which listen on them sooner or later."""
-    names = {} if "dns" in record.disable else dict.fromkeys((53, DNS_METRICS_PORT), "the name server")
+    names = {} if "dns" in record.disable else dict.fromkeys((53, DNS_METRICS_PORT), "the DNS server")
     return names | {
         record.port: "the API server",
         KUBELET_PORT: "the kubelet",
-        CONTROLLERS_PORT: "the control loops",
+        CONTROLLERS_PORT: "the controller manager",
         SCHEDULER_PORT: "the scheduler",
         HEALTH_PORT: "the Service proxy",
         METRICS_PORT: "the Service proxy",
-        ENVOY_METRICS_PORT: "the Ingress itself",
+        ENVOY_METRICS_PORT: "Envoy's metrics",
     }
 
 

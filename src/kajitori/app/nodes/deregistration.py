@@ -44,12 +44,12 @@ async def forget_departed(client: Client, record: ClusterRecord, clock: Clock, m
     while True:
         try:
             for name in departed((await client.list(NODE)).items, record, machine_id):
-                logger.info("%s is not part of this cluster any more; removing it and its pods", name)
+                logger.info("%s is no longer in this cluster; removing it and its pods", name)
                 await let_go(client, name)
             return
         except (StatusError, Disconnected) as error:
             failures += 1
-            logger.warning("removed nodes are still in the API: %s; trying again", error)
+            logger.warning("cannot delete removed nodes from the API: %s; retrying", error)
             await clock.sleep(RETRY.delay_s(failures))
 
 

@@ -33,10 +33,10 @@ def drain_node(layout: Layout, name: str) -> bool:
         finally:
             kubectl.kill()
     if kubectl.returncode:
-        why = (printed.strip().splitlines() or ["kubectl said nothing"])[-1]
+        why = (printed.strip().splitlines() or ["kubectl printed no error"])[-1]
         raise CommandError(
-            f"{name} could not be drained and stays, closed to new pods: {why}; try again, remove it with --force, or "
-            f"open it with `kajitori kubectl uncordon {name}`"
+            f"{name} could not be drained and remains cordoned: {why}; try again, remove it with --force, or run "
+            f"`kajitori kubectl uncordon {name}`"
         )
     return True
 

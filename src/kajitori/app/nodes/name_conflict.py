@@ -44,8 +44,8 @@ async def refuse_namesake(client: Client, name: str, address: str, clock: Clock)
         return  # Without an answer a node goes on with what it has.
     if renewed:
         raise CommandError(
-            f"another machine is the node {name} by now: run `kajitori down --purge` here, and join again with another "
-            "name"
+            f"another machine has taken over the node {name}: run `kajitori down --purge` here, and join again with "
+            "another name"
         )
 
 

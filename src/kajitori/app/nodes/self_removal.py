@@ -32,7 +32,7 @@ def drain_itself(layout: Layout, record: ClusterRecord) -> None:
             return
         progress(f"draining {record.joined_as} (up to {DRAIN_LIMIT_S:.0f} s)")
         if left := await drain(client, record.joined_as, SystemClock()):
-            progress(f"not ended within {DRAIN_LIMIT_S:.0f} s, and stopped now: {', '.join(left)}")
+            progress(f"stopping pods that did not terminate within {DRAIN_LIMIT_S:.0f} s: {', '.join(left)}")
 
     asyncio.run(_at_a_server(layout, work))
 
@@ -42,7 +42,7 @@ def delete_itself(layout: Layout, record: ClusterRecord) -> None:
 
     async def work(client: Client) -> None:
         if await _is_another(client, record):
-            progress(f"another machine is the node {record.joined_as} by now, and stays in the cluster")
+            progress(f"another machine has taken over the node {record.joined_as}, so it was not deleted")
         else:
             await let_go(client, record.joined_as)
 

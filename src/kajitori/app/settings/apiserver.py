@@ -153,7 +153,7 @@ def _strangers(flags: Flags, own_issuers: Sequence[str]) -> tuple[Sequence[objec
     if config is not None:
         issuers, told = read_authentication(config, compiled, own_issuers)
         if told != Anonymous() and flags.text("anonymous-auth"):
-            raise BadConfiguration(f"--anonymous-auth: {config} says the same under `anonymous`; give one of the two")
+            raise BadConfiguration(f"--anonymous-auth: {config} also sets `anonymous`; use only one of them")
         anonymous = told if told != Anonymous() else anonymous
     elif flags.text("oidc-issuer-url"):
         issuers = (issuer_of_flags(_oidc(flags)),)

@@ -17,7 +17,7 @@ log = logging.getLogger("kajitori.app")
 def tell_what_has_no_effect(arguments: Sequence[str], without_effect: Collection[str]) -> None:
     given = {argument.removeprefix("--").partition("=")[0] for argument in arguments}
     if useless := sorted(given.intersection(without_effect)):
-        log.warning("options without an effect here: %s", ", ".join(f"--{name}" for name in useless))
+        log.warning("ignored flags: %s", ", ".join(f"--{name}" for name in useless))
 
 
 def port_of(flags: Flags, port: int) -> PortSettings:

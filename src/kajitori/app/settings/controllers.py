@@ -65,7 +65,7 @@ def _read(flags: Flags, pod_cidrs: tuple[str, ...]) -> ControllersSettings:
     )
     for name, many in loops.workers.items():
         if many < 1:
-            raise BadConfiguration(f"no worker for {name}: give at least 1, or leave it out with --controllers")
+            raise BadConfiguration(f"no worker for {name}: set at least 1, or disable it with --controllers")
     return ControllersSettings(
         choice=choice_of(flags),
         loops=loops,
@@ -81,7 +81,7 @@ def _gates(flags: Flags) -> dict[str, bool]:
         if value.lower() not in ("true", "false"):
             raise BadConfiguration(f"--feature-gates {text}: must be NAME=true or NAME=false")
         if name not in _GATES:
-            log.warning("--feature-gates %s: without an effect on the control loops", text)
+            log.warning("--feature-gates %s: ignored by the controllers", text)
         found[name] = value.lower() == "true"
     return found
 

@@ -51,7 +51,7 @@ def _authorities(flags: Flags) -> Mapping[str, tuple[Path, Path]] | None:
     found = {signer: pair for part, signer in SIGNERS.items() if (pair := _pair(flags, f"cluster-signing-{part}-"))}
     whole = _pair(flags, "cluster-signing-")
     if whole and found:
-        raise BadConfiguration("--cluster-signing-cert-file: cannot be combined with those of single signers")
+        raise BadConfiguration("--cluster-signing-cert-file: cannot be combined with the flags for individual signers")
     return dict.fromkeys(SIGNERS.values(), whole) if whole else found or None
 
 

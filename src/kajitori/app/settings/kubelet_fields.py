@@ -151,7 +151,7 @@ def reclaims(top: Section, name: str) -> dict[str, str]:
 
 def check_signal(top: Section, name: str, signal: str) -> None:
     if signal not in SIGNALS:
-        raise top.error(f"{name}.{signal}", f"unknown eviction signal; there are {', '.join(SIGNALS)}")
+        raise top.error(f"{name}.{signal}", f"unknown eviction signal; choose from {', '.join(SIGNALS)}")
 
 
 def graces(top: Section, name: str) -> dict[str, float]:

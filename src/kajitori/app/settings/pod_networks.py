@@ -20,9 +20,7 @@ def cluster_cidrs(flags: Flags) -> tuple[str, ...]:
 def prefix_lengths(flags: Flags, pod_cidrs: Sequence[str]) -> tuple[int, ...]:
     """The prefix length of a node's part of each network. Raises BadConfiguration."""
     if len(pod_cidrs) > 1 and flags.text(_ONE):
-        raise BadConfiguration(
-            f"--{_ONE}: this cluster has two address families: give --{_ONE}-ipv4 and --{_ONE}-ipv6 instead"
-        )
+        raise BadConfiguration(f"--{_ONE}: this cluster is dual-stack: use --{_ONE}-ipv4 and --{_ONE}-ipv6 instead")
     return tuple(_prefix_length(flags, cidr) for cidr in pod_cidrs)
 
 

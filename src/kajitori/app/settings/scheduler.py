@@ -117,7 +117,7 @@ def write_configuration(options: ComponentOptions) -> bool:
     try:
         path.write_bytes(text)
     except OSError as error:
-        raise CommandError(f"--write-config-to {path}: {error.strerror}: name a file that can be written") from error
+        raise CommandError(f"--write-config-to {path}: {error.strerror}: choose a writable file") from error
     return True
 
 

@@ -130,7 +130,7 @@ def still_readable(layout: Layout, before: ClusterRecord, after: ClusterRecord) 
             text = path.read_text().replace(head, f"{head}  - identity: {{}}\n", 1)
             replace_file(path, text.encode(), durable=True)
         if _encrypts(path):
-            raise CommandError(f"{path}: put `identity: {{}}` first among the providers to store Secrets as they are")
+            raise CommandError(f"{path}: put `identity: {{}}` first among the providers to store Secrets unencrypted")
     except (OSError, BadConfiguration) as error:
         raise CommandError(str(error)) from error
     return replace(after, apiserver=(*after.apiserver, *encrypts.options))

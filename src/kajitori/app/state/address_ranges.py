@@ -33,8 +33,8 @@ def ranges_of(nodes: str, services: str, pods: str) -> tuple[Ranges, ...]:
     for option, found in given.items():
         if tuple(found) != families[: len(found)]:
             raise CommandError(
-                f"{option} {_text(found)}: does not begin with the address family of {leading} "
-                f"{_text(given[leading])}: give both the same families in the same order"
+                f"{option} {_text(found)}: does not start with the IP family of {leading} {_text(given[leading])}: "
+                "use the same IP families in the same order"
             )
     return tuple(
         Ranges(
@@ -56,13 +56,9 @@ def _by_family(option: str, text: str) -> dict[int, str]:
         try:
             network = ip_network(part)
         except ValueError as error:
-            raise CommandError(
-                f"{option} {text}: {error}; give a range such as 10.20.0.0/16 or fd00:20::/56"
-            ) from error
+            raise CommandError(f"{option} {text}: {error}; use a CIDR such as 10.20.0.0/16 or fd00:20::/56") from error
         family = family_of(part).number
         if family in found:
-            raise CommandError(
-                f"{option} {text}: has two ranges of IPv{family}: give one range for each address family"
-            )
+            raise CommandError(f"{option} {text}: has two IPv{family} ranges: use one per IP family")
         found[family] = str(network)
     return found

@@ -61,7 +61,7 @@ def address_of(server: str) -> tuple[str, int]:
             return url.hostname, url.port
     except ValueError:
         pass
-    raise CommandError(f"{server}: is not the address of an API server: give one like 192.168.1.10:6443")
+    raise CommandError(f"{server}: is not the address of an API server, such as 192.168.1.10:6443")
 
 
 def own_address(server: str, family: IPFamily = IPV4) -> str:
@@ -72,4 +72,4 @@ def own_address(server: str, family: IPFamily = IPV4) -> str:
             probe.connect((host, port))
             return str(probe.getsockname()[0])
     except OSError as error:
-        raise CommandError(f"{server} has no way from this machine ({error.strerror}): check its network") from error
+        raise CommandError(f"this machine has no route to {server} ({error.strerror}): check its network") from error

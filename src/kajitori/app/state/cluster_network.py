@@ -40,7 +40,8 @@ def refuse_wrong_network(before: ClusterRecord | None, after: ClusterRecord) -> 
     for option, had in _texts(before).items():
         if had != wanted[option]:
             raise CommandError(
-                f"{option} {wanted[option]}: this cluster was made with {had}: keep that, or make a new one"
+                f"{option} {wanted[option]}: this cluster was created with {had}: keep that value, or create a new "
+                "cluster"
             )
 
 
@@ -48,8 +49,8 @@ def refuse_missing_family(record: ClusterRecord, settings: Path = Path("/proc/sy
     """Raises CommandError when the cluster needs IPv6 and this machine's kernel has none."""
     if 6 in cluster_network(record).families and not settings.exists():
         raise CommandError(
-            "this machine's kernel runs without IPv6, and the cluster's ranges need it: start the machine without "
-            "`ipv6.disable=1`, or give IPv4 ranges alone"
+            "IPv6 is disabled in this machine's kernel, and the cluster's IP ranges need it: boot without "
+            "`ipv6.disable=1`, or use only IPv4 ranges"
         )
 
 
@@ -57,7 +58,7 @@ def _refuse_overlap(ranges: Mapping[str, str]) -> None:
     for option, text in ranges.items():
         for other, taken in ranges.items():
             if option < other and ip_network(text).overlaps(ip_network(taken)):
-                raise CommandError(f"{option} {text}: overlaps with {taken} ({other}): choose another for one of them")
+                raise CommandError(f"{option} {text}: overlaps with {taken} ({other}): change one of them")
 
 
 def _texts(record: ClusterRecord) -> dict[str, str]:

@@ -26,7 +26,7 @@ def entries(layout: Layout) -> list[Path]:
     except FileNotFoundError:
         return []
     except NotADirectoryError as error:
-        raise CommandError(f"{layout.root} is a file: choose another place with --data-dir") from error
+        raise CommandError(f"{layout.root} is a file: choose another directory with --data-dir") from error
     except PermissionError as error:
         raise CommandError(f"{layout.root} belongs to another user: run this as root (sudo)") from error
 
@@ -57,8 +57,8 @@ def refuse_foreign(layout: Layout) -> None:
         found = [path for path in found if path not in (layout.restore_draft, layout.lock)]
     if found and not is_ours(layout):
         raise CommandError(
-            f"{layout.root} is not empty (it has {found[0].name}) and is no data directory of Kajitori: "
-            "choose an empty or new folder with --data-dir"
+            f"{layout.root} is not empty (it has {found[0].name}) and is not a Kajitori data directory: choose an "
+            "empty or new directory with --data-dir"
         )
 
 
@@ -67,7 +67,7 @@ def refuse_unmountable(layout: Layout) -> None:
     if bad := sorted(set(str(layout.root)) & set(_UNMOUNTABLE)):
         raise CommandError(
             f"{layout.root} cannot hold containers, because overlayfs forbids {' '.join(map(repr, bad))} in paths: "
-            "choose another place with --data-dir"
+            "choose another directory with --data-dir"
         )
 
 
@@ -89,8 +89,8 @@ def make(layout: Layout, *, with_runtime: bool) -> None:
             _make_runtime(layout.runtime)
     except OSError as error:
         raise CommandError(
-            f"{error.filename} cannot be made ({error.strerror}), and nodes keep their sockets there: "
-            "make /run a writable tmpfs, as it is on every Debian"
+            f"{error.filename} cannot be created ({error.strerror}), and nodes keep their sockets there: make /run a "
+            "writable tmpfs"
         ) from error
     try:
         layout.root.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -98,8 +98,8 @@ def make(layout: Layout, *, with_runtime: bool) -> None:
         raise CommandError(about_file(error, layout.root)) from error
     if not os.access(layout.root, os.W_OK | os.X_OK):
         raise CommandError(
-            f"{layout.root} is not writable for uid {os.geteuid()}: choose another place with --data-dir, or run as "
-            "its owner"
+            f"{layout.root} is not writable for uid {os.geteuid()}: choose another directory with --data-dir, or run "
+            "as its owner"
         )
     for folder in (layout.root, layout.volumes):
         if folder.exists():
@@ -126,8 +126,8 @@ def _keep_to_oneself(folder: Path) -> None:
             folder.chmod(0o700)
     except OSError as error:
         raise CommandError(
-            f"{folder} is open to other users, and cannot be closed ({error.strerror}): choose another place with "
-            "--data-dir, on a file system that supports owners"
+            f"{folder} is accessible to other users, and its permissions cannot be changed ({error.strerror}): choose "
+            "another directory with --data-dir, on a file system that supports owners"
         ) from error
 
 
@@ -149,8 +149,8 @@ def remove(layout: Layout, *, keep_record: bool = False, keep_volumes: bool = Fa
     if failures:
         first = failures[0]
         raise CommandError(
-            f"{first.filename} could not be removed ({first.strerror}): end what uses it (`fuser -vm {layout.root}`), "
-            "then run this again"
+            f"{first.filename} could not be removed ({first.strerror}): stop the processes that use it (`fuser -vm "
+            f"{layout.root}`), then run this again"
         ) from first
     left = [path.name for path in entries(layout) if path not in (layout.record, layout.volumes)]
     if not entries(layout) and not keep_record:

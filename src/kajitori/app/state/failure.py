@@ -36,14 +36,14 @@ def about_file(error: OSError, fallback: Path) -> str:
     return f"{where} cannot be written ({error.strerror}): {_REMEDY.get(error.errno or 0, _ELSEWHERE)}"
 
 
-_ELSEWHERE = "mend that, or choose another place with --data-dir"
+_ELSEWHERE = "fix that, or choose another directory with --data-dir"
 _REMEDY = {
-    errno.ENOSPC: "the disk is full; free some space, or choose another place with --data-dir",
-    errno.EDQUOT: "the quota is used up; free some space, or choose another place with --data-dir",
-    errno.EACCES: "run as root, or choose another place with --data-dir",
-    errno.EPERM: "run as root, or choose another place with --data-dir",
-    errno.EROFS: "the file system is read-only; remount it, or choose another place with --data-dir",
-    errno.ENOTDIR: "a file stands where a directory has to be; choose another place with --data-dir",
+    errno.ENOSPC: "the disk is full; free some space, or choose another directory with --data-dir",
+    errno.EDQUOT: "the disk quota is exceeded; free some space, or choose another directory with --data-dir",
+    errno.EACCES: "run as root, or choose another directory with --data-dir",
+    errno.EPERM: "run as root, or choose another directory with --data-dir",
+    errno.EROFS: "the file system is read-only; remount it, or choose another directory with --data-dir",
+    errno.ENOTDIR: "a parent in the path is not a directory; choose another directory with --data-dir",
 }
 
 

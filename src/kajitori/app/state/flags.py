@@ -60,4 +60,4 @@ class Flags:
     def not_with(self, name: str, *others: str) -> None:
         for other in others:
             if self.text(name) and self.text(other):
-                raise BadConfiguration(f"--{name}: cannot be combined with --{other}; give one of the two")
+                raise BadConfiguration(f"--{name}: cannot be combined with --{other}; use only one of them")

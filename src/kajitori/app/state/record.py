@@ -172,7 +172,7 @@ def read_record(layout: Layout) -> ClusterRecord | None:
     except (OSError, ValueError) as error:
         raise _broken(layout, str(error)) from error
     if not isinstance(document, dict):
-        raise _broken(layout, "it is no JSON object")
+        raise _broken(layout, "it is not a JSON object")
     if document.get("format") != FORMAT:
         raise CommandError(
             f"the data directory {layout.root} has format {document.get('format')} and this version of Kajitori reads "
@@ -191,8 +191,8 @@ def read_record(layout: Layout) -> ClusterRecord | None:
 
 def _broken(layout: Layout, reason: str) -> BrokenRecord:
     return BrokenRecord(
-        f"{layout.record} cannot be used ({reason}): restore it from a backup, or run `kajitori up` with the options "
-        f"of before after removing that one file, or `kajitori down --purge --data-dir {layout.root}`"
+        f"{layout.record} cannot be used ({reason}): restore it from a backup, or delete that file and run `kajitori "
+        f"up` with the previous options, or run `kajitori down --purge --data-dir {layout.root}`"
     )
 
 

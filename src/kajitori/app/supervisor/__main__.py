@@ -39,7 +39,7 @@ async def _supervise(supervisor: Supervisor, layout: Layout, *, detached: bool) 
         try:
             supervisor.follow(require_record(layout))
         except CommandError as error:
-            logger.error("the parts stay as they are: %s", error)
+            logger.error("cannot reload the cluster configuration: %s", error)
 
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, *([STOP_SCOPE] if detached else [])):
@@ -95,7 +95,7 @@ def main() -> None:
     parser.add_argument("data_dir", type=Path)
     parser.add_argument("--foreground", action="store_true", help="report to the terminal; stop the containers too")
     parser.add_argument("--service", action="store_true", help="report to systemd; containers outlive this process")
-    parser.add_argument("--wait", action="store_true", help="fail when not every part becomes ready")
+    parser.add_argument("--wait", action="store_true", help="fail when not every component becomes ready")
     parser.add_argument("--adopting", action="store_true", help="containers ran before, so a failed start leaves them")
     options = parser.parse_args()
     layout = Layout(options.data_dir)

@@ -62,10 +62,10 @@ def _show_until_ready(reader: int, layout: Layout, errors: Path, patience_s: flo
                 show(Event.DONE)
                 return
     except TimeoutError:
-        progress("not ready yet, and goes on starting in the background: see `kajitori status`")
+        progress("not ready yet; startup continues in the background: see `kajitori status`")
         return
     raise CommandError(
-        f"the supervisor ended before the cluster was ready: see {errors} and {layout.log('supervisor')}"
+        f"the supervisor exited before the cluster was ready: see {errors} and {layout.log('supervisor')}"
     )
 
 

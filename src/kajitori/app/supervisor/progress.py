@@ -100,7 +100,7 @@ class ServiceReporter:
 
     def __call__(self, event: Event, text: str = "") -> None:
         if event is Event.DONE or (event is Event.READY and text == "apiserver"):
-            self._send("READY=1\nSTATUS=the cluster runs")
+            self._send("READY=1\nSTATUS=the cluster is running")
         elif event is Event.READY:
             self._send(f"STATUS={text} is ready")
         else:

@@ -66,10 +66,10 @@ async def renew_in_process(layout: Layout, clock: Clock, restart: Callable[[str]
     try:
         found = json.loads(told)
         for name in found["restart"]:
-            logger.info("%s starts again for new certificates or another address", name)
+            logger.info("restarting %s for new certificates or a new IP address", name)
             await restart(name)
         return float(found["due_s"])
     except (ValueError, KeyError, TypeError):
         reason = errors.decode(errors="replace").strip() or f"exit code {process.returncode}"
-        logger.error("certificates are not renewed, and tried again later: %s", reason)
+        logger.error("certificate renewal failed and will be retried: %s", reason)
         return clock.now() + TRIED_AGAIN_S

@@ -153,8 +153,8 @@ class Supervisor:
             last = last_words(self._layout.log(waiting[0]))
             why = f"{', '.join(waiting)} did not become ready within {self._patience.ready_within_s:.0f} s"
             why += f"; the last line of {self._layout.log(waiting[0])}: {last}" if last else ""
-            logger.warning("%s; waiting on", why)
-            self._report(Event.FAILED, f"{why}; all parts go on starting in the background: see `kajitori status`")
+            logger.warning("%s; still waiting", why)
+            self._report(Event.FAILED, f"{why}; startup continues in the background: see `kajitori status`")
 
     def _give_up(self, why: str) -> None:
         self.failure = self.failure or why
@@ -171,7 +171,7 @@ class Supervisor:
             restarts += 1
             failures = 1 if time.monotonic() - started > STABLE_AFTER_S else failures + 1
             delay_s = 0.0 if failures == 1 else self._backoff.delay_s(failures - 1)
-            logger.warning("%s ended (%s); starting it again in %.1f s", part.name, why, delay_s)
+            logger.warning("%s exited (%s); restarting it in %.1f s", part.name, why, delay_s)
             if part.name not in self._ready:
                 self._judge_start(part, why, restarts)
             with contextlib.suppress(TimeoutError):
@@ -181,10 +181,10 @@ class Supervisor:
         """Called when a part has ended that was never ready."""
         if deaths >= self._patience.deaths_max and part.name in self._patience.parts:
             self._give_up(
-                f"{part.name} ended {deaths} times before it was ready: {why} (log: {self._layout.log(part.name)})"
+                f"{part.name} exited {deaths} times before it was ready: {why} (log: {self._layout.log(part.name)})"
             )
         elif deaths == 1:
-            self._report(Event.ENDED, f"{part.name} ended before it was ready and is started again: {why}")
+            self._report(Event.ENDED, f"{part.name} exited before it was ready and is being restarted: {why}")
 
     async def _run_once(self, part: Part, restarts: int, leaving: asyncio.Event) -> str:
         """Run the part's process once; returns the reason why it ended."""
@@ -218,7 +218,7 @@ class Supervisor:
 
     def _cause(self, part: Part, code: int) -> str:
         if code == -signal.SIGKILL:
-            return "killed by SIGKILL, perhaps for want of memory"
+            return "killed by SIGKILL, possibly out of memory"
         words = last_words(self._errors(part))
         return words or (f"killed by {signal.Signals(-code).name}" if code < 0 else f"exit code {code}")
 
@@ -260,7 +260,7 @@ class Supervisor:
         try:
             write_state(self._layout, part.name, state)
         except OSError as error:
-            logger.warning("the state of %s is not saved yet: %s", part.name, one_line(error))
+            logger.warning("cannot save the state of %s yet: %s", part.name, one_line(error))
             asyncio.get_running_loop().call_later(NOTE_AGAIN_S, self._note_again, part, state)
 
     def _note_again(self, part: Part, state: PartState) -> None:

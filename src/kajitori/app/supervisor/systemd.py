@@ -47,7 +47,7 @@ def enter_own_scope(data_dir: Path) -> None:
             return
         time.sleep(_POLL_S)
     why = done.stderr.strip() or "it timed out"
-    logger.warning("systemd did not create %s (%s), so the cluster ends with this login: use --service", unit, why)
+    logger.warning("systemd did not create %s (%s), so the cluster stops at logout: use --service", unit, why)
 
 
 def machine_is_stopping() -> bool:

@@ -87,15 +87,15 @@ class Rule:
 def read_rule(document: Any) -> Rule:
     """Raises BadRequest, whose message names the mistake."""
     if not isinstance(document, dict):
-        raise BadRequest(f"rule {document!r}: must be a mapping; give each rule as an argument of its own")
+        raise BadRequest(f"rule {document!r}: must be a mapping; pass each rule as a separate argument")
     for name, value in document.items():
         if name not in FIELDS:
-            raise BadRequest(f"rule {document}: unknown field {name}; known are {', '.join(FIELDS)}")
+            raise BadRequest(f"rule {document}: unknown field {name}; valid fields are {', '.join(FIELDS)}")
         is_valid, fix = FIELDS[name]
         if not is_valid(value):
             raise BadRequest(f"rule {document}: {name} {value!r}: {fix}")
     if len(effects := [name for name in ("answer", "cut", "late_s") if document.get(name)]) > 1:
-        raise BadRequest(f"rule {document}: {' and '.join(effects)} exclude each other; write a rule for each")
+        raise BadRequest(f"rule {document}: {' and '.join(effects)} are mutually exclusive; write a rule for each")
     try:
         return Rule(**{**document, "on": re.compile(document.get("on", ""))})
     except re.error as error:

@@ -14,7 +14,7 @@ NOT_IN_TEST_CLUSTERS = {
     "client-ca-file": "a test cluster has its own certificates",
     "requestheader-client-ca-file": "a test cluster has its own certificates",
     "service-cluster-ip-range": "a test cluster has the default range",
-    "shutdown-": "a test cluster ends at once",
+    "shutdown-": "a test cluster stops immediately",
 }
 """Prefixes of the API server's options that are rejected, with the reasons. All others are implemented."""
 

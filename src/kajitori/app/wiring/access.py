@@ -59,7 +59,5 @@ def _url(address: str, access: ClusterAccess) -> str:
         found = f"{'https' if secure else 'http'}://{address}"
     url = urlsplit(found)
     if url.scheme not in ("http", "https") or not url.hostname:
-        raise CommandError(
-            f"--master {address}: is not the address of an API server: give one like https://10.0.0.1:6443"
-        )
+        raise CommandError(f"--master {address}: is not the address of an API server, such as https://10.0.0.1:6443")
     return found

@@ -32,4 +32,4 @@ def ask(layout: Layout, question: Callable[[Client], Awaitable[T]]) -> T:
     except KubeconfigError as error:
         raise CommandError(str(error)) from error
     except (StatusError, Disconnected) as error:
-        raise CommandError(f"the API server did not answer as expected ({error}): see `kajitori status`") from error
+        raise CommandError(f"the request to the API server failed ({error}): see `kajitori status`") from error

@@ -33,7 +33,7 @@ def _part(name: str, port: int, layout: Layout, record: ClusterRecord, clock: Cl
             return ""
         why = await _asked(port, clock)
         if why and state is not None:
-            return f"the process {_PROCESS} (pid {state.pid}) does not run: see {layout.logs / _PROCESS}.log"
+            return f"the process {_PROCESS} (pid {state.pid}) is not running: see {layout.logs / _PROCESS}.log"
         return why
 
     return check

@@ -80,7 +80,7 @@ async def lead(
         )
         await election.run(run)
     except LeadershipLost as error:
-        raise LeaseLost(f"{error}; start this one again") from error
+        raise LeaseLost(f"{error}; restart this process") from error
 
 
 async def keep_leading(

@@ -15,7 +15,7 @@ IP_FREEBIND = 15
 """A Linux option missing in `socket`: bind an address before an interface has it (ip(7)). The bridge is made later."""
 
 KUBELET_PORT = 10250
-_OTHER_ETCD = "stop what listens there (if it is Debian's own service: `systemctl disable --now etcd`)"
+_OTHER_ETCD = "stop that process (for Debian's etcd service: `systemctl disable --now etcd`)"
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,7 +28,7 @@ class Claim:
     port: int
     option: str = ""
     kind: socket.SocketKind = socket.SOCK_STREAM
-    remedy: str = "stop what listens there"
+    remedy: str = "stop that process"
 
     @property
     def protocol(self) -> str:
@@ -39,7 +39,7 @@ class Claim:
         protocol = self.protocol.lower()
         asking = f"ss -Hlnp{protocol[0]} 'sport = :{self.port}'"
         return CommandError(
-            f"{protocol} port {self.port} of {self.whose} is taken ({reason}): find by whom with `{asking}`, "
+            f"{protocol} port {self.port} of {self.whose} is in use ({reason}): find the process with `{asking}`, "
             f"then {remedy}"
         )
 
@@ -70,7 +70,7 @@ def refuse_taken_ports(wanted: Iterable[Claim]) -> None:
     seen: dict[tuple[socket.SocketKind, int], str] = {}
     for claim in wanted:
         if (other := seen.get((claim.kind, claim.port), claim.whose)) != claim.whose:
-            remedy = f"give another with {claim.option}" if claim.option else "give that another port"
+            remedy = f"choose another with {claim.option}" if claim.option else "change one of them"
             raise CommandError(f"port {claim.port} is requested by both {other} and {claim.whose}: {remedy}")
         seen[claim.kind, claim.port] = claim.whose
         _refuse_if_taken(claim)
@@ -89,7 +89,5 @@ def _refuse_if_taken(claim: Claim) -> None:
         except OSError as error:
             if error.errno == errno.EACCES:
                 remedy = f", or choose another with {claim.option}" if claim.option else ""
-                raise CommandError(
-                    f"port {claim.port} of {claim.whose} is for root only: run as root{remedy}"
-                ) from error
+                raise CommandError(f"port {claim.port} of {claim.whose} is privileged: run as root{remedy}") from error
             raise claim.refusal(error.strerror or str(error)) from error

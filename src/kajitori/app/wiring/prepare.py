@@ -54,8 +54,8 @@ def prepare(layout: Layout, record: ClusterRecord, now_s: float) -> None:
             layout.identity(record.joined_as).unlink(missing_ok=True)
         if not layout.identity(record.joined_as).exists():
             raise CommandError(
-                "this machine is in no cluster (it has not finished joining, or was removed): run `kajitori token` on "
-                "a server, and here the line that it prints"
+                "this machine is not in a cluster (it has not finished joining, or was removed): run the join "
+                "command that `kajitori token create` prints on a server"
             )
         return
     try:

@@ -43,8 +43,8 @@ async def refuse_distant_server(client: Client, server: str, own: str = VERSION)
     theirs = await _version_of(client) or own
     if releases_apart(own, theirs) > 1:
         raise CommandError(
-            f"this server has Kajitori {own} and the server {server} has {theirs}: servers may be one release apart; "
-            "take every release between them, on all servers before the next one"
+            f"this server has Kajitori {own} and the server {server} has {theirs}: servers may be at most one release "
+            "apart; upgrade all servers one release at a time"
         )
 
 

@@ -84,18 +84,18 @@ def test_who_adds_an_authority_of_his_own_to_the_answer_is_refused(tmp_path: Pat
         async with answering(tmp_path, body, signer=OTHER) as address:
             await trusted_authority(address, key_hashes(OURS.certificate)[0], Fixed())
 
-    with pytest.raises(CommandError, match="somebody else may answer in its place"):
+    with pytest.raises(CommandError, match="another host may be impersonating it"):
         asyncio.run(main())
 
 
 def test_another_authority_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(CommandError, match="is not the cluster of this line"):
+    with pytest.raises(CommandError, match="is not the cluster of this join command"):
         contact(tmp_path, cluster_info(OTHER.certificate), key_hashes(OURS.certificate)[0])
 
 
 @pytest.mark.parametrize("body", [b"hello", b"{}", cluster_info(b"nothing")])
 def test_a_server_of_another_kind_is_refused(tmp_path: Path, body: bytes) -> None:
-    with pytest.raises(CommandError, match="does not say which cluster it is"):
+    with pytest.raises(CommandError, match="returned no valid cluster-info"):
         contact(tmp_path, body, key_hashes(OURS.certificate)[0])
 
 

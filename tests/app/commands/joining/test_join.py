@@ -75,7 +75,7 @@ def test_a_token_reads_what_a_machine_needs_and_no_secrets(tmp_path: Path) -> No
 def test_a_token_of_another_kind_is_refused_with_the_remedy(tmp_path: Path) -> None:
     async def story(secured: Secured, _: Client) -> None:
         stranger = LocalClient(secured.server, User("system:bootstrap:abcdef", ("system:bootstrappers",)))
-        with pytest.raises(CommandError, match=r"not for joining machines.*`kajitori token`"):
+        with pytest.raises(CommandError, match=r"does not allow joining.*`kajitori token create`"):
             await read_facts(stranger, SERVER)
 
     at_a_server(tmp_path, story)
@@ -103,7 +103,7 @@ def test_a_name_is_taken_while_another_machine_lives_by_it(tmp_path: Path, found
         await refuse_taken_name(client, "worker")
         await secured.server.objects.create(NODE, found)
         if is_taken:
-            with pytest.raises(CommandError, match="another machine is the node worker"):
+            with pytest.raises(CommandError, match="another machine is already running as the node worker"):
                 await refuse_taken_name(client, "worker")
         else:
             await refuse_taken_name(client, "worker")
@@ -146,7 +146,7 @@ def test_the_machine_that_began_the_cluster_is_not_told_to_remove_it(tmp_path: P
     write_record(layout, ClusterRecord())
     prepare(layout, ClusterRecord(), 1_800_000_000.0)
     own = key_hashes((layout.pki / "ca.crt").read_bytes())[0]
-    for authority, answer in ((own, "on the machine that is to join"), ("sha256:00", "has a cluster of its own")):
+    for authority, answer in ((own, "on the new machine"), ("sha256:00", "already contains a cluster")):
         with pytest.raises(CommandError, match=answer):
             join(JoinOptions(data_dir=tmp_path, server=SERVER, token="abcdef.0123456789abcdef", ca=authority))
 

@@ -56,7 +56,7 @@ def test_members_that_know_an_earlier_authority_believe_a_server_that_joins(layo
 def test_another_key_opens_nothing(layout: Layout) -> None:
     sealed = seal(collect(layout, RECORD))
     for key in ("00" * 32, "no key", ""):
-        with pytest.raises(CommandError, match="whole line"):
+        with pytest.raises(CommandError, match="whole join command"):
             unseal(key, sealed.content)
 
 

@@ -57,8 +57,7 @@ async def introduce(
         return record, await ask(client, authority, record)
     except (StatusError, Disconnected) as error:
         raise CommandError(
-            f"{options.server} did not let this machine join ({error}): run the line again, or look there with "
-            "`kajitori status`"
+            f"{options.server} did not let this machine join ({error}): retry, or run `kajitori status` on that server"
         ) from error
     finally:
         await client.close()
@@ -68,13 +67,14 @@ def node_name(wanted: str) -> str:
     """The given name, or this machine's host name in the form that a Node needs. Raises CommandError."""
     name = wanted or re.sub(r"[^a-z0-9-]+", "-", socket.gethostname().partition(".")[0].lower()).strip("-")[:63]
     if not _NAME.fullmatch(name):
-        raise CommandError(f"--name {name}: must consist of at most 63 lower-case letters, digits and `-` between them")
-    if OF_FIRST_MACHINE.fullmatch(name):
         raise CommandError(
-            f"{name} is a name that the first machine gives to nodes of its own: choose another with --name"
+            f"--name {name}: must consist of at most 63 lowercase letters, digits and `-`, and start and end with a "
+            "letter or digit"
         )
+    if OF_FIRST_MACHINE.fullmatch(name):
+        raise CommandError(f"{name} is reserved for the first server's local nodes: choose another with --name")
     if name == "localhost":
-        raise CommandError("this machine's name is localhost, like every other's: choose one with --name")
+        raise CommandError("this machine's host name is localhost, which is not unique: choose a node name with --name")
     return name
 
 
@@ -130,6 +130,6 @@ async def refuse_taken_name(client: Client, name: str) -> None:
     there = Machine(info.get("machineID", ""), info.get("bootID", ""))
     if condition_is(node, "Ready") and there != this_machine():
         raise CommandError(
-            f"another machine is the node {name} and is alive: choose another name with --name; if it is this machine "
-            f"before a restart, remove it first with `kajitori node remove {name}` on a server"
+            f"another machine is already running as the node {name}: choose another name with --name; if that was "
+            f"this machine before a reboot, remove it first with `kajitori node remove {name}` on a server"
         )

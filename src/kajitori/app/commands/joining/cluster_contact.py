@@ -31,7 +31,7 @@ DRIFT_MAX_S = 240.0
 """The most that two clocks may differ. Certificates that the cluster signs are valid from 5 minutes ago on."""
 _HASH = "sha256:"
 _QUICK = TransportSettings(connections=2, timeout_s=10.0)
-_NEW_LINE = "run `kajitori token`, for a further server `kajitori token --control-plane`, on a server for a new line"
+_NEW_LINE = "get a new join command with `kajitori token create` on a server (with --control-plane to add a server)"
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,8 +70,8 @@ async def trusted_authority(server: str, wanted: str, clock: Clock) -> bytes:
     found, headers = await _cluster_info(server, anybody, clock)
     if wanted not in (hashes := key_hashes(found)):
         raise CommandError(
-            f"{server} is not the cluster of this line: its authority has the hash {hashes[0]}, not {wanted}; "
-            f"check the address, or {_NEW_LINE}"
+            f"{server} is not the cluster of this join command: its CA has the hash {hashes[0]}, not {wanted}; check "
+            f"the address, or {_NEW_LINE}"
         )
     _refuse_other_time(server, headers, clock.now())
     pinned = x509.load_pem_x509_certificates(found)[hashes.index(wanted)].public_bytes(serialization.Encoding.PEM)
@@ -91,8 +91,8 @@ async def _cluster_info(server: str, access: ClusterAccess, clock: Clock) -> tup
     if found := _authority(body) if code == 200 else b"":
         return found, headers
     raise CommandError(
-        f"{server} does not say which cluster it is (status {code}): it must be a server of Kajitori that was "
-        "started by this version, and allow anonymous requests for kube-public/cluster-info"
+        f"{server} returned no valid cluster-info (status {code}): it must run this version of Kajitori and allow "
+        "anonymous requests for kube-public/cluster-info"
     )
 
 
@@ -113,7 +113,7 @@ def _refuse_other_time(server: str, headers: Mapping[str, str], now_s: float) ->
         way = "ahead of" if ahead_s > 0 else "behind"
         raise CommandError(
             f"this machine's clock is {abs(ahead_s) / 60:.0f} minutes {way} that of {server}, so certificates would "
-            "not be valid: set it, for example with `apt-get install systemd-timesyncd`"
+            "not be valid: synchronize it, for example with `apt-get install systemd-timesyncd`"
         )
 
 
@@ -130,22 +130,20 @@ async def read_facts(client: Client, server: str) -> ClusterFacts:
     except Unauthorized as error:
         raise CommandError(f"the token has expired or was deleted: {_NEW_LINE}") from error
     except Forbidden as error:
-        raise CommandError(f"the token is not for joining machines ({error}): {_NEW_LINE}") from error
+        raise CommandError(f"the token does not allow joining ({error}): {_NEW_LINE}") from error
     except NotFound as error:
-        raise CommandError(
-            f"{server} has no kube-system/{FACTS}: start it again with this version of Kajitori"
-        ) from error
+        raise CommandError(f"{server} has no kube-system/{FACTS}: restart it with this version of Kajitori") from error
     except Disconnected as error:
         raise _unreachable(server, error) from error
     except (StatusError, LookupError, ValueError) as error:
-        raise CommandError(f"{server} does not describe its cluster ({error}): see its logs") from error
+        raise CommandError(f"{server} returned no valid cluster configuration ({error}): see its logs") from error
 
 
 def _unreachable(server: str, error: Disconnected) -> CommandError:
     if "certificate" in str(error) and "mismatch" not in str(error):
         return CommandError(
-            f"{server} has no certificate of this line's cluster ({error}): somebody else may answer in its place; "
-            f"check the address, or {_NEW_LINE}"
+            f"{server} has no certificate from this join command's CA ({error}): another host may be impersonating "
+            f"it; check the address, or {_NEW_LINE}"
         )
     if "certificate" in str(error):
         host, _ = address_of(server)
@@ -153,6 +151,6 @@ def _unreachable(server: str, error: Disconnected) -> CommandError:
             f"{error}: start the server with `kajitori up --tls-san {host}`, or use another of its names"
         )
     return CommandError(
-        f"{server} does not answer ({error}): check with `kajitori status` there that it runs, and that no firewall is "
-        "between the machines"
+        f"{server} does not respond ({error}): check `kajitori status` on that server, and the firewall between the "
+        "machines"
     )

@@ -67,7 +67,8 @@ def join(options: JoinOptions) -> None:
 def _start_again(layout: Layout, before: ClusterRecord | None, options: JoinOptions) -> None:
     if before is None or not before.role.has_joined:
         raise CommandError(
-            "join which cluster? Run `kajitori token` on one of its servers, and here the line that it prints"
+            "this machine has not joined a cluster: run the join command that `kajitori token create` prints on a "
+            "server"
         )
     up(UpOptions(data_dir=layout.root, given=options.given, detach=options.detach, wait=options.wait))
 
@@ -81,10 +82,8 @@ def _refuse_other_cluster(layout: Layout, before: ClusterRecord | None, options:
     is_known = authority.exists() and options.ca in key_hashes(authority.read_bytes())
     if not before.role.has_joined:
         if is_known:
-            raise CommandError(
-                "this machine began the cluster of this line: run the line on the machine that is to join"
-            )
-        raise CommandError(f"{layout.root} has a cluster of its own: {remove}")
+            raise CommandError("this machine created that cluster: run the join command on the new machine")
+        raise CommandError(f"{layout.root} already contains a cluster: {remove}")
     if before.role.is_server and not options.control_plane:
         raise CommandError(f"this machine is a server of its cluster: start it with `kajitori up`; {remove}")
     if authority.exists() and not is_known:
@@ -124,6 +123,6 @@ async def first_certificate(client: Client, name: str, clock: Clock) -> Pair:
         with suppress(NodeIsAlive):
             return await signed_pair(client, name, CLIENT, clock)
         if not attempt:
-            progress(f"waiting up to {DEATH_LIMIT_S:.0f} s until the cluster sees that {name} has stopped")
+            progress(f"waiting up to {DEATH_LIMIT_S:.0f} s for the cluster to detect that {name} has stopped")
         await clock.sleep(DEATH_LOOK_S)
     return await signed_pair(client, name, CLIENT, clock)

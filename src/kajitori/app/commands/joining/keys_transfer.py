@@ -55,7 +55,7 @@ def collect(layout: Layout, record: ClusterRecord) -> ServerKeys:
     """This server's keys. Raises CommandError."""
     if record.store != ETCD:
         raise CommandError(
-            f"this cluster keeps its objects in {record.store}, which only one server can use: move them with "
+            f"this cluster keeps its objects in {record.store}, which supports only one server: migrate them with "
             "`kajitori down` and `kajitori up --store etcd`, then run this again"
         )
     names = [f"pki/{name}" for name in SHARED_FILES if (layout.pki / name).exists()]
@@ -83,8 +83,7 @@ def seal(keys: ServerKeys) -> Sealed:
     sealed = nonce + AESGCM(key).encrypt(nonce, zlib.compress(text), None)
     if len(sealed) > SEALED_BYTES_MAX:
         raise CommandError(
-            "the files in the folder `settings` of the data directory have more than 1 MiB together: delete "
-            "those that no option names"
+            "the files in `settings` in the data directory exceed 1 MiB in total: delete the unused ones"
         )
     return Sealed(key.hex(), sealed)
 
@@ -94,7 +93,7 @@ def unseal(key: str, sealed: bytes) -> ServerKeys:
     try:
         text = AESGCM(bytes.fromhex(key)).decrypt(sealed[:NONCE_BYTES], sealed[NONCE_BYTES:], None)
     except (ValueError, InvalidTag) as error:
-        raise CommandError("--key does not fit the token: copy the whole line of `kajitori token`") from error
+        raise CommandError("--key does not match the token: copy the whole join command") from error
     found = orjson.loads(zlib.decompress(text))
     files = {name: base64.b64decode(content) for name, content in found["files"].items()}
     return ServerKeys(files, found["settings"], tuple(found["members"]))
@@ -121,7 +120,7 @@ async def fetch(client: Client, token: str, key: str) -> ServerKeys:
         found = await client.get(SECRET, _secret_name(token.partition(".")[0]), NAMESPACE)
     except (Forbidden, NotFound) as error:
         raise CommandError(
-            "this token is not for servers, or is too old: run `kajitori token --control-plane` on a server"
+            "this token is not for servers, or has expired: run `kajitori token create --control-plane` on a server"
         ) from error
     return unseal(key, base64.b64decode(found["data"][_FIELD]))
 
@@ -131,7 +130,7 @@ def install(layout: Layout, record: ClusterRecord, keys: ServerKeys) -> ClusterR
     for name, content in keys.files.items():
         path = PurePosixPath(name)
         if path.parts[0] not in ("pki", layout.settings.name) or ".." in path.parts:
-            raise CommandError(f"the server sent a file {name}, which is no key and no setting")
+            raise CommandError(f"the server sent the unexpected file {name}, which is neither a key nor a setting")
         target = layout.root / path
         target.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         write_secret(target, content, mode=0o644 if target.suffix in (".crt", ".pub") else 0o600)

@@ -93,6 +93,6 @@ def _server_record(layout: Layout) -> ClusterRecord:
     record = require_server(layout)
     if not record.nodes:
         raise CommandError(
-            "no other machine reaches an API server without nodes: start it with `kajitori up --nodes 1`"
+            "machines cannot join a cluster that has no real nodes: start it with `kajitori up --nodes 1`"
         )
     return record
