@@ -109,7 +109,7 @@ class TestLast:
         try:
             assert result.returncode == 1
             last = result.stderr.splitlines()[-1]
-            assert last.startswith("kajitori: node-1 ended 5 times before it was ready")
+            assert last.startswith("kajitori: node-1 exited 5 times before it was ready")
             assert "no luck today" in last
             assert not alone.status()["running"]
             assert not traces(alone.data_dir)["processes"]

@@ -82,7 +82,7 @@ def test_the_store_cannot_be_exchanged(plane: ControlPlane) -> None:
 
 def test_a_store_that_does_not_answer_ends_the_start(plane: ControlPlane) -> None:
     refusal = plane.refusal(*plane.options, "--detach", "--wait", f"--store=etcd://127.0.0.1:{free_port()}")
-    assert "apiserver ended 5 times before it was ready" in refusal
+    assert "apiserver exited 5 times before it was ready" in refusal
     assert "etcd 127.0.0.1" in refusal
     assert not plane.status()["running"]
 

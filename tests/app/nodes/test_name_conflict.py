@@ -155,9 +155,7 @@ def test_a_copy_of_a_living_servers_disk_is_no_second_member(tmp_path: Path, mon
     start_at("192.0.2.1")
     start_at("192.0.2.1")
     for _ in range(2):
-        with pytest.raises(
-            CommandError, match=r"cloned disk of the server node-1, which is running at 192\.0\.2\.1"
-        ):
+        with pytest.raises(CommandError, match=r"cloned disk of the server node-1, which is running at 192\.0\.2\.1"):
             start_at("192.0.2.2")
     del alive["192.0.2.1"]
     start_at("192.0.2.3")  # the server itself, which has moved

@@ -90,5 +90,5 @@ def test_a_server_whose_etcd_cannot_start_says_so_at_once(tmp_path: Path) -> Non
     with subprocess.Popen(command, pass_fds=(writer,), env=os.environ | {NOTIFY: str(writer)}) as program:
         os.close(writer)
         with os.fdopen(reader) as reports:
-            assert list(reports)[-1].startswith("failed etcd ended 5 times before it was ready: its disk is empty")
+            assert list(reports)[-1].startswith("failed etcd exited 5 times before it was ready: its disk is empty")
     assert program.returncode == 1

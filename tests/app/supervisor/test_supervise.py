@@ -174,7 +174,7 @@ def test_it_gives_up_on_a_part_that_keeps_dying_and_says_why(tmp_path: Path, mon
     assert reports.count("b exited before it was ready and is being restarted: ValueError: no such thing") == 1
     log = harness.layout.log("b")
     assert harness.supervisor.failure == (
-        f"b ended 5 times before it was ready: ValueError: no such thing (log: {log})"
+        f"b exited 5 times before it was ready: ValueError: no such thing (log: {log})"
     )
     with pytest.raises(ProcessLookupError):
         os.kill(int(harness.state("a")["pid"]), 0)
