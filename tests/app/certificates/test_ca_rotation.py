@@ -82,7 +82,7 @@ def test_it_waits_for_nodes_of_other_machines_and_names_them(tmp_path: Path) -> 
             assert waiting.done()
 
     asyncio.run(main())
-    lost = "lost, which is not Ready: start it, or give `--without lost` and let it join again"
+    lost = "lost, which is not Ready: start it, or pass `--without lost` and join it again later"
     assert told == [f"waiting for {lost}, worker", f"waiting for {lost}"]
     assert of_server != wanted
 

@@ -53,7 +53,7 @@ def test_it_starts_again_for_its_authorities_until_told_to_stop(
 
 
 def test_an_end_of_its_own_is_a_fault_with_its_last_words(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    with pytest.raises(CommandError, match="etcd ended: no space left"):
+    with pytest.raises(CommandError, match="etcd exited: no space left"):
         run(tmp_path, monkeypatch, ENDS)
 
 
@@ -74,7 +74,7 @@ def test_an_end_of_its_own_is_a_fault_with_its_last_words(tmp_path: Path, monkey
             ),
             "disk is an outdated copy.*`kajitori store rejoin`",
         ),
-        (("panic: something else", "goroutine 141 [running]:"), "etcd ended: panic: something else"),
+        (("panic: something else", "goroutine 141 [running]:"), "etcd exited: panic: something else"),
     ],
 )
 def test_the_reason_of_an_end_counts_and_not_what_follows_it(

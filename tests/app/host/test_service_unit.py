@@ -93,7 +93,7 @@ def test_systemd_learns_once_that_the_api_server_answers(tmp_path: Path, capsys:
         report(Event.FAILED, "no\nport")
         assert [said.recv(100) for _ in range(3)] == [
             b"STATUS=node-1 is ready",
-            b"READY=1\nSTATUS=the cluster runs",
+            b"READY=1\nSTATUS=the cluster is running",
             b"STATUS=no port",
         ]
     assert capsys.readouterr().err == "kajitori: no port\n"

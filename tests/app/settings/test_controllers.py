@@ -100,7 +100,7 @@ def test_nodes_get_pod_networks_of_both_families() -> None:
     both = "--cluster-cidr=fd00:8::/56,10.8.0.0/16"
     loops = read_settings((both, "--node-cidr-mask-size-ipv4=25")).loops
     assert (loops.pod_cidrs, loops.node_prefix_lengths) == (("fd00:8::/56", "10.8.0.0/16"), (64, 25))
-    with pytest.raises(CommandError, match="give --node-cidr-mask-size-ipv4 and"):
+    with pytest.raises(CommandError, match="use --node-cidr-mask-size-ipv4 and"):
         read_settings((both, "--node-cidr-mask-size=25"))
     with pytest.raises(CommandError, match="must be from 40 to 56"):
         read_settings(("--cluster-cidr=fd00:8::/40",))

@@ -226,7 +226,7 @@ def test_a_cluster_that_ran_before_goes_on_starting_when_the_time_is_over(
 
     async def scenario() -> None:
         running = asyncio.ensure_future(harness.supervisor.run())
-        await harness.reports("image pause:1 is missing; all parts go on starting in the background")
+        await harness.reports("image pause:1 is missing; startup continues in the background")
         os.kill(int(harness.state("b")["pid"]), 0)
         harness.supervisor.stop()
         await running
