@@ -1,5 +1,5 @@
 """The renewal of certificates for a supervisor of the first release, which runs until the cluster is started again with
-this one. It expects the names of parts that must start again, one on each line.
+this one. It expects the names of components that must start again, one on each line.
 """
 
 import sys

@@ -1,9 +1,9 @@
-"""Leads a machine's connections to a living API server: the part `switch`, on 127.0.0.1:6444.
+"""Leads a machine's connections to a living API server: the component `switch`, on 127.0.0.1:6444.
 
 It runs on every machine of a cluster that can have several API servers: on joined ones, and on the first where the
-store is the cluster's own etcd.
+store is the embedded etcd.
 
-It is a process of its own, because the control loops of a server and `kubectl` on the machine need it while the node
+It is a process of its own, because the controllers of a server and `kubectl` on the machine need it while the node
 agent is down, and because a kubelet at work should not hold up their bytes.
 
 Every server in use is asked about once a second whether it is ready. One that says no or falls silent loses its
@@ -35,9 +35,9 @@ from kajitori.kit.clock import Clock, SystemClock, within
 
 HOST, PORT = "127.0.0.1", SWITCH_PORT
 CHECK_S = 0.8
-"""The interval of checks. Together with the limit for an answer, a silent server is left within three seconds."""
+"""The interval of checks. Together with the limit for a response, a silent server is left within three seconds."""
 LATE_S = 0.6
-"""After this time without an answer, other servers are asked too."""
+"""After this time without a response, other servers are asked too."""
 FAILURES_MAX = 5
 """A server that fails this many checks in a row is left for any that is ready, even a slow one."""
 START_S = 0.2
@@ -167,7 +167,7 @@ class ServerSwitch:
                 task.cancel()
 
     def _tell(self, *, answers: bool) -> None:
-        """Log when the last server falls silent, and when one answers again."""
+        """Log when the last server falls silent, and when one responds again."""
         if answers is not self._answers:
             self._answers = answers
             word = f"{self._chosen} responds again" if answers else f"no API server responds: {', '.join(self._all)}"

@@ -1,6 +1,6 @@
 """Decides to which API server a machine's connections are led. Pure: checks and connections are in `balancer.py`.
 
-The machine's own server comes first. Otherwise a machine keeps its server as long as that answers, and changes over to
+The machine's own server comes first. Otherwise a machine keeps its server as long as that responds, and changes over to
 the one that answers first. When a server comes (back), each machine gives it its new connections with a chance of one
 in the number of servers: all servers then have equal shares again, and no two machines move together.
 """

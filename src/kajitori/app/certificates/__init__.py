@@ -1,1 +1,1 @@
-"""Certificates while a cluster runs: shown, renewed, and replaced together with their authorities."""
+"""Certificates while a cluster runs: shown, renewed, and replaced together with their CAs."""

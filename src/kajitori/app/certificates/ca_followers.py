@@ -1,7 +1,7 @@
-"""Other machines follow a change of the cluster's authorities.
+"""Other machines follow a change of the cluster's CAs.
 
-A server writes the fingerprint of the authorities into the annotation WANTED of their Nodes. A machine that sees
-another one than its own renews its certificates, and notes in FOLLOWED which authorities it uses.
+A server writes the fingerprint of the CAs into the annotation WANTED of their Nodes. A machine that sees
+another one than its own renews its certificates, and notes in FOLLOWED which CAs it uses.
 """
 
 import asyncio
@@ -27,13 +27,13 @@ POLL_S = 1.0
 
 
 def fingerprint(pki: Path) -> str:
-    """The fingerprint of the authorities that a machine trusts."""
+    """The fingerprint of the CAs that a machine trusts."""
     return fingerprint_of((pki / "ca.crt").read_bytes())
 
 
 def fingerprints(pki: Path) -> tuple[str, ...]:
     """Those by which this machine counts as one that has followed. That of a server comes first, and covers the
-    authority of the cluster's own etcd too; servers of older versions know only the other one."""
+    CA of the embedded etcd too; servers of older versions know only the other one."""
     common = fingerprint(pki)
     try:
         return fingerprint_of((pki / "ca.crt").read_bytes() + (pki / f"{STORE_AUTHORITY}.crt").read_bytes()), common
@@ -60,7 +60,7 @@ async def wanted_of(client: Client, node: str) -> str:
 
 
 async def lead(client: Client, nodes: Collection[str]) -> None:
-    """This machine, which has these nodes, is about to change its authorities. It would take the change back if it
+    """This machine, which has these nodes, is about to change its CAs. It would take the change back if it
     still followed what another server wanted earlier. Raises StatusError, Disconnected."""
     for node in nodes:
         if await wanted_of(client, node):
@@ -68,14 +68,14 @@ async def lead(client: Client, nodes: Collection[str]) -> None:
 
 
 async def follow_servers(cache: Cache, layout: Layout, node: str) -> None:
-    """Let the supervisor renew the certificates of this machine whenever a server wants other authorities."""
+    """Let the supervisor renew the certificates of this machine whenever a server wants other CAs."""
     told = ""
 
     def look(_kind: WatchEventType, found: Object, _old: Object | None) -> None:
         nonlocal told
         annotations, supervisor = annotations_of(found), supervisor_of(layout)
         wanted = annotations.get(WANTED, "")
-        # A machine that has the authorities already, because it led an earlier attempt, still has to say so.
+        # A machine that has the CAs already, because it led an earlier attempt, still has to say so.
         if wanted in ("", told, annotations.get(FOLLOWED)):
             return
         if supervisor and handles(supervisor, RENEW_NOW):
@@ -99,7 +99,7 @@ class Followers:
         self._tell = tell
 
     async def follow(self, pki: Path, servers: Collection[str] = ()) -> None:
-        """Return when each of them uses the authorities in `pki`, however long that takes. `servers` are the nodes that
+        """Return when each of them uses the CAs in `pki`, however long that takes. `servers` are the nodes that
         have a member of the cluster's etcd."""
         told = ""
         of_servers, common = fingerprints(pki)[0], fingerprint(pki)

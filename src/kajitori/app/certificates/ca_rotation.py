@@ -1,8 +1,8 @@
-"""`kajitori certificates rotate-ca` replaces the cluster's authorities and the key of service account tokens.
+"""`kajitori certificates rotate-ca` replaces the cluster's CAs and the key of service account tokens.
 
-Each step (`apiserver/authn/rotation.py`) changes files of this machine, which its parts take up. All other machines
-follow (`ca_followers.py`), and the next step waits for them. After an interruption the command goes on where it
-was.
+Each step (`apiserver/authn/rotation.py`) changes files of this machine, which its components pick up. All other
+machines follow (`ca_followers.py`), and the next step waits for them. After an interruption the command continues where
+it was.
 """
 
 import asyncio
@@ -35,7 +35,7 @@ from kajitori.client.renewed_tls import LOOK_S
 from kajitori.kit.clock import Clock, SystemClock
 
 TAKEN_UP_S = LOOK_S + 2.0
-"""The time in which running clients take up the files of a step."""
+"""The time in which running clients pick up the files of a step."""
 OWN_PATIENCE_S = 120.0
 _POLL_S = 0.5
 
@@ -56,7 +56,7 @@ class AuthorityRotation:
 
     def stages(self) -> Sequence[_Stage]:
         """The stages that are left. The last that has begun is repeated, because not all machines may have followed it.
-        The end of the old authority would lock out those with its certificates."""
+        The end of the old CA would lock out those with its certificates."""
         stages = (
             _Stage("trusting the new CAs in addition to the old ones", self._begin),
             _Stage("reissuing all certificates with the new CAs", self._switch),
@@ -82,7 +82,7 @@ class AuthorityRotation:
 
 
 def rotate_ca(data_dir: Path, without: Sequence[str]) -> None:
-    """Replace the authorities, and wait for the nodes of other machines, except those in `without`. Raises
+    """Replace the CAs, and wait for the nodes of other machines, except those in `without`. Raises
     CommandError."""
     layout = Layout(data_dir)
     record = require_server(layout)

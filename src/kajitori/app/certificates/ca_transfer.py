@@ -1,6 +1,6 @@
-"""Sends changed authorities and token keys to the cluster's other servers, in a Secret that only servers can open.
+"""Sends changed CAs and token keys to the cluster's other servers, in a Secret that only servers can open.
 
-It is sealed with a key that follows from that of etcd's authority, which every server has. While that authority is
+It is sealed with a key that follows from that of etcd's CA, which every server has. While that CA is
 replaced, some servers have the new key and some the old one: the Secret has a copy for each.
 """
 
@@ -74,7 +74,7 @@ def install(pki: Path, copies: Iterable[bytes]) -> None:
     one that has followed as soon as it has that. Raises CommandError."""
     found = _unseal(pki, copies)
     new = {name: found[name].encode() for name in SHARED_FILES if name in found}
-    # A server of an older version does not send the authority of etcd.
+    # A server of an older version does not send the CA of etcd.
     sent = [name for name in reversed(AUTHORITIES) if f"{name}.crt" in new]
     authorities = {name: Pair(new.pop(f"{name}.crt"), new.pop(f"{name}.key")) for name in sent}
     if new["sa.key"] != (pki / "sa.key").read_bytes():
@@ -95,7 +95,7 @@ def _write(path: Path, content: bytes) -> None:
 
 
 async def publish(client: Client, pki: Path) -> None:
-    """Offer this server's authorities to the others; without an etcd there are none. Raises StatusError,
+    """Offer this server's CAs to the others; without an etcd there are none. Raises StatusError,
     Disconnected."""
     if not (pki / f"{STORE_AUTHORITY}.key").exists():
         return
@@ -109,15 +109,15 @@ async def publish(client: Client, pki: Path) -> None:
 
 
 async def withdraw(client: Client) -> None:
-    """All servers have the authorities: their keys stay out of the store and its backups. Raises StatusError,
+    """All servers have the CAs: their keys stay out of the store and its backups. Raises StatusError,
     Disconnected."""
     with suppress(NotFound):
         await client.delete(SECRET, NAME, NAMESPACE)
 
 
 def follow(layout: Layout, record: ClusterRecord, renew: Callable[[], None]) -> bool:
-    """Take another server's authorities if it wants that, renew this machine's certificates, and tell the other one
-    afterwards that this machine uses them. Returns whether that is all: while the API server does not answer, only the
+    """Take another server's CAs if it wants that, renew this machine's certificates, and tell the other one
+    afterwards that this machine uses them. Returns whether that is all: while the API server does not respond, only the
     certificates are renewed. Raises CommandError."""
     wanted = _asked(layout, lambda client: _take_over(client, layout, record))
     renew()
@@ -128,7 +128,7 @@ def follow(layout: Layout, record: ClusterRecord, renew: Callable[[], None]) -> 
 
 
 def _asked(layout: Layout, ask: Callable[[Client], Awaitable[bool]]) -> bool | None:
-    """None if the API server does not answer in time; it may just be taking up other certificates."""
+    """None if the API server does not respond in time; it may just be taking up other certificates."""
     clock = SystemClock()
 
     async def main() -> bool | None:

@@ -61,7 +61,7 @@ class Certificate:
 
 
 def certificates_of(layout: Layout, record: ClusterRecord) -> list[Certificate]:
-    """The cluster's own, authorities first, and those that options of `up` name. Unreadable files are left out."""
+    """The cluster's own, CAs first, and those that options of `up` name. Unreadable files are left out."""
     authorities: list[tuple[Path, x509.Certificate]] = []
     issued: list[tuple[Path, x509.Certificate]] = []
     for path in sorted(layout.pki.rglob("*.crt")):

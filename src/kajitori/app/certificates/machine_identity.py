@@ -20,7 +20,7 @@ from kajitori.network.family import family_of
 @dataclass(frozen=True, slots=True)
 class Identity:
     authority: bytes
-    """The certificate of the cluster's authority, PEM."""
+    """The certificate of the cluster's CA, PEM."""
     client: Pair
     serving: Pair
     servers: tuple[str, ...]

@@ -1,4 +1,4 @@
-"""Renews the certificates of a joined machine's node, which its cluster signs, and takes up changed authorities."""
+"""Renews the certificates of a joined machine's node, which its cluster signs, and picks up changed CAs."""
 
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
@@ -26,7 +26,7 @@ from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.kit.clock import Clock
 
 PATIENCE_S, LOOK_S, AGAIN_S = 30.0, 1.0, 3.0
-"""The time in which all servers publish changed authorities and sign with them, and the pauses between two looks and
+"""The time in which all servers publish changed CAs and sign with them, and the pauses between two looks and
 between two requests."""
 _REJOIN = "run `kajitori down` here, then the join command that `kajitori token create` prints on a server"
 
@@ -76,7 +76,7 @@ async def _renewed(
     earlier: Sequence[x509.Certificate],
     names: Sequence[str] = (),
 ) -> Pair:
-    """A certificate that no earlier authority signed. Any server may sign, and some follow a change of the authority
+    """A certificate that no earlier CA signed. Any server may sign, and some follow a change of the CA
     later than this machine; with one of theirs it would soon be locked out. Raises CommandError."""
     until_s = clock.monotonic() + PATIENCE_S
     while True:
@@ -109,7 +109,7 @@ def _refuse_ended(pair: Pair, now_s: float) -> None:
 
 
 def is_due(pair: Pair, earlier: Iterable[x509.Certificate], now_s: float, names: Collection[str] = ()) -> bool:
-    """Whether a certificate is to be renewed for its age, because an earlier authority signed it, or for its names."""
+    """Whether a certificate is to be renewed for its age, because an earlier CA signed it, or for its names."""
     found = x509.load_pem_x509_certificate(pair.certificate)
     if found.not_valid_before_utc.timestamp() > now_s or node_renewal_s(found) <= now_s:
         return True
@@ -119,7 +119,7 @@ def is_due(pair: Pair, earlier: Iterable[x509.Certificate], now_s: float, names:
 
 
 async def _authorities(client: Client, node: str, clock: Clock) -> bytes:
-    """The authorities that the cluster publishes; empty if it is of a version that does not. If a server wants others
+    """The CAs that the cluster publishes; empty if it is of a version that does not. If a server wants others
     than those, they are about to be published."""
     wanted = await wanted_of(client, node)
     until_s = clock.monotonic() + PATIENCE_S

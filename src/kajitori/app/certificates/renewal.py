@@ -29,8 +29,9 @@ LOOK_S = 86400.0
 
 @dataclass(frozen=True, slots=True)
 class Renewal:
-    """The outcome: parts that have to start again, and when the next renewal is due, in seconds since the epoch. While
-    other servers cannot be asked, or after a failure that left new files, that is at the supervisor's next look."""
+    """The outcome: components that have to start again, and when the next renewal is due, in seconds since the epoch.
+    While other servers cannot be asked, or after a failure that left new files, that is at the supervisor's next
+    look."""
 
     restart: tuple[str, ...]
     due_s: float
@@ -57,7 +58,7 @@ def renew(layout: Layout, record: ClusterRecord, now_s: float) -> Renewal:
     if failure is not None and not restart:
         raise failure
     times = (found.renewal_s for found in certificates_of(layout, moved))
-    # A certificate that is still due after this renewal is in no use, such as that of a part that is switched off.
+    # A certificate that is still due after this renewal is in no use, such as that of a component that is switched off.
     due_s = min((time_s for time_s in times if time_s and time_s > now_s), default=now_s + LOOK_S)
     return Renewal(restart, due_s if is_done else now_s)
 
@@ -90,7 +91,7 @@ def _at_present_address(layout: Layout, record: ClusterRecord) -> ClusterRecord:
 
 
 def _read_at_start(layout: Layout) -> dict[str, bytes]:
-    """Certificates that a part reads only at its start. All others are taken up while it runs."""
+    """Certificates that a component reads only at its start. All others are picked up while it runs."""
     found = {}
     with suppress(KubeconfigError):
         found["controllers"] = read_kubeconfig(layout.identity(CONTROL_PLANE)).certificate_authority

@@ -1,4 +1,4 @@
-"""Lets one server at a time replace the cluster's authorities: two at once would wait for each other for ever."""
+"""Lets one server at a time replace the cluster's CAs: two at once would wait for each other forever."""
 
 import os
 from collections.abc import Awaitable, Callable
@@ -10,7 +10,7 @@ from kajitori.kit.clock import Clock
 
 LEASE_NAME = "kajitori-rotate-authority"
 TIMING = LeaseTiming(duration_s=60, renew_s=45.0, retry_s=2.0)
-"""An API server may be away for a while when it takes up other certificates."""
+"""An API server may be away for a while when it picks up other certificates."""
 
 
 async def alone(client: Client, clock: Clock, server: str, act: Callable[[], Awaitable[None]]) -> None:

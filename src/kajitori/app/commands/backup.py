@@ -51,7 +51,7 @@ def back_up(root: Path, archive: Path) -> int:
 
 
 def unpack(layout: Layout, archive: Path) -> None:
-    """Extract only a cluster's plain files and folders, readable by their owner alone."""
+    """Extract only a cluster's plain files and directories, readable by their owner alone."""
     parts = (layout.pki.name, layout.settings.name, layout.store.name, layout.record.name)
     try:
         with tarfile.open(archive, "r:gz") as file:

@@ -88,7 +88,7 @@ def _record(layout: Layout) -> ClusterRecord:
 
 
 def _record_of_folders(layout: Layout) -> ClusterRecord:
-    """A record that fits the names of the nodes' folders, for stopping them."""
+    """A record that fits the names of the nodes' directories, for stopping them."""
     joined = next((name for name in layout.node_folders() if not OF_FIRST_MACHINE.fullmatch(name)), "")
     return ClusterRecord(nodes=1 if joined else 0, joined_as=joined, control_plane=not joined)
 

@@ -1,6 +1,6 @@
 """`kajitori restart` starts the cluster's own processes on this machine again, with the version that is installed now.
 
-Containers, Services and the Ingress go on meanwhile. This is how a machine takes up a new version.
+Containers, Services and the Ingress continue meanwhile. This is how a machine picks up a new version.
 """
 
 from collections.abc import Mapping
@@ -20,7 +20,7 @@ from kajitori.cli.interface import CommandError, UpOptions
 
 
 def restart(data_dir: Path, given: Mapping[str, Any]) -> None:
-    """Returns when all parts are ready. Raises CommandError."""
+    """Returns when all components are ready. Raises CommandError."""
     layout = Layout(data_dir)
     record = require_record(layout)
     if not is_running(layout):

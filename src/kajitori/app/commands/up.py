@@ -110,7 +110,7 @@ def record_of(options: UpOptions, before: ClusterRecord) -> ClusterRecord:
 
 
 def _simulated(nodes: int | Path) -> dict[str, int | str]:
-    """The record keeps the groups themselves, so that the cluster starts again without the file."""
+    """The record keeps the groups themselves, so that the cluster restarts without the file."""
     if isinstance(nodes, int):
         return {"simulated_nodes": nodes, "node_groups": ""}
     from kajitori.configuration.section import BadConfiguration

@@ -43,7 +43,7 @@ log = logging.getLogger("kajitori.app")
 STORE_LOOK_S = 0.2
 
 LEASES_S = 3.0
-"""The time that a stopping API server leaves to the control loops for their last requests."""
+"""The time that a stopping API server leaves to the controllers for their last requests."""
 
 
 async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> None:
@@ -105,7 +105,7 @@ async def _answering(storage: Storage, clock: Clock) -> None:
 
 
 async def _leases_given_back(layout: Layout) -> None:
-    """All parts are told to stop at once. The control loops still give their leases back, so that those of another
+    """All components are told to stop at once. The controllers still give their leases back, so that those of another
     machine take over at once."""
     state = read_state(layout, "controllers")
     if state is not None and is_part(state.pid, layout):

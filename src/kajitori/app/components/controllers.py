@@ -1,4 +1,4 @@
-"""Runs the control loops and the scheduler as one process with shared caches, or the scheduler alone.
+"""Runs the controllers and the scheduler as one process with shared caches, or the scheduler alone.
 
 The caches are filled, and the process reports that it is ready, before it becomes leader: a new leader starts warm.
 """
@@ -60,7 +60,8 @@ def _settings(options: ComponentOptions) -> tuple[ControllersSettings, tuple[str
 
 
 def _acts(options: ComponentOptions) -> bool:
-    """Whether each loop acts under its own identity. In our own cluster the process itself has no further rights."""
+    """Whether each loop acts under its own identity. In our own cluster the process itself has no further
+    permissions."""
     return not options.elsewhere or Flags(options.controllers).flag("use-service-account-credentials", False)
 
 
@@ -87,7 +88,7 @@ async def _label_own_node(client: Client, node: str, clock: Clock) -> None:
 
 
 async def run_controllers(options: ComponentOptions, stopping: asyncio.Event) -> None:
-    """Run the control loops and the scheduler, except those in `--disable`."""
+    """Run the controllers and the scheduler, except those in `--disable`."""
     clock = SystemClock()
     client = client_of(options, CONTROL_PLANE, clock, acts=_acts(options))
     services: list[Coroutine[Any, Any, None]] = []

@@ -1,4 +1,4 @@
-"""The page `/configz` of the control loops: the settings in force, as a KubeControllerManagerConfiguration.
+"""The page `/configz` of the controllers: the settings in force, as a KubeControllerManagerConfiguration.
 
 Most fields of upstream's type have no name for JSON but Go's own. Those without an effect here are left out.
 """

@@ -13,22 +13,22 @@ logger = logging.getLogger(__name__)
 
 RESTART = Backoff(initial_s=0.5, max_s=60.0)
 STABLE_AFTER_S = 60.0
-"""After running this long a part counts as recovered: its next failure is counted as the first."""
+"""After running this long a component counts as recovered: its next failure is counted as the first."""
 PATIENCE = 4
-"""The number of failures in a row after which the node no longer waits for a part (3.5 s of attempts)."""
+"""The number of failures in a row after which the node no longer waits for a component (3.5 s of attempts)."""
 
 Told = Callable[[str, str], None]
-"""Called with the name of a part that failed, and a sentence that gives the reason."""
+"""Called with the name of a component that failed, and a sentence that gives the reason."""
 
 
 class Parts:
-    """Runs parts for ever. `failing` is the node's health: it maps parts that do not work now to the reason. A part may
-    add entries of its own while it runs."""
+    """Runs components forever. `failing` is the node's health: it maps components that do not work now to the reason. A
+    component may add entries of its own while it runs."""
 
     def __init__(
         self, clock: Clock, told: Told = lambda name, why: None, recovery: Callable[[], None] = lambda: None
     ) -> None:
-        """`recovery` is called when a part works again."""
+        """`recovery` is called when a component works again."""
         self._recovery = recovery
         self._clock = clock
         self._told = told
@@ -40,7 +40,7 @@ class Parts:
         return self._failing
 
     async def keep(self, name: str, run: Callable[[], Awaitable[None]]) -> None:
-        """Run a part until cancelled. When it raises or ends it is restarted, after a longer pause each time."""
+        """Run a component until cancelled. When it raises or ends it is restarted, after a longer pause each time."""
         failures = 0
         while True:
             began_s = self._clock.monotonic()
@@ -63,7 +63,7 @@ class Parts:
             await self._clock.sleep(delay_s)
 
     async def settled(self, name: str, ready: asyncio.Event) -> None:
-        """Return when a part is ready, or has failed so often that the node must work without it."""
+        """Return when a component is ready, or has failed so often that the node must work without it."""
         waiting = [asyncio.ensure_future(event.wait()) for event in (ready, self._given_up(name))]
         try:
             await asyncio.wait(waiting, return_when=asyncio.FIRST_COMPLETED)

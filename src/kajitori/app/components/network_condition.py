@@ -24,7 +24,7 @@ _INTERVAL_S = 5.0
 
 
 class NetworkCondition:
-    """`failing` maps parts that do not work to the reason; call `changed` when it has changed."""
+    """`failing` maps components that do not work to the reason; call `changed` when it has changed."""
 
     def __init__(self, client: Client, node: str, failing: Mapping[str, str], clock: Clock) -> None:
         self._client = client

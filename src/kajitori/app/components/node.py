@@ -119,13 +119,14 @@ class _Node:
         families = cluster_network(record).families
         self._kernel = KernelChanges(clock, families)
         self._shared = Cache(self._client(PROXY), clock)
-        """The kinds that the proxy, routes, the pod network and the name server read."""
+        """The kinds that the proxy, routes, the pod network and the DNS server read."""
         self._policies = PolicyKeeper(
             self._name, self._client(PROXY), clock, self._kernel, [FAMILIES[number] for number in families]
         )
 
     def services(self) -> list[Coroutine[Any, Any, None]]:
-        """All services to run in parallel. Only a failing kubelet ends the node; the network's parts are restarted."""
+        """All services to run in parallel. Only a failing kubelet ends the node; the network's components are
+        restarted."""
         cache = Cache(self._client(self._name), self._clock)
         settings = read_settings(kubelet_settings_file(self._layout, self._record), in_use=True)
         config, client = (
@@ -235,7 +236,7 @@ class _Node:
         return [keep("watching Services", cache.run), *services]
 
     def _proxies(self, network: ClusterNetwork, client: HttpClient, cache: Cache) -> list[Coroutine[Any, Any, None]]:
-        """A Service proxy for each address family, which share the ports for health and figures."""
+        """A Service proxy for each address family, which share the ports for health and metrics."""
         clock, keep = self._clock, self._parts.keep
         reports = Reports(self._name, cache, clock, [FAMILIES[number] for number in network.families])
         services = [
@@ -279,7 +280,7 @@ class _Node:
 
 
 async def _announce(server: DnsServer, announcer: Announcer) -> None:
-    """Announce this node's name server to pods once it answers."""
+    """Announce this node's DNS server to pods once it responds."""
     await server.ready.wait()
     await announcer.run(server.port)
 

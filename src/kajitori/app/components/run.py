@@ -16,13 +16,13 @@ from kajitori.kit.clock import SystemClock
 from kajitori.kit.gc_pauses import short_collections
 
 Run = Callable[[ComponentOptions, asyncio.Event], Awaitable[None]]
-"""Runs a part until the event is set."""
+"""Runs a component until the event is set."""
 
 logger = logging.getLogger("kajitori.app")
 
 
 def run_component(part: str, options: ComponentOptions) -> None:
-    """Raises CommandError when the part cannot start."""
+    """Raises CommandError when the component cannot start."""
     import uvloop
 
     if part == "scheduler":

@@ -1,4 +1,4 @@
-"""Loads a user's own authorities for signing certificates on request."""
+"""Loads a user's own CAs for signing certificates on request."""
 
 from collections.abc import Mapping
 from functools import partial
@@ -11,7 +11,7 @@ from kajitori.configuration.section import BadConfiguration, read_file
 
 
 def signing_authorities(files: Mapping[str, tuple[Path, Path]] | None) -> Authorities | None:
-    """Authorities by signer, from files of certificate and key. Raises CommandError for those that cannot sign now."""
+    """CAs by signer, from files of certificate and key. Raises CommandError for those that cannot sign now."""
     if files is None:
         return None
     for certificate, key in set(files.values()):

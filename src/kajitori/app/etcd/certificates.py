@@ -1,4 +1,4 @@
-"""Keys and certificates of the cluster's own etcd, in kubeadm's layout: an authority that signs for nothing else."""
+"""Keys and certificates of the embedded etcd, in kubeadm's layout: a CA that signs for nothing else."""
 
 import socket
 

@@ -1,4 +1,4 @@
-"""Asks the members of the cluster's own etcd about one another, and keeps a copied one from taking part."""
+"""Asks the members of the embedded etcd about one another, and keeps a copied one from taking part."""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
@@ -31,7 +31,7 @@ from kajitori.storage.interface import StorageError
 
 @asynccontextmanager
 async def cluster_at(layout: Layout, clock: Clock, addresses: Sequence[str]) -> AsyncIterator[EtcdCluster]:
-    """The cluster, asked through these members. Raises CommandError when they do not answer."""
+    """The cluster, asked through these members. Raises CommandError when they do not respond."""
     _, _, query = store_url(layout).partition("?")
     try:
         store = EtcdStorage(EtcdAddress.parse(f"etcd://{','.join(addresses)}?{query}"), clock)
@@ -106,7 +106,7 @@ async def refuse_superseded(layout: Layout, record: ClusterRecord, clock: Clock)
 
 
 async def _member_at(layout: Layout, clock: Clock, host: str) -> Member | None:
-    """The member that answers at an address; None without one."""
+    """The member that responds at an address; None without one."""
     with suppress(grpc.aio.AioRpcError, CommandError):
         async with cluster_at(layout, clock, [with_port(host, CLIENT_PORT)]) as cluster:
             return await cluster.own()

@@ -22,7 +22,7 @@ def leave(layout: Layout, record: ClusterRecord, *, force: bool) -> None:
 
 def forget(layout: Layout, record: ClusterRecord, name: str, own_url: str = "", *, force: bool) -> bool:
     """Remove the member of the server `name`; with `own_url` only if it is at that address. Returns whether there was
-    one. Raises CommandError when the others could not go on."""
+    one. Raises CommandError when the others could not continue."""
     if not record.runs_etcd:
         return False
     try:

@@ -1,4 +1,4 @@
-"""Servers come and go: their etcd members join as learners, leave in order, are replaced, or go on alone."""
+"""Servers come and go: their etcd members join as learners, leave in order, are replaced, or continue alone."""
 
 import asyncio
 import shutil
@@ -110,7 +110,7 @@ def leaving_member(members: Sequence[Member], name: str, own_url: str) -> Member
 
 async def remove_member(layout: Layout, clock: Clock, name: str, own_url: str = "", *, force: bool = False) -> bool:
     """Remove the member that `leaving_member` finds. Returns whether there was one. Raises CommandError when the others
-    could not go on."""
+    could not continue."""
     async with cluster_at(layout, clock, known_members(layout)) as cluster:
         members = await cluster.members()
         leaving = leaving_member(members, name, own_url)

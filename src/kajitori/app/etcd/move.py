@@ -1,4 +1,4 @@
-"""Moves a stopped cluster from SQLite into an etcd of its own, and back.
+"""Moves a stopped cluster from SQLite into an embedded etcd, and back.
 
 The SQLite file is the truth as long as it has its name. An interrupted move leaves it as it was, and what etcd has then
 is thrown away by the next one. A restored cluster moves in the same way: backups have their objects in SQLite's format.
@@ -28,7 +28,7 @@ from kajitori.storage.sqlite import SqliteStorage
 from kajitori.storage.sqlite_file import open_writer
 
 RESTORED_SKIP: Revision = 1_000_000_000
-"""A restored cluster goes on above all revisions that clients may know from after the backup (as etcd recommends)."""
+"""A restored cluster continues above all revisions that clients may know from after the backup (as etcd recommends)."""
 
 
 def keep_store(layout: Layout, before: ClusterRecord | None, record: ClusterRecord) -> None:

@@ -25,7 +25,7 @@ ANSWER_LIMIT_S, LOOK_S = 60.0, 0.1
 async def brief_member(
     layout: Layout, record: ClusterRecord, clock: Clock, options: Sequence[str] = ()
 ) -> AsyncIterator[EtcdStorage]:
-    """The store in this member alone. Raises CommandError when it does not answer."""
+    """The store in this member alone. Raises CommandError when it does not respond."""
     log = layout.log("etcd").with_suffix(".err")
     log.parent.mkdir(parents=True, exist_ok=True)
     with log.open("wb") as errors:

@@ -1,7 +1,7 @@
-"""Which authorities this server's etcd member trusts.
+"""Which CAs this server's etcd member trusts.
 
-A member reads them only when it starts. A new authority needs no start, because the one before vouches for it; a member
-starts again when an authority was given up, which it would go on trusting.
+A member reads them only when it starts. A new CA needs no start, because the one before vouches for it; a member
+restarts when a CA was given up, which it would continue trusting.
 """
 
 import re
@@ -26,14 +26,14 @@ def note_trusted(layout: Layout) -> None:
 
 
 def _trusts_former(layout: Layout) -> bool:
-    """Whether the member trusts an authority that was given up."""
+    """Whether the member trusts a CA that was given up."""
     files = layout.etcd.trusted, layout.pki / "etcd" / "ca.crt"
     trusted, present = (set(_CERTIFICATE.findall(path.read_bytes())) for path in files)
     return not trusted <= present
 
 
 async def turn_to_restart(layout: Layout, record: ClusterRecord, clock: Clock) -> None:
-    """Return when the member has to start again for its authorities, and the others go on without it. One that is down
+    """Return when the member has to start again for its CAs, and the others continue without it. One that is down
     for long does not hold it up."""
     while not _trusts_former(layout):
         await clock.sleep(LOOK_S)
@@ -52,7 +52,7 @@ async def _others_are_well(layout: Layout, record: ClusterRecord, clock: Clock) 
 
 
 async def until_trusted(layout: Layout, clock: Clock) -> None:
-    """Return when the member trusts the present authorities alone, and serves. Raises CommandError."""
+    """Return when the member trusts the present CAs alone, and serves. Raises CommandError."""
     if not layout.etcd.trusted.exists():
         raise CommandError("this server's etcd was started by an older version: run `kajitori restart` here")
     own, until_s = known_members(layout)[0], clock.monotonic() + OWN_LIMIT_S

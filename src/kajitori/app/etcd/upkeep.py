@@ -19,7 +19,7 @@ LOOK_S, LEARNER_LOOK_S = 15.0, 1.0
 FREE_BYTES_MIN = 100 << 20
 """A file is only made smaller when more than this, and more than half of it, is free."""
 TURN_S = 600.0
-"""A member does not answer while its file is made anew, so each has its turn."""
+"""A member does not respond while its file is made anew, so each has its turn."""
 UNBORN_MAX_S = 600.0
 """The time that a machine which joins has for the first start of its member."""
 KEPT_WHEN_FULL = 1_000

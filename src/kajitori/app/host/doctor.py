@@ -108,7 +108,7 @@ def _program(name: str, command: tuple[str, ...], at_least: tuple[int, ...], pac
 
 
 def cni_folder() -> Path | None:
-    """The folder that has all CNI plugins that a node uses; None if there is none."""
+    """The directory that has all CNI plugins that a node uses; None if there is none."""
     return next((f for f in CNI_FOLDERS if all((f / plugin).exists() for plugin in CNI_PLUGINS)), None)
 
 

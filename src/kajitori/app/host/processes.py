@@ -23,7 +23,7 @@ READ_AGAIN = signal.SIGUSR1
 RENEW_NOW = signal.SIGUSR2
 """Tells the supervisor to renew certificates now."""
 STOP_LIMIT_S = 15.0
-"""The limit for a stop, in addition to the time that the API server was configured to go on serving."""
+"""The limit for a stop, in addition to the time that the API server was configured to continue serving."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +56,7 @@ def handles(supervisor: int | None, number: signal.Signals) -> bool:
 
 
 def stop_limit_s(record: ClusterRecord) -> float:
-    """The time that a part may take to stop."""
+    """The time that a component may take to stop."""
     try:
         flags = Flags(record.apiserver)
         return STOP_LIMIT_S + sum(flags.seconds(f"shutdown-{name}", 0.0) for name in _SHUTDOWN)
@@ -102,7 +102,7 @@ def read_state(layout: Layout, part: str) -> PartState | None:
 
 
 def noted_parts(layout: Layout) -> list[str]:
-    """The parts that have a state, perhaps from an earlier start."""
+    """The components that have a state, perhaps from an earlier start."""
     return [path.stem for path in layout.state("any").parent.glob("*.json")]
 
 

@@ -1,4 +1,4 @@
-"""Lets a part report to its supervisor that it is ready, and end together with it."""
+"""Lets a component report to its supervisor that it is ready, and end together with it."""
 
 import ctypes
 import os

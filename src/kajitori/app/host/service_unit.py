@@ -19,7 +19,7 @@ from kajitori.kit.files import replace_file
 
 UNITS = Path("/etc/systemd/system")
 BOOTED = Path("/run/systemd/system")
-"""This folder exists while systemd runs the machine (sd_booted(3))."""
+"""This directory exists while systemd runs the machine (sd_booted(3))."""
 WITHIN_SERVICE = "KAJITORI_SERVICE"
 """The unit sets this variable for its own command, which therefore starts the cluster itself."""
 USUAL = Path("/var/lib/kajitori")
@@ -98,7 +98,7 @@ class Service:
             raise CommandError(about_file(error, self._layout.service_environment)) from error
 
     def start(self) -> None:
-        """Install the service, let systemd start it now and with the machine, and wait until the cluster answers.
+        """Install the service, let systemd start it now and with the machine, and wait until the cluster responds.
         Raises CommandError."""
         try:
             replace_file(self._path, unit_text(self._layout).encode(), 0o644)
@@ -115,7 +115,7 @@ class Service:
             ) from error
 
     def remove(self) -> None:
-        """Stop and remove the service; containers go on. Raises CommandError."""
+        """Stop and remove the service; containers continue. Raises CommandError."""
         if not self.installed:
             return
         if self._booted.is_dir():

@@ -1,4 +1,4 @@
-"""Configurations of a node's parts, from the layout: the processes that run and remove them need equal values."""
+"""Configurations of a node's components, from the layout: the processes that run and remove them need equal values."""
 
 from ipaddress import ip_network
 
@@ -69,7 +69,7 @@ def pod_network_config(layout: Layout, record: ClusterRecord, node: str) -> PodN
 
 
 def _own_ports(record: ClusterRecord) -> dict[int, str]:
-    """The ports of this cluster's parts, which listen on them sooner or later."""
+    """The ports of this cluster's components, which listen on them sooner or later."""
     names = {} if "dns" in record.disable else dict.fromkeys((53, DNS_METRICS_PORT), "the DNS server")
     return names | {
         record.port: "the API server",

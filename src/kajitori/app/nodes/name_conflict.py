@@ -41,7 +41,7 @@ async def refuse_namesake(client: Client, name: str, address: str, clock: Clock)
         await clock.sleep(RENEWED_WITHIN_S)
         renewed = (await _lease(client, name, clock))["spec"] != before["spec"]
     except (StatusError, Disconnected, TimeoutError):
-        return  # Without an answer a node goes on with what it has.
+        return  # Without a response a node continues with what it has.
     if renewed:
         raise CommandError(
             f"another machine has taken over the node {name}: run `kajitori down --purge` here, and join again with "

@@ -1,4 +1,5 @@
-"""Takes a joined machine out of its cluster with its node's own rights: a node may end its pods and delete itself."""
+"""Takes a joined machine out of its cluster with its node's own permissions: a node may end its pods and delete
+itself."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator
@@ -61,7 +62,7 @@ async def _is_another(client: Client, record: ClusterRecord) -> bool:
 
 
 async def _at_a_server(layout: Layout, work: Callable[[Client], Awaitable[None]]) -> str:
-    """Do the work at the first server that answers; returns the reason if none has done it."""
+    """Do the work at the first server that responds; returns the reason if none has done it."""
     why = "no server is known"
     for server in read_servers(layout.servers):
         try:

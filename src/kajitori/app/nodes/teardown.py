@@ -42,7 +42,7 @@ async def stop_node(layout: Layout, record: ClusterRecord, node: str, *, purge: 
 
 
 async def remove_node_traces(layout: Layout, node: str) -> None:
-    """Delete the remains of a stopped node: its folder, its keys and its network links."""
+    """Delete the remains of a stopped node: its directory, its keys and its network links."""
     await remove_node_network(node_number(node))
     stem = kubelet_serving(layout, node)
     for path in (layout.identity(node), stem.with_name(f"{stem.name}.crt"), stem.with_name(f"{stem.name}.key")):

@@ -1,1 +1,1 @@
-"""Options of `up` and of single parts, and the files that they name, become values here, once."""
+"""Options of `up` and of single components, and the files that they name, become values here, once."""

@@ -1,4 +1,4 @@
-"""Options about certificates: the authorities of clients, this server's own certificates, and its TLS settings."""
+"""Options about certificates: the CAs of clients, this server's own certificates, and its TLS settings."""
 
 import ssl
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Reads the options of the control loops: texts `--name=value` become values once."""
+"""Reads the options of the controllers: texts `--name=value` become values once."""
 
 import logging
 from collections.abc import Sequence

@@ -1,4 +1,4 @@
-"""Those options of the control loops that concern the API server too, because it runs some of these loops."""
+"""Those options of the controllers that concern the API server too, because it runs some of these loops."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -24,7 +24,7 @@ class ServerLoops:
     signing_s: int
     """The longest lifetime of a certificate that it signs, in seconds."""
     authorities: Mapping[str, tuple[Path, Path]] | None = None
-    """Maps each signer to its certificate and key; None means the cluster's own authority."""
+    """Maps each signer to its certificate and key; None means the cluster's own CA."""
 
 
 def choice_of(flags: Flags) -> Choice:
@@ -47,7 +47,7 @@ def server_loops(arguments: Sequence[str]) -> ServerLoops:
 
 
 def _authorities(flags: Flags) -> Mapping[str, tuple[Path, Path]] | None:
-    """One authority for all signers, or one for each; a signer without one is then left to another process."""
+    """One CA for all signers, or one for each; a signer without one is then left to another process."""
     found = {signer: pair for part, signer in SIGNERS.items() if (pair := _pair(flags, f"cluster-signing-{part}-"))}
     whole = _pair(flags, "cluster-signing-")
     if whole and found:

@@ -29,7 +29,7 @@ def _prefix_length(flags: Flags, cidr: str) -> int:
     own = f"{_ONE}-ipv{family}"
     option = own if flags.text(own) else _ONE
     length = flags.number(option, _USUAL[family])
-    # Upstream's controllers refuse more than 2^16 networks of nodes too.
+    # Upstream's controllers reject more than 2^16 networks of nodes too.
     longest = min(network.max_prefixlen - 2, network.prefixlen + 16) if family == 6 else network.max_prefixlen - 2
     if not network.prefixlen <= length <= longest:
         raise BadConfiguration(f"--{option} {length}: must be from {network.prefixlen} to {longest} within {cidr}")

@@ -18,7 +18,7 @@ class ProxySettings:
     tracking: ConnectionTracking
 
     def ranges(self, node_ip: str, family: IPFamily = IPV4) -> tuple[str, ...]:
-        """The address ranges of one family on which the node answers at node ports; empty for all its addresses."""
+        """The address ranges of one family on which the node responds at node ports; empty for all its addresses."""
         return node_port_ranges(self.node_port_addresses, node_ip, family)
 
 

@@ -1,4 +1,4 @@
-"""The address ranges of a cluster, shared by its API server, control loops, proxy and DNS.
+"""The address ranges of a cluster, shared by its API server, controllers, proxy and DNS.
 
 Each range can be chosen when the cluster is created, because a company's network may already use the default.
 """

@@ -47,7 +47,7 @@ def has_run(layout: Layout) -> bool:
 
 
 def refuse_foreign(layout: Layout) -> None:
-    """Raises CommandError for a folder with files of other programs. Volumes of an earlier cluster may be there."""
+    """Raises CommandError for a directory with files of other programs. Volumes of an earlier cluster may be there."""
     found = entries(layout)
     if layout.volumes.is_dir() and all(
         path.name.startswith(("pvc-", "lost+found")) for path in volume_directories(layout)
@@ -83,7 +83,7 @@ def full_disk(layout: Layout) -> str:
 
 
 def make(layout: Layout, *, with_runtime: bool) -> None:
-    """Create the folder and, for nodes, the folder of their sockets. Raises CommandError."""
+    """Create the directory and, for nodes, the directory of their sockets. Raises CommandError."""
     try:
         if with_runtime:
             _make_runtime(layout.runtime)
@@ -107,7 +107,8 @@ def make(layout: Layout, *, with_runtime: bool) -> None:
 
 
 def _make_runtime(folder: Path) -> None:
-    """Pods with a user namespace must pass through it. Each node protects its own folder, except in older versions."""
+    """Pods with a user namespace must pass through it. Each node protects its own directory, except in older
+    versions."""
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     for node in folder.iterdir():
         if node.is_dir() and node.stat().st_mode & 0o066:
@@ -117,7 +118,7 @@ def _make_runtime(folder: Path) -> None:
 
 
 def _keep_to_oneself(folder: Path) -> None:
-    """Close the folder to other users: it contains keys and all data, and its owner could replace them."""
+    """Close the directory to other users: it contains keys and all data, and its owner could replace them."""
     found, own = folder.stat(), os.geteuid()
     try:
         if found.st_uid != own:
@@ -132,7 +133,7 @@ def _keep_to_oneself(folder: Path) -> None:
 
 
 def remove(layout: Layout, *, keep_record: bool = False, keep_volumes: bool = False) -> list[str]:
-    """Delete Kajitori's files, and the folder if it is then empty. Returns the names of other files, which are kept.
+    """Delete Kajitori's files, and the directory if it is then empty. Returns the names of other files, which are kept.
 
     A file that cannot be deleted does not stop the deletion of the others, above all of keys. Raises CommandError for
     it at the end.
@@ -172,7 +173,7 @@ def _remove_entry(path: Path) -> None:
 
 
 def _remove_folder(root: Path) -> None:
-    """Remove the folder, unless it is a mount point or lies in a folder of another user."""
+    """Remove the directory, unless it is a mount point or lies in a directory of another user."""
     try:
         root.rmdir()
     except OSError as error:

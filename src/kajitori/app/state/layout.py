@@ -62,7 +62,7 @@ class EtcdLayout:
 
     @property
     def trusted(self) -> Path:
-        """The authorities that this member trusts since its last start."""
+        """The CAs that this member trusts since its last start."""
         return self.root / "trusted.crt"
 
 
@@ -161,11 +161,11 @@ class Layout:
 
     @property
     def runtime(self) -> Path:
-        """A folder below /run for each data directory."""
+        """A directory below /run for each data directory."""
         return Path("/run/kajitori") / hashlib.sha256(str(self.root).encode()).hexdigest()[:8]
 
     def state(self, part: str) -> Path:
-        """The supervisor's notes about a part: pid, start, restarts."""
+        """The supervisor's notes about a component: pid, start, restarts."""
         return self.root / "parts" / f"{part}.json"
 
     def log(self, part: str) -> Path:

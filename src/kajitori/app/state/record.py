@@ -22,13 +22,13 @@ FORMAT = 1
 MASTERS = "system:masters"
 """Members of this group may do everything, whatever RBAC says, until their certificate expires."""
 ADMINISTRATORS = "kajitori:administrators"
-"""This group has its rights through a ClusterRoleBinding of the same name, which can be deleted."""
+"""This group has its permissions through a ClusterRoleBinding of the same name, which can be deleted."""
 
 ETCD = "etcd"
-"""The store in an etcd that the cluster runs itself, while `etcd://...` is an etcd of the user's."""
+"""The store in an etcd that the cluster runs itself, while `etcd://...` is an external etcd."""
 
 SWITCH_PORT = 6444
-"""The port at which a switch leads to the API servers."""
+"""The port at which an API load balancer leads to the API servers."""
 
 
 class Role(Enum):
@@ -85,7 +85,7 @@ class ClusterRecord(ClusterOptions):
 
     @property
     def has_switch(self) -> bool:
-        """Whether the nodes reach the API through a switch, because there may be several API servers."""
+        """Whether the nodes reach the API through an API load balancer, because there may be several API servers."""
         return self.role.has_joined or (self.store == ETCD and self.nodes > 0)
 
     @property

@@ -1,8 +1,8 @@
 """The supervisor's program: `python -m kajitori.app.supervisor DATA_DIR`.
 
 It uses only the standard library and is a process of its own, because it stays in memory as long as the cluster runs,
-and should be small. It reports its progress to the `up` that started it, as its parts report to it; in the foreground
-it reports to the terminal. SIGTERM ends it and all parts.
+and should be small. It reports its progress to the `up` that started it, as its components report to it; in the
+foreground it reports to the terminal. SIGTERM ends it and all components.
 """
 
 import argparse
@@ -85,7 +85,8 @@ def _run(layout: Layout, report: Reporter, options: argparse.Namespace) -> str:
 
 
 def _outlive_pods() -> None:
-    """Make the kernel kill pods before parts, which inherit this value, when memory runs out. Only root may do so."""
+    """Make the kernel kill pods before components, which inherit this value, when memory runs out. Only root may do
+    so."""
     with contextlib.suppress(OSError):
         Path("/proc/self/oom_score_adj").write_text(str(OOM_SCORE_ADJ))
 

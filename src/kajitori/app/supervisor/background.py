@@ -21,8 +21,8 @@ PATIENCE_S = 20.0
 def start_in_background(
     command: list[str], layout: Layout, record: ClusterRecord, *, wait: bool, needs_quorum: bool = False
 ) -> None:
-    """Start the supervisor in its own session. Returns when all parts are ready; without `wait`, when the API answers,
-    and on a machine that depends on others after some time in any case. Raises CommandError."""
+    """Start the supervisor in its own session. Returns when all components are ready; without `wait`, when the API
+    responds, and on a machine that depends on others after some time in any case. Raises CommandError."""
     reader, writer = os.pipe()
     errors_path = layout.logs / "supervisor.err"
     with errors_path.open("wb") as errors:

@@ -19,11 +19,11 @@ from kajitori.cli.interface import CommandError
 
 class Event(StrEnum):
     READY = "ready"
-    """A part is ready; the text is its name."""
+    """A component is ready; the text is its name."""
     ENDED = "ended"
-    """A part ended before it was ready; the text is a sentence."""
+    """A component ended before it was ready; the text is a sentence."""
     DONE = "done"
-    """All parts are ready."""
+    """All components are ready."""
     FAILED = "failed"
     """The cluster will not start; the text is the error message of `up`."""
 

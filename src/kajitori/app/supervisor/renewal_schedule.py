@@ -18,7 +18,7 @@ from kajitori.kit.clock import Clock, within
 LOOKED_AT_S = 60.0
 """How often the clock and the machine's addresses are looked at: machines sleep, move, and have their clocks set."""
 TRIED_AGAIN_S = 60.0
-"""Time until the next attempt after a renewal has failed. A new authority waits for every machine."""
+"""Time until the next attempt after a renewal has failed. A new CA waits for every machine."""
 
 logger = logging.getLogger("kajitori.supervisor")
 
@@ -59,7 +59,7 @@ class CertificateUpkeep:
 
 
 async def renew_in_process(layout: Layout, clock: Clock, restart: Callable[[str], Awaitable[None]]) -> float:
-    """Renew what is due, and restart the parts that read it only at their start. Returns when to renew again."""
+    """Renew what is due, and restart the components that read it only at their start. Returns when to renew again."""
     command = renewal_command(layout)
     process = await asyncio.create_subprocess_exec(*command, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     told, errors = await process.communicate()

@@ -1,6 +1,6 @@
 """Starts the processes of a cluster, restarts those that end, and ends them all when told.
 
-A part reports that it is ready by writing a line to the descriptor named in KAJITORI_NOTIFY_FD.
+A component reports that it is ready by writing a line to the descriptor named in KAJITORI_NOTIFY_FD.
 """
 
 import asyncio
@@ -34,32 +34,33 @@ from kajitori.kit.clock import SystemClock
 NOTE_AGAIN_S = 5.0
 BETWEEN_PARTS_S = 10.0
 STABLE_AFTER_S = 10.0
-"""A part that ran this long is restarted at once when it ends."""
+"""A component that ran this long is restarted at once when it ends."""
 
 logger = logging.getLogger("kajitori.supervisor")
 
 
 @dataclass(frozen=True, slots=True)
 class Patience:
-    """Limits after which the start of a cluster counts as failed. Other parts are restarted for ever."""
+    """Limits after which the start of a cluster counts as failed. Other components are restarted forever."""
 
     parts: frozenset[str]
-    """The parts that must become ready."""
+    """The components that must become ready."""
     ready_within_s: float = 240.0
-    """After this time `up` reports a failure, but the parts continue to start: the machine may just be slow."""
+    """After this time `up` reports a failure, but the components continue to start: the machine may just be slow."""
     deaths_max: int = 5
-    """The number of times that a part may end without ever having been ready."""
+    """The number of times that a component may end without ever having been ready."""
 
 
 class Supervisor:
-    """Keeps all parts running until `stop`, or until the start has failed. `follow` changes the set of parts."""
+    """Keeps all components running until `stop`, or until the start has failed. `follow` changes the set of
+    components."""
 
     def __init__(self, layout: Layout, record: ClusterRecord, report: Reporter, patience: Patience) -> None:
         self._layout = layout
         self._parts = parts_of(record)
         self._kept: dict[str, asyncio.Task[None]] = {}
         self._leaving: dict[str, asyncio.Event] = {}
-        """An event for each part, set when it is to end."""
+        """An event for each component, set when it is to end."""
         self._stop_limit_s = stop_limit_s(record)
         self._report = report
         self._patience = patience
@@ -77,7 +78,7 @@ class Supervisor:
 
     @property
     def parts(self) -> tuple[str, ...]:
-        """The parts that are kept running now, or are just ending."""
+        """The components that are kept running now, or are just ending."""
         return tuple(sorted(self._kept))
 
     def stop(self) -> None:
@@ -86,7 +87,7 @@ class Supervisor:
             leaving.set()
 
     def follow(self, record: ClusterRecord) -> None:
-        """Start the parts that are new in the record, and end those that it no longer has. All others continue."""
+        """Start the components that are new in the record, and end those that it no longer has. All others continue."""
         if self._stopping:
             return
         self._parts = parts_of(record)
@@ -126,7 +127,7 @@ class Supervisor:
             self._ended.set()
 
     async def run(self) -> None:
-        """Run the parts; returns when all have ended after `stop`."""
+        """Run the components; returns when all have ended after `stop`."""
         limit = asyncio.get_running_loop().call_later(self._patience.ready_within_s, self._check_ready)
         renewing = asyncio.ensure_future(self.certificates.run())
         try:
@@ -140,7 +141,7 @@ class Supervisor:
             renewing.cancel()
 
     async def _restart(self, name: str) -> None:
-        """End a part, which is then started again, and give it time: parts must not all be away at once."""
+        """End a component, which is then started again, and give it time: components must not all be away at once."""
         if (state := self._states.get(name)) is not None and name in self._kept:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(state.pid, signal.SIGTERM)
@@ -178,7 +179,7 @@ class Supervisor:
                 await asyncio.wait_for(leaving.wait(), delay_s)
 
     def _judge_start(self, part: Part, why: str, deaths: int) -> None:
-        """Called when a part has ended that was never ready."""
+        """Called when a component has ended that was never ready."""
         if deaths >= self._patience.deaths_max and part.name in self._patience.parts:
             self._give_up(
                 f"{part.name} exited {deaths} times before it was ready: {why} (log: {self._layout.log(part.name)})"
@@ -187,7 +188,7 @@ class Supervisor:
             self._report(Event.ENDED, f"{part.name} exited before it was ready and is being restarted: {why}")
 
     async def _run_once(self, part: Part, restarts: int, leaving: asyncio.Event) -> str:
-        """Run the part's process once; returns the reason why it ended."""
+        """Run the component's process once; returns the reason why it ended."""
         reader, writer = os.pipe()
         try:
             process = self._spawn(part, writer)

@@ -1,4 +1,4 @@
-"""One whole cluster in this process: API server over TLS, control loops, scheduler and simulated nodes, in memory."""
+"""One whole cluster in this process: API server over TLS, controllers, scheduler and simulated nodes, in memory."""
 
 import asyncio
 import ssl

@@ -1,7 +1,7 @@
 """Stand-ins for the programs that controller-runtime's envtest starts: `kube-apiserver` and `etcd`.
 
-`kajitori envtest` writes a folder with both for KUBEBUILDER_ASSETS, so that the suite of an operator in Go runs
-unchanged. As with upstream's programs there is an API server and nothing else: no control loops, no nodes.
+`kajitori envtest` writes a directory with both for KUBEBUILDER_ASSETS, so that the suite of an operator in Go runs
+unchanged. As with upstream's programs there is an API server and nothing else: no controllers, no nodes.
 
 The stand-in for etcd keeps no objects. It tells the API server its data directory, where the API server keeps a SQLite
 store, so that an API server that is started again with the same etcd finds everything.
@@ -37,7 +37,7 @@ _OF_ETCD = ("advertise-client-urls", "data-dir", "listen-client-urls", "listen-p
 
 
 def write_programs() -> Path:
-    """Write the folder for KUBEBUILDER_ASSETS, with a kubectl, and return it."""
+    """Write the directory for KUBEBUILDER_ASSETS, with a kubectl, and return it."""
     from kajitori.app.host.kubectl import kubectl_path
     from kajitori.app.image.cache import cache_folder
 

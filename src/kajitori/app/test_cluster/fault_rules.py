@@ -63,7 +63,7 @@ class Rule:
     on: re.Pattern[str]
     share: float = 1.0
     times: int | None = None
-    """How often the rule still applies; None for ever."""
+    """How often the rule still applies; None forever."""
     answer: int = 0
     """The status of the response; the request is not carried out."""
     cut: str = ""

@@ -8,7 +8,7 @@ Requests are lines on standard input, answers are lines on standard output, both
     {"id": 1, "nodes": 2, "apiserver": []}  ->  {"id": 1, "pid": 4711, "port": 40123, "kubeconfig": "..."}
                                                 {"id": 1, "error": "..."}
 
-A cluster ends when it gets SIGTERM, and all of them end with the nursery, which ends at an empty line or with
+A cluster ends when it gets SIGTERM, and all of them end with the fork server, which ends at an empty line or with
 its standard input.
 """
 
@@ -34,7 +34,7 @@ from kajitori.sim.groups import Nodes
 from kajitori.storage.memory import MemoryStorage
 
 LOG = "clusters.log"
-"""The file in the folder to which all clusters write."""
+"""The file in the directory to which all clusters write."""
 
 
 async def _ripe(keys: Keys, nodes: Nodes) -> MemoryStorage:

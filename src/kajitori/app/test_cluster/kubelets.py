@@ -21,7 +21,7 @@ _STATUSES = ("containerStatuses", "initContainerStatuses", "ephemeralContainerSt
 
 
 class _RuleCheck(RestHooks):
-    """Rejects invalid rules, so that no test goes on without them."""
+    """Rejects invalid rules, so that no test continues without them."""
 
     def settle(self, obj: Object, old: Object | None) -> None:
         if name_of(obj) != NAME:

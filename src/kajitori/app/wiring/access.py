@@ -1,4 +1,5 @@
-"""A part's connection to the API server: with the identity that `up` created for it, or with a user's kubeconfig."""
+"""A component's connection to the API server: with the identity that `up` created for it, or with a user's
+kubeconfig."""
 
 from dataclasses import replace
 from urllib.parse import urlsplit
@@ -21,7 +22,7 @@ that a pod costs a fifth less than over 8 connections."""
 
 
 def client_of(options: ComponentOptions, identity: str, clock: Clock, *, acts: bool = False) -> HttpClient:
-    """The client for a part; `identity` names a file of `app.prepare`. Raises CommandError.
+    """The client for a component; `identity` names a file of `app.prepare`. Raises CommandError.
 
     With `acts`, that identity only watches and requests tokens; everything else is done as the service accounts.
     """
@@ -30,8 +31,8 @@ def client_of(options: ComponentOptions, identity: str, clock: Clock, *, acts: b
 
 
 def _agent(identity: str) -> str:
-    """The name that managedFields and audit logs show for a part's writes. It is upstream's for the same work, because
-    others look for it (Argo CD's `managedFieldsManagers`, for example).
+    """The name that managedFields and audit logs show for a component's writes. It is upstream's for the same work,
+    because others look for it (Argo CD's `managedFieldsManagers`, for example).
     """
     name = f"kajitori-{identity}" if identity in (DNS, INGRESS, SIMULATOR) else _AGENTS.get(identity, "kubelet")
     return f"{name}/{VERSION} (linux/amd64)"
@@ -52,7 +53,7 @@ def access_of(options: ComponentOptions, identity: str) -> ClusterAccess:
 
 
 def _url(address: str, access: ClusterAccess) -> str:
-    """The URL of an address. Without a scheme, an authority or a certificate makes it https, as upstream does."""
+    """The URL of an address. Without a scheme, a CA or a certificate makes it https, as upstream does."""
     found = address
     if "://" not in address:
         secure = access.certificate_authority or access.client_certificate or access.insecure_skip_tls_verify

@@ -14,7 +14,7 @@ from kajitori.kit.health import Check
 SCHEDULER_PORT, CONTROLLERS_PORT = 10259, 10257
 _PATIENCE_S = 2.0
 _PROCESS = "controllers"
-"""The process that runs the control loops, and also the scheduler."""
+"""The process that runs the controllers, and also the scheduler."""
 
 
 def component_checks(layout: Layout, record: ClusterRecord, store: Check, clock: Clock) -> dict[str, Check]:
@@ -40,7 +40,7 @@ def _part(name: str, port: int, layout: Layout, record: ClusterRecord, clock: Cl
 
 
 async def _asked(port: int, clock: Clock) -> str:
-    """The reason why no healthy component answers at the port; empty when one does."""
+    """The reason why no healthy component responds at the port; empty when one does."""
     url = f"https://127.0.0.1:{port}/healthz"
     try:
         status = await within(clock, _PATIENCE_S, _status(port))

@@ -1,7 +1,7 @@
 """Leader election with upstream's names, so that upstream's components and ours can take turns.
 
-A data directory has one supervisor, which runs each part once. But with a shared store or a user's kubeconfig, other
-processes may do the same work.
+A data directory has one supervisor, which runs each component once. But with a shared store or a user's kubeconfig,
+other processes may do the same work.
 """
 
 import logging

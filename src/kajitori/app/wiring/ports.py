@@ -20,8 +20,8 @@ _OTHER_ETCD = "stop that process (for Debian's etcd service: `systemctl disable 
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """An address that a part listens on; `option` is the option that changes its port, if there is one. `remedy` is for
-    a port that is always the same."""
+    """An address that a component listens on; `option` is the option that changes its port, if there is one. `remedy`
+    is for a port that is always the same."""
 
     whose: str
     address: str
@@ -47,7 +47,7 @@ class Claim:
 def claims(record: ClusterRecord, *, ingress: bool = True) -> list[Claim]:
     """Addresses that processes on the host itself need; `ingress` is False when the Ingress is already running.
 
-    The name server is not among them: it uses another port when the host's own occupies every address.
+    The DNS server is not among them: it uses another port when the host's own occupies every address.
     """
     everywhere = EVERY_ADDRESS if record.nodes else "127.0.0.1"
     addresses = record.listen_addresses

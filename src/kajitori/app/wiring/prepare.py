@@ -27,10 +27,10 @@ LOOPBACK = ("127.0.0.1", "::1")
 CONTROL_PLANE, SCHEDULER = "control-plane", "scheduler"
 PROXY, DNS, INGRESS = "proxy", "dns", "ingress"
 NODE_PARTS = (PROXY, DNS, INGRESS)
-"""The parts that a node runs beside its kubelet, each with its own identity."""
+"""The components that a node runs beside its kubelet, each with its own identity."""
 SIMULATOR = "simulator"
 SUPERUSER = "super-admin"
-"""An emergency identity for when the administrators' rights are lost. Nothing else uses it."""
+"""An emergency identity for when the administrators' permissions are lost. Nothing else uses it."""
 # Maps the file name of an identity to its user.
 _USERS = {
     CONTROL_PLANE: "system:kube-controller-manager",
@@ -91,7 +91,7 @@ def _prepare(layout: Layout, record: ClusterRecord, now_s: float) -> None:
     authority = pki_files.ensure(layout.pki, alternative_names(record), now_s).authority
     now_s = pki_files.credible(now_s, authority)
     local = f"https://127.0.0.1:{record.port}"
-    # The switch of a joined machine listens on the loopback alone.
+    # The API load balancer of a joined machine listens on the loopback alone.
     place = LOOPBACK[0] if record.role.has_joined else record.api_address
     shared = f"https://{with_port(place, SWITCH_PORT if record.has_switch else record.port)}"
     # A server on another machine has no certificate for this one's address, but all have one for the loopback.

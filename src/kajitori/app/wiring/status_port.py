@@ -1,4 +1,4 @@
-"""Sets up the port on which a part serves its health and metrics: address, certificate, and who may read them."""
+"""Sets up the port on which a component serves its health and metrics: address, certificate, and who may read them."""
 
 import asyncio
 import json
@@ -33,7 +33,8 @@ from kajitori.serving.reviews import asks_for_certificates
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PortSettings:
-    """The port for a part's health and metrics; 0 for none. Missing values are generated, or taken from the cluster."""
+    """The port for a component's health and metrics; 0 for none. Missing values are generated, or taken from the
+    cluster."""
 
     port: int
     address: str = ""
@@ -45,10 +46,10 @@ class PortSettings:
 
 @dataclass(frozen=True, slots=True)
 class Status:
-    """A part's health, metrics and pages. The part adds its own checks and metrics before they are served."""
+    """A component's health, metrics and pages. The component adds its own checks and metrics before they are served."""
 
     client: HttpClient
-    """The client with the part's identity, which also checks who may read the pages."""
+    """The client with the component's identity, which also checks who may read the pages."""
     name: str
     """Upstream's name of the same part."""
     flags: tuple[str, ...] = ()
@@ -62,7 +63,7 @@ class Status:
         self.figures.register(build_info(), *process_metrics.families(), *self.client.families())
 
     async def serve(self, options: ComponentOptions, identity: str, settings: PortSettings, clock: Clock) -> None:
-        """Serve over TLS until cancelled; `identity` names the part as in `app.prepare`. Raises CommandError."""
+        """Serve over TLS until cancelled; `identity` names the component as in `app.prepare`. Raises CommandError."""
         if not settings.port:
             await asyncio.Event().wait()
         guard = Guard(self.client, clock, settings.open_paths)
@@ -74,7 +75,7 @@ class Status:
 
 
 def configuration_page(name: str, document: Object) -> Page:
-    """The page `/configz` with the configuration of a part, as upstream's parts serve it."""
+    """The page `/configz` with the configuration of a component, as upstream's components serve it."""
     headers = {"X-Content-Type-Options": "nosniff"}
     answer = Answer(json.dumps({name: document}).encode(), "application/json", headers=headers)
 
@@ -98,8 +99,8 @@ def _authority(access: Callable[[], ClusterAccess]) -> bytes:
 
 
 def _tls(settings: PortSettings, access: Callable[[], ClusterAccess], name: str, clock: Clock) -> ssl.SSLContext:
-    """The TLS settings, which follow their files. Without a given certificate the part signs its own, as upstream's
-    parts do."""
+    """The TLS settings, which follow their files. Without a given certificate the component signs its own, as
+    upstream's components do."""
     own = None if settings.certificate else pki.create_authority(name, clock.now())
 
     def make() -> ssl.SSLContext:

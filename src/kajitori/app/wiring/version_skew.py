@@ -30,7 +30,7 @@ Check = Callable[[Client, str], Awaitable[None]]
 
 
 async def _version_of(client: Client) -> str:
-    """The server's version; "" if it does not tell, which is no reason to refuse."""
+    """The server's version; "" if it does not tell, which is no reason to reject."""
     try:
         code, _, body = await client.raw("GET", "/version")
         return str(orjson.loads(body)["gitVersion"]) if code == 200 else ""

@@ -1,1 +1,1 @@
-"""A machine joins a cluster that runs elsewhere, as a node or as a further server."""
+"""A machine joins a cluster that runs elsewhere, as a node or as an additional server."""

@@ -40,8 +40,8 @@ async def introduce(
     clock: Clock,
     ask: Callable[[HttpClient, bytes, ClusterRecord], Awaitable[T]],
 ) -> tuple[ClusterRecord, T]:
-    """The record of a machine that fits the cluster, and the answer of `ask`, which is called with a client that has a
-    token, the cluster's authority, and this record. Raises CommandError."""
+    """The record of a machine that fits the cluster, and the response of `ask`, which is called with a client that has
+    a token, the cluster's CA, and this record. Raises CommandError."""
     name = node_name(options.name or (before.joined_as if before else ""))
     authority = await trusted_authority(options.server, options.ca, clock)
     client = bootstrap_client(options.server, authority, options.token, clock)

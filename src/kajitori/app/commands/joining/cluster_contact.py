@@ -1,6 +1,6 @@
-"""First contact with a cluster: a machine that joins trusts nothing but the hash of the authority that it was given.
+"""First contact with a cluster: a machine that joins trusts nothing but the hash of the CA that it was given.
 
-The hash is kubeadm's: `sha256:` and the hexadecimal digest of the authority's public key (SubjectPublicKeyInfo, DER).
+The hash is kubeadm's: `sha256:` and the hexadecimal digest of the CA's public key (SubjectPublicKeyInfo, DER).
 """
 
 import base64
@@ -51,7 +51,7 @@ class ClusterFacts:
 
 
 def key_hashes(certificates: bytes) -> list[str]:
-    """The hashes by which a joining machine recognises authorities, from PEM certificates. The first one signs."""
+    """The hashes by which a joining machine recognises CAs, from PEM certificates. The first one signs."""
     keys = (found.public_key() for found in x509.load_pem_x509_certificates(certificates))
     ders = (
         key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo) for key in keys
@@ -60,10 +60,10 @@ def key_hashes(certificates: bytes) -> list[str]:
 
 
 async def trusted_authority(server: str, wanted: str, clock: Clock) -> bytes:
-    """The certificates of the cluster's authorities, PEM, if one has the wanted hash. Raises CommandError.
+    """The certificates of the cluster's CAs, PEM, if one has the wanted hash. Raises CommandError.
 
-    Anybody may have given the first answer, and may have put an authority of his own beside that one. The server then
-    answers again with a certificate of that one.
+    Anybody may have given the first response, and may have put a CA of his own beside that one. The server then
+    responds again with a certificate of that one.
     """
     address_of(server)
     anybody = ClusterAccess(server=f"https://{server}", insecure_skip_tls_verify=True)
@@ -80,7 +80,7 @@ async def trusted_authority(server: str, wanted: str, clock: Clock) -> bytes:
 
 
 async def _cluster_info(server: str, access: ClusterAccess, clock: Clock) -> tuple[bytes, Mapping[str, str]]:
-    """The authorities that the server names, PEM, and the answer's headers. Raises CommandError."""
+    """The CAs that the server names, PEM, and the response's headers. Raises CommandError."""
     client = HttpClient(access, clock, settings=_QUICK)
     try:
         code, headers, body = await client.raw("GET", CLUSTER_INFO)
@@ -97,7 +97,7 @@ async def _cluster_info(server: str, access: ClusterAccess, clock: Clock) -> tup
 
 
 def _authority(body: bytes) -> bytes:
-    """The authority in the answer; empty if it has none."""
+    """The CA in the response; empty if it has none."""
     try:
         kubeconfig = load_yaml(orjson.loads(body)["data"]["kubeconfig"])
         found = base64.b64decode(kubeconfig["clusters"][0]["cluster"]["certificate-authority-data"])

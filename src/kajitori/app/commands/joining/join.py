@@ -1,6 +1,6 @@
 """`kajitori join` makes this machine a node of a cluster that runs elsewhere, or starts it again.
 
-Nothing is written before the cluster has signed the node's certificates, so a refused join leaves no trace.
+Nothing is written before the cluster has signed the node's certificates, so a rejected join leaves no trace.
 """
 
 import asyncio

@@ -1,7 +1,8 @@
 """Carries the cluster's keys and settings to a machine that becomes a server.
 
-As with kubeadm's `upload-certs`, they are a Secret that is sealed with a key of its own, which only the printed line
-has. The Secret, and the right to read it, belong to the line's bootstrap token and are deleted together with it.
+As with kubeadm's `upload-certs`, they are a Secret that is sealed with a key of its own, which only the join command
+has. The Secret, and the right to read it, belong to the join command's bootstrap token and are deleted together with
+it.
 """
 
 import base64
@@ -33,7 +34,7 @@ from kajitori.kit.addresses import with_port
 
 NAMESPACE = "kube-system"
 VALID_S = 7200.0
-"""The life of the line's token, and so of the sealed keys."""
+"""The life of the join command's token, and so of the sealed keys."""
 KEY_BYTES, NONCE_BYTES = 32, 12
 SEALED_BYTES_MAX = 1 << 20
 _FIELD = "keys"

@@ -1,5 +1,5 @@
-"""`kajitori join --control-plane` makes this machine a further server: it gets the cluster's keys, becomes a member of
-its etcd, and runs an API server and control loops beside its node.
+"""`kajitori join --control-plane` makes this machine an additional server: it gets the cluster's keys, becomes a member
+of its etcd, and runs an API server and controllers beside its node.
 """
 
 import asyncio

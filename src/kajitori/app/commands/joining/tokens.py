@@ -1,4 +1,5 @@
-"""`kajitori token` makes the line by which another machine joins, and lists or deletes the tokens in such lines.
+"""`kajitori token` makes the join command by which another machine joins, and lists or deletes the tokens in such
+lines.
 
 The Secrets have kubeadm's form, so `kubeadm join` and `kubeadm token` work with them too.
 """
@@ -71,7 +72,7 @@ def delete_token(data_dir: Path, token: str) -> None:
 
 
 def token_object(token_id: str, token_secret: str, end_s: float | None) -> Object:
-    """The Secret of a token that lets nodes join until `end_s`, or for ever."""
+    """The Secret of a token that lets nodes join until `end_s`, or forever."""
     fields = {
         "token-id": token_id,
         "token-secret": token_secret,
