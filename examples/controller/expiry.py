@@ -1,4 +1,4 @@
-"""Deletes every Namespace that is older than its annotation `example.com/lives-for` says, in seconds.
+"""Deletes every Namespace that is older than the number of seconds in its annotation `example.com/lives-for`.
 
 python expiry.py KUBECONFIG
 """
@@ -40,7 +40,7 @@ class NamespaceExpiry(Controller):
         )
         if end_s > self.clock.now():
             return end_s - self.clock.now()
-        self.events.event(namespace, "Normal", "Expired", "Its time is over")
+        self.events.event(namespace, "Normal", "Expired", "The namespace has reached the end of its lifetime")
         await self.client.delete(NAMESPACE, key.name, uid=uid_of(namespace))
         return None
 

@@ -17,7 +17,7 @@ metadata:
 """
 
 
-def test_a_namespace_goes_when_its_time_is_over():
+def test_an_expired_namespace_is_deleted():
     async def scenario():
         async with simulated_cluster(nodes=1) as cluster:
             cluster.start(ControllerManager(cluster.client, cluster.clock, [NamespaceExpiry]).run())
