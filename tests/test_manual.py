@@ -1,6 +1,7 @@
 """Checks the pages for users: their examples are files that are run here, and their links have a target."""
 
 import asyncio
+import importlib
 import re
 from pathlib import Path
 
@@ -59,6 +60,36 @@ def test_the_readme_counts_conformance_tests_as_their_page_does():
     ).groups()
     total = int(passed) + int(failed) + int(left)
     assert f"{passed} of upstream's {total} conformance tests pass" in (ROOT / "README.md").read_text()
+
+
+def _public_names():
+    rows = re.findall(r"^\| `(kajitori[\w.]+)` \| (.*?) \|", (ROOT / "docs" / "python-api.md").read_text(), re.M)
+    return {module: set(re.findall(r"`(\w+)`", names)) for module, names in rows}
+
+
+@pytest.mark.parametrize(("module", "names"), _public_names().items(), ids=list(_public_names()))
+def test_every_stable_name_can_be_imported(module, names):
+    assert names and names <= set(dir(importlib.import_module(module)))
+
+
+def test_pages_and_examples_import_only_stable_names():
+    public = _public_names()
+    files = [*(page for page in PAGES if page.parent.name != "decisions"), *ROOT.glob("examples/**/*.py")]
+    statement = re.compile(r"^from (kajitori\S*) import (.+)", re.MULTILINE)
+    imports = [found for file in files for found in statement.findall(file.read_text())]
+    used = {(module, name) for module, names in imports for name in re.findall(r"\w+", names)}
+    assert used and {(module, name) for module, name in used if name not in public.get(module, ())} == set()
+
+
+@pytest.mark.parametrize("page", sorted(ROOT.glob("docs/ja/*.md")), ids=lambda page: page.name)
+def test_a_japanese_page_has_the_commands_and_output_of_the_english_one(page):
+    blocks = re.compile(r"^```.*?^```", re.MULTILINE | re.DOTALL)
+    assert blocks.findall(page.read_text()) == blocks.findall((ROOT / "docs" / page.name).read_text())
+
+
+def test_the_readme_links_to_every_page():
+    linked = {target for target, _ in LINK.findall((ROOT / "README.md").read_text())}
+    assert {f"docs/{page.name}" for page in ROOT.glob("docs/*.md")} - linked == set()
 
 
 def test_the_definitions_of_images_can_be_built(tmp_path):

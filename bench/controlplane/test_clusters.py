@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness.ports import free_port
-from kajitori.testing.nursery import Nursery
+from kajitori.testing.pool import ClusterPool
 
 _CONFIG_MAP = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}}
 
@@ -25,9 +25,9 @@ def _row(what: str, figure: str) -> None:
     print(f"{what:62} {figure:>12}", flush=True)
 
 
-def _tests(nursery: Nursery, count: int) -> None:
+def _tests(pool: ClusterPool, count: int) -> None:
     for _ in range(count):
-        with nursery.cluster() as cluster:
+        with pool.cluster() as cluster:
             cluster.apply(_CONFIG_MAP)
 
 
@@ -42,16 +42,16 @@ def _measure(clusters: int) -> None:
     subprocess.run((Path(sys.executable).parent / "kajitori", "test", "--", "true"), check=True)
     _row("kajitori test -- true", f"{time.monotonic() - began:.2f} s")
     began = time.monotonic()
-    with Nursery() as nursery, nursery.cluster():
+    with ClusterPool() as pool, pool.cluster():
         _row("the first cluster of a test run", f"{time.monotonic() - began:.2f} s")
         began = time.monotonic()
-        _tests(nursery, 20)
+        _tests(pool, 20)
         _row("a cluster for each of 20 tests, one after the other", f"{(time.monotonic() - began) / 20:.3f} s")
-        with nursery.cluster() as one, nursery.cluster(), nursery.cluster():
+        with pool.cluster() as one, pool.cluster(), pool.cluster():
             _row("memory of one of five clusters", f"{_memory_mb(one.pid):.0f} MB")
     began = time.monotonic()
-    with Nursery() as one, Nursery() as other, ThreadPoolExecutor(2) as workers:
-        list(workers.map(lambda nursery: _tests(nursery, clusters // 2), (one, other)))
+    with ClusterPool() as one, ClusterPool() as other, ThreadPoolExecutor(2) as workers:
+        list(workers.map(lambda pool: _tests(pool, clusters // 2), (one, other)))
     _row(f"{clusters} tests with a cluster each, two at a time", f"{time.monotonic() - began:.0f} s")
 
 

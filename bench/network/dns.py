@@ -27,7 +27,7 @@ from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
 from kajitori.network.dns.server import DnsServer, DnsServerConfig
-from kajitori.testing.nursery import Cluster, Nursery
+from kajitori.testing.pool import Cluster, ClusterPool
 
 ADDRESS = "127.0.0.1"
 SERVICES = 1000
@@ -67,7 +67,7 @@ def answering(command: Sequence[str], port: int, host: str) -> Iterator[int]:
         question, until_s = dns.message.make_query(host, "A"), time.monotonic() + 60
         while not _answer(question, port):
             if process.poll() is not None or time.monotonic() > until_s:
-                sys.exit(f"bench: {command[0]} does not answer; it ended with {process.poll()}")
+                sys.exit(f"bench: {command[0]} does not answer; it exited with code {process.poll()}")
             time.sleep(0.1)
         yield process.pid
     finally:
@@ -118,7 +118,7 @@ def main() -> None:
         return
     programs = {"Kajitori": "-", "CoreDNS": arguments.coredns, "unbound": arguments.unbound}
     print(f"| name server | questions a second | CPU each | 99 % within, at {PACE:,} a second |\n|---|--:|--:|--:|")
-    with Nursery() as nursery, nursery.cluster() as cluster, tempfile.TemporaryDirectory() as folder:
+    with ClusterPool() as pool, pool.cluster() as cluster, tempfile.TemporaryDirectory() as folder:
         kubeconfig, questions = Path(folder) / "kubeconfig", Path(folder) / "questions"
         kubeconfig.write_text(cluster.kubeconfig.read_text())
         addresses = create(cluster)

@@ -29,7 +29,7 @@ from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
 from kajitori.network.envoy.process.envoy import find_envoy
 from kajitori.network.ingress.controller import IngressConfig, IngressController
-from kajitori.testing.nursery import Cluster, Nursery
+from kajitori.testing.pool import Cluster, ClusterPool
 
 ADDRESS, BEHIND_PORT, NGINX_PORT, BARE_PORT, INGRESS_PORT = "192.0.2.1", 8080, 8081, 8082, 80
 SECONDS, CONNECTIONS = 5, 64
@@ -189,7 +189,7 @@ def main() -> None:
         os.execvp(own[0], own)
     for command in ("link set lo up", f"address add {ADDRESS}/32 dev lo"):
         subprocess.run(("ip", *command.split()), check=True)
-    with Nursery() as nursery, nursery.cluster() as cluster, tempfile.TemporaryDirectory() as name:
+    with ClusterPool() as pool, pool.cluster() as cluster, tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         folder.chmod(0o755)
         declare(cluster)

@@ -31,7 +31,7 @@ from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig
 from kajitori.network.proxy.rules import RuleConfig
 from kajitori.network.proxy.table import TableConfig
-from kajitori.testing.nursery import Cluster, Nursery
+from kajitori.testing.pool import Cluster, ClusterPool
 
 NAMESPACE = "default"
 OTHER = "10.2.0.3"
@@ -153,7 +153,7 @@ def measure(counts: list[int], programs: dict[str, str], rounds: int) -> None:
     """Runs in the node's namespace."""
     print("| Services | proxy | a connection | an endpoint changes within | CPU for that | memory |")
     print("|--:|---|--:|--:|--:|--:|", flush=True)
-    with Nursery() as nursery, nursery.cluster() as cluster:
+    with ClusterPool() as pool, pool.cluster() as cluster:
         register(cluster)
         addresses: list[str] = []
         for count in counts:

@@ -24,5 +24,5 @@ def test_a_release_whose_image_is_missing_fails(cluster):
     rules = "pods: [{labels: {app: shop}, waiting: ImagePullBackOff}]"
     metadata = {"name": "simulated-pods", "namespace": "kube-system"}
     cluster.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"rules.yaml": rules}})
-    with pytest.raises(AssertionError, match=r"helm upgrade --install .* ended with 1"):
+    with pytest.raises(AssertionError, match=r"helm upgrade --install .* exited with code 1"):
         cluster.install_chart(CHART, "shop", "--timeout", "3s")

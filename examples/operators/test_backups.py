@@ -37,7 +37,7 @@ def test_a_backup_says_when_it_succeeded(cluster, operator):
     cluster.until("backup", "shop", lambda found: "lastSuccess" in found.get("status", {}))
 
 
-def test_no_backup_is_forgotten_on_a_bad_day(cluster, operator, bad_day):
+def test_no_backup_is_forgotten_under_chaos(cluster, operator, chaos):
     for number in range(5):
         cluster.apply(BACKUP.replace("name: shop", f"name: shop-{number}"))
     for number in range(5):

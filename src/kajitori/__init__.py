@@ -1,3 +1,3 @@
-"""Kajitori: Kubernetes, whole, written in Python."""
+"""Kajitori: Kubernetes, implemented in Python."""
 
 __version__ = "0.1.0"

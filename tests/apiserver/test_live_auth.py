@@ -107,7 +107,7 @@ def test_issuers_change_but_not_the_anonymous_or_the_static_tokens(tmp_path: Pat
         authenticator = w.access.authenticator
         w.access.authenticate_by(AuthenticationSettings())
         assert (await authenticator.authenticate(Credentials(bearer_token="static"))).name == "static"
-        with pytest.raises(BadConfiguration, match="anonymous: cannot change while serving"):
+        with pytest.raises(BadConfiguration, match="anonymous: cannot change at run time"):
             w.access.authenticate_by(AuthenticationSettings(anonymous=Anonymous(False)))
         assert await authenticator.authenticate(Credentials()) == ANONYMOUS
 

@@ -16,7 +16,7 @@ def test_a_check_fails_until_its_work_is_done_and_when_its_loop_has_ended():
     running = {WRITTEN}
     checks = start_checks(lambda name: name in running)
     assert checks["poststarthook/bootstrap-controller"]() == ""
-    assert checks["autoregister-completion"]() == "aggregation: not finished, or ended"
+    assert checks["autoregister-completion"]() == "aggregation: not started, or stopped"
     running.add("aggregation")
     assert checks["autoregister-completion"]() == ""
 

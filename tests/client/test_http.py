@@ -138,12 +138,12 @@ def test_a_refusal_that_is_no_status_says_what_came():
 
 
 def test_a_custom_not_found_without_a_body():
-    with pytest.raises(NotFound, match="answered 404"):
+    with pytest.raises(NotFound, match="responded with 404"):
         ask(replying(b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"), lambda c: c.get(POD, "a", "web"))
 
 
 def test_something_that_is_no_http_is_a_disconnection():
-    with pytest.raises(Disconnected, match="not an HTTP answer"):
+    with pytest.raises(Disconnected, match="not an HTTP response"):
         ask(replying(b"SSH-2.0-OpenSSH_9.2\r\n"), lambda c: c.get(POD, "a", "web"))
 
 
@@ -204,7 +204,7 @@ def test_a_silent_server_is_given_up_on():
             call = asyncio.ensure_future(client.get(POD, "a", "web"))
             await until(lambda: server.requests)
             await clock.advance(5)
-            with pytest.raises(Disconnected, match="no answer within 5 s"):
+            with pytest.raises(Disconnected, match="no response within 5 s"):
                 await call
 
     asyncio.run(main())

@@ -105,7 +105,7 @@ def test_secrets_do_not_show_in_logs():
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("[]", "no mapping"),
+        ("[]", "not a mapping"),
         ("{", "not YAML"),
         ("{}", "no current-context"),
         ("{current-context: a}", "no context named 'a'"),

@@ -119,7 +119,7 @@ def test_a_kind_that_is_not_served_holds_up_only_those_who_need_it(loops: Any) -
     loops.api.refuse = refuse
     manager = loops.run([Watched, Reader], scenario)
     troubles.append(manager.trouble("reader"))
-    assert troubles == ["waits for the first list of secrets"]
+    assert troubles == ["is waiting for the initial list of secrets"]
 
 
 def test_the_number_of_workers_can_be_set(loops: Any) -> None:

@@ -68,9 +68,9 @@ def test_a_server_that_has_its_certificate_works(etcd: EtcdCluster, tmp_path: Pa
 @pytest.mark.parametrize(
     ("options", "told"),
     [
-        ((), "whether they want TLS (--etcd-cafile)"),
+        ((), "whether they require TLS (--etcd-cafile)"),
         (("--etcd-cafile=other-ca.pem",), "--etcd-cafile"),
-        (("--etcd-cafile=ca.pem", "--etcd-certfile=client.pem"), "give both, or neither"),
+        (("--etcd-cafile=ca.pem", "--etcd-certfile=client.pem"), "specify both, or neither"),
         (("--etcd-cafile=nowhere.pem",), "nowhere.pem: No such file or directory"),
     ],
 )

@@ -41,7 +41,7 @@ def test_certificates_that_are_missing_are_named(tmp_path):
 
 
 def test_a_certificate_without_its_key_is_refused(tmp_path):
-    with pytest.raises(CannotOpen, match="give both, or neither"):
+    with pytest.raises(CannotOpen, match="specify both, or neither"):
         Members(EtcdAddress(("a:1",), certificate=f"{tmp_path}/cert.pem"))
 
 
@@ -124,7 +124,7 @@ def test_members_are_asked_without_the_proxy_for_the_internet(monkeypatch):
 def test_a_member_that_is_not_there_is_named():
     async def main():
         store = EtcdStorage(EtcdAddress(("127.0.0.1:1",)), VirtualClock())
-        with pytest.raises(Unavailable, match=r"etcd 127\.0\.0\.1:1: .*check that most members"):
+        with pytest.raises(Unavailable, match=r"etcd 127\.0\.0\.1:1: .*check that etcd has a quorum"):
             await store.commit(Put(A, b"1"))
         await store.close()
 

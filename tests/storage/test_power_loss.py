@@ -219,5 +219,5 @@ def test_every_acknowledgement_follows_a_sync(tmp_path: Path):
 
 
 def test_a_commit_whose_sync_fails_is_neither_done_nor_undone(tmp_path: Path) -> None:
-    with pytest.raises(Unanswered, match="what was being written may be lost"), unavailable(tmp_path):
+    with pytest.raises(Unanswered, match="the current write may be lost"), unavailable(tmp_path):
         raise apsw.IOError("disk I/O error")

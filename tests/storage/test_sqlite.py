@@ -298,7 +298,7 @@ def test_the_factory_opens_what_a_configuration_names(tmp_path: Path):
             assert await store.revision() == FIRST
             await store.close()
         for where in ("postgres", "sqlite:", "", "mysql:x"):
-            with pytest.raises(CannotOpen, match="unknown kind"):
+            with pytest.raises(CannotOpen, match="unknown type"):
                 await open_storage(where)
 
     asyncio.run(main())

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.testing.nursery import Nursery
+from kajitori.testing.pool import ClusterPool
 
 pytest_plugins = ["pytester"]
 
@@ -28,6 +28,20 @@ spec:
 """
 
 
+def test_former_names_still_work(pytester: pytest.Pytester):
+    pytester.makeconftest('pytest_plugins = ["kajitori.testing.fixtures"]')
+    pytester.makepyfile("""
+        from kajitori.testing.nursery import BAD_DAY, Cluster, Condition, Nursery
+
+        def test_old(cluster, nursery, cluster_pool, bad_day):
+            assert nursery is cluster_pool and isinstance(nursery, Nursery)
+            assert bad_day == 7 and list(cluster.faults[0].rules) == list(BAD_DAY)
+            assert list(cluster.have_bad_day(1).rules) == list(BAD_DAY)
+            assert not cluster.disturb().rules
+    """)
+    pytester.runpytest_subprocess("--cluster-seed=7").assert_outcomes(passed=1)
+
+
 def test_a_failed_test_reports_events_and_changes(pytester: pytest.Pytester):
     pytester.makeconftest('pytest_plugins = ["kajitori.testing.fixtures"]')
     pytester.makepyfile("""
@@ -36,8 +50,8 @@ def test_a_failed_test_reports_events_and_changes(pytester: pytest.Pytester):
 
         import pytest
 
-        def test_broken(cluster, bad_day):
-            cluster.disturb({"on": "^LIST", "answer": 500})
+        def test_broken(cluster, chaos):
+            cluster.inject_faults({"on": "^LIST", "answer": 500})
             assert os.environ["KUBECONFIG"] == str(cluster.kubeconfig)
             cluster.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "left"}, "data": {"a": "b"}})
             rules = {"rules.yaml": "pods: [{logs: no database}]"}
@@ -126,9 +140,9 @@ def test_no_client_reaches_another_cluster_in_any_scope(pytester: pytest.Pyteste
         def unaware():
             return os.environ["KUBECONFIG"]
 
-        def test_own(unaware, cluster, nursery):
+        def test_own(unaware, cluster, cluster_pool):
             assert unaware == str(cluster.kubeconfig)
-            with nursery.cluster():
+            with cluster_pool.cluster():
                 check(cluster)
             with pytest.raises(Exception, match="the API server of another cluster than the test's"):
                 EARLY.list_namespace()
@@ -148,8 +162,8 @@ def test_no_client_reaches_another_cluster_in_any_scope(pytester: pytest.Pyteste
         class TestTogether:
             @pytest.fixture(scope="class")
             @classmethod
-            def cluster(cls, nursery):
-                with nursery.cluster() as found:
+            def cluster(cls, cluster_pool):
+                with cluster_pool.cluster() as found:
                     yield found
 
             def test_of_the_class(self, cluster):
@@ -162,7 +176,7 @@ def test_no_client_reaches_another_cluster_in_any_scope(pytester: pytest.Pyteste
                 check(cluster)
                 multiprocessing.get_context("fork").Process(target=time.sleep, args=(600,), daemon=True).start()
     """)
-    with Nursery() as nursery, nursery.cluster() as other:
+    with ClusterPool() as cluster_pool, cluster_pool.cluster() as other:
         for name, value in other.environment.items():
             monkeypatch.setenv(name, value)
         monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1")

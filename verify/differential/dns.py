@@ -37,7 +37,7 @@ from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
 from kajitori.network.dns.custom_rules_sources import COREDNS, NAMESPACE
 from kajitori.network.dns.server import DnsServer, DnsServerConfig
-from kajitori.testing.nursery import Nursery
+from kajitori.testing.pool import ClusterPool
 from verify.differential.dns_cases import SERVICES, Case, Query, generate
 from verify.differential.dns_resolvers import ADDRESS, resolver
 
@@ -166,7 +166,7 @@ def main(argv: list[str]) -> int:
     program = str(Path(program).absolute())
     version = subprocess.run((program, "-version"), capture_output=True, text=True, check=True).stdout.split()[0]
     logging.getLogger("kajitori").setLevel(logging.ERROR)
-    with Nursery() as nursery, nursery.cluster(nodes=0) as cluster:
+    with ClusterPool() as pool, pool.cluster(nodes=0) as cluster:
         counts = asyncio.run(compare(program, cluster.kubeconfig, arguments.seed, arguments.cases))
     run = f"{arguments.cases} Corefiles, seed {arguments.seed}"
     print(f"{counts['agree']:,} of {counts['agree'] + counts['differ']:,} responses agree with {version} ({run})")

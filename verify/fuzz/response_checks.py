@@ -30,7 +30,7 @@ BY_DESIGN: tuple[tuple[int, str, str], ...] = (
     (500, "failed calling webhook|conversion webhook", "a webhook that has to be asked does not answer"),
     (
         503,
-        "no endpoints available|no service port|not available|is unreachable|kubelet of node .* does not answer",
+        "no endpoints available|no service port|not available|is unreachable|kubelet of node .* does not respond",
         "what is proxied to is not there",
     ),
     (504, "^Timeout: Too large resource version", "a revision that has not come yet"),

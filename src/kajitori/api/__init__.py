@@ -1,6 +1,6 @@
-"""Resources, schema, defaults, validation, patch, selectors, Status: what Kubernetes' API means, without any I/O.
+"""The semantics of the Kubernetes API, without I/O: resources, schemas, defaulting, validation, patches and selectors.
 
-The kinds of an API group are one module (`core`, `apps`, `batch` ...), each kind a `resource.Resource`; `registry` has
-them all. The folders hold what kinds have in common: `schema`, `defaults`, `validation`, `warnings`, `columns`,
-`patch`, `selectors`, `openapi`, `protobuf`, and CEL in `cel` and `expressions`.
+Each API group is one module (`core`, `apps`, `batch` ...) with one `resource.Resource` per kind; `registry` lists them
+all. Subpackages hold the logic that kinds share: `schema`, `defaults`, `validation`, `warnings`, `columns`, `patch`,
+`selectors`, `openapi`, `protobuf`, and CEL in `cel` and `expressions`.
 """

@@ -1,11 +1,11 @@
-"""The API's refusals: one exception for each reason of metav1.Status.
+"""API errors: one exception for each reason of metav1.Status.
 
     StatusError
       BadRequest 400, Unauthorized 401, Forbidden 403, NotFound 404, MethodNotAllowed 405, NotAcceptable 406,
       AlreadyExists 409, Conflict 409, Expired 410, RequestEntityTooLarge 413, UnsupportedMediaType 415, Invalid 422,
       TooManyRequests 429, InternalError 500, ServiceUnavailable 503, Timeout 504
 
-The server raises these classes, and the client raises them again for an answer (`from_status`).
+The server raises these classes, and the client raises them for an error response (`from_status`).
 """
 
 from collections.abc import Iterable
@@ -16,7 +16,7 @@ from kajitori.api.meta import Object
 
 
 class StatusError(Exception):
-    """An answer of kind Status. `details` is metav1.StatusDetails as a document."""
+    """A response of kind Status. `details` is metav1.StatusDetails as a document."""
 
     code: ClassVar[int] = 500
     reason: ClassVar[str] = ""

@@ -53,7 +53,7 @@ def _spelled(character: str) -> str:
 def go_float(value: float) -> str:
     """The shortest text for this number, with an exponent from a million on."""
     sign, digits, power = Decimal(repr(value)).normalize().as_tuple()
-    assert isinstance(power, int), "JSON has finite numbers only"
+    assert isinstance(power, int), "JSON supports only finite numbers"
     exponent = len(digits) - 1 + power
     text = "".join(map(str, digits))
     if any(digits) and exponent not in _PLAIN_EXPONENTS:

@@ -38,7 +38,7 @@ def _is_path(text: str) -> bool:
 def _files_in(directory: Path) -> list[Path]:
     if found := sorted(path for path in directory.iterdir() if path.suffix in _SUFFIXES and path.is_file()):
         return found
-    raise ValueError(f"{directory} has no manifests: their names must end with {', '.join(_SUFFIXES)}")
+    raise ValueError(f"{directory} contains no manifests: file names must end with {', '.join(_SUFFIXES)}")
 
 
 def _of_text(text: str) -> Iterator[Object]:
@@ -56,7 +56,7 @@ def _checked(found: Any) -> Object:
         # Only the names of fields are shown, because it may be a Secret.
         shown = f"a document with the fields {list(found)}" if isinstance(found, dict) else str(found)
         hint = " (and no such file exists)" if isinstance(found, str) else ""
-        raise ValueError(f"a manifest needs apiVersion and kind, which this lacks: {shown[:_SHOWN_MAX]}{hint}")
+        raise ValueError(f"a manifest needs apiVersion and kind, but got: {shown[:_SHOWN_MAX]}{hint}")
     metadata = found.get("metadata")
     if not (isinstance(metadata, dict) and metadata.get("name")):
         raise ValueError(f"a {found['kind']} needs metadata.name to be applied; only `create` takes generateName")

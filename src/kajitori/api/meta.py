@@ -1,7 +1,7 @@
-"""Read and write the parts that every object has: names, labels, owners, conditions.
+"""Accessors for the metadata of objects: names, labels, owner references and conditions.
 
-An object is the plain JSON document (`Object`), as clients send it and the store keeps it. These functions never copy
-one.
+An object is a plain JSON document (`Object`), as clients send it and the datastore keeps it. These functions never copy
+an object.
 """
 
 from collections.abc import Iterable, Mapping

@@ -1,5 +1,5 @@
-"""The declaration of a kind: routing, discovery, OpenAPI, tables, RBAC, storage keys and the rules of its writes all
-follow from one value."""
+"""The declaration of a kind. Routing, discovery, OpenAPI, tables, RBAC, storage keys and write rules are all derived
+from one `Resource`."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -37,13 +37,13 @@ class ScalePaths:
 
 
 class Conversion(Protocol):
-    """Turns versions of a kind into one another where only somebody else (a webhook) can. Both raise StatusError."""
+    """Converts between the versions of a kind through a webhook. Both methods raise StatusError."""
 
     async def shown(self, bodies: Sequence[bytes], api_version: str) -> list[bytes]:
-        """Stored documents, each with its resourceVersion and in any version, as documents of `api_version`."""
+        """Convert stored documents, each with its resourceVersion and in any version, to `api_version`."""
 
     async def stored(self, obj: Object) -> Object:
-        """An object of any version as the version that is stored."""
+        """Convert an object to the storage version."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -139,7 +139,7 @@ class Resource:
 
     @property
     def shown_as_stored(self) -> bool:
-        """Whether the stored document is the answer as it is."""
+        """Whether the stored document can be returned without conversion."""
         return self.stored_as is None and self.from_stored is None
 
     def has_subresource(self, name: str) -> bool:
@@ -171,5 +171,5 @@ def _subresources(resource: Resource) -> Mapping[str, Subresource]:
 
 
 def forget_kinds() -> None:
-    """Let go of kinds that are no longer served."""
+    """Release kinds that are no longer served."""
     _subresources.cache_clear()

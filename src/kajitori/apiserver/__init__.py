@@ -1,5 +1,6 @@
-"""The gateway: every read and write of the cluster passes here.
+"""The API server, which handles every read and write of the cluster.
 
-`server` joins storage, cache and HTTP; `wiring` builds everything that checks a request. A request passes `pipeline`,
-then `verbs` and `rest`, or the handler of a path in `paths`. docs/architecture.md has the rooms in their order.
+`server` connects storage, cache and HTTP, and `wiring` builds authentication, authorization and admission. A request
+passes through `pipeline`, then `verbs` and `rest`, or a handler in `paths`. docs/architecture.md lists the subpackages
+in request order.
 """

@@ -59,7 +59,7 @@ class Access:
     def authenticate_by(self, settings: AuthenticationSettings) -> None:
         """Take up other issuers. Raises BadConfiguration."""
         if settings.anonymous != self._anonymous:
-            raise BadConfiguration("anonymous: cannot change while serving: restart, or put back what it was")
+            raise BadConfiguration("anonymous: cannot change at run time: restart the API server, or revert the change")
         issuers = id_tokens(settings.issuers, self._audiences, self._clock)
         self.authenticator.use((*self._own, *issuers, *self._webhooks))
 

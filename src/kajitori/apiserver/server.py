@@ -135,7 +135,7 @@ class ApiServer:
             self.metrics.register(family)
         self.metrics.counter(
             "apiserver_tls_handshake_errors_total",
-            "Connections that ended before TLS was agreed on.",
+            "Connections that closed during the TLS handshake.",
             lambda: [({}, self._http.failed_handshakes)],
         )
         # Log lines are written as they come: there is no writer that could be stuck.
@@ -150,17 +150,17 @@ class ApiServer:
         try:
             await within(self.clock, STORE_PATIENCE_S, self.backend.storage.revision())
         except (StorageError, TimeoutError) as error:
-            return f"the store does not answer: {error}"
+            return f"the datastore does not respond: {error}"
         return ""
 
     async def _cache_follows(self) -> str:
         """A server that lags behind the others' writes cannot answer reads."""
         if not self._synced:
-            return "the watch cache is being filled"
+            return "the watch cache is initializing"
         try:
             await within(self.clock, STORE_PATIENCE_S, self.cache.caught_up())
         except (StorageError, StatusError, TimeoutError) as error:
-            return f"the watch cache does not follow the store: {error}"
+            return f"the watch cache is not in sync with the datastore: {error}"
         return ""
 
     @property

@@ -1,5 +1,5 @@
-"""The client of an API server: requests, caches kept current by watches, events, leader election.
+"""The API client: requests, informers, events and leader election.
 
-`interface` is what other packages use. `verbs` turns it into requests over a `wire`, and `http` is the client over TLS.
-`cache` and `informer` copy objects into memory, `events` records events, `leader` elects one of several processes.
+Other packages use `interface`. `verbs` translates it into requests over a `wire`, and `http` is the TLS client. `cache`
+and `informer` keep objects in memory, `events` records events, and `leader` implements leader election.
 """

@@ -1,4 +1,4 @@
-"""A small client that blocks, for tests and short commands. It speaks plain JSON and asks the server for its kinds.
+"""A small synchronous client for tests and short commands. It uses plain JSON, and finds kinds through discovery.
 
 server = BlockingClient(read_kubeconfig(path))
 server.apply(Path("app.yaml").read_text())
@@ -31,16 +31,16 @@ __tracebackhide__ = True
 
 
 class ApiFailure(Exception):
-    """An answer that is not a success. `code` is the HTTP status, `status` the document."""
+    """An error response. `code` is the HTTP status, and `status` the Status object."""
 
     def __init__(self, code: int, status: Mapping[str, Any]) -> None:
-        super().__init__(status.get("message") or f"the server answered {code}")
+        super().__init__(status.get("message") or f"the server responded with {code}")
         self.code, self.status = code, status
 
 
 @dataclass(frozen=True, slots=True)
 class Kind:
-    """A kind as the server names it. `names` are all words for it, in lower case."""
+    """A kind from discovery. `names` are its singular, plural and short names, in lower case."""
 
     api_version: str
     kind: str
@@ -56,7 +56,7 @@ class Kind:
 
 
 class BlockingClient:
-    """May be used by several threads; each has its own connection."""
+    """Thread-safe: each thread has a separate connection."""
 
     def __init__(self, access: ClusterAccess, headers: Mapping[str, str] | None = None) -> None:
         """`headers` are sent with every request."""
@@ -73,7 +73,8 @@ class BlockingClient:
     def request(
         self, method: str, path: str, body: Any = None, content_type: str = "application/json", accept: str = ""
     ) -> Any:
-        """The decoded answer, or its text if it is no JSON. Raises ApiFailure, and OSError without an answer."""
+        """Return the decoded response, or its text if it is not JSON. Raises ApiFailure, or OSError if there is no
+        response."""
         headers = {**self._headers, "Accept": accept or "application/json", "Content-Type": content_type}
         if self.access.token:
             headers["Authorization"] = f"Bearer {self.access.token}"
@@ -123,7 +124,7 @@ class BlockingClient:
     # --- kinds
 
     def kinds(self) -> list[Kind]:
-        """All kinds, each in the version that the server prefers first."""
+        """All kinds, with the server's preferred version first."""
         found: list[Kind] = []
         for path in ("/api", "/apis"):
             for group in self.request("GET", path, accept=_DISCOVERY)["items"]:
@@ -132,7 +133,7 @@ class BlockingClient:
         return found
 
     def kind(self, name: str, api_version: str = "") -> Kind:
-        """The kind by its name, plural or short name, as kubectl takes them. Raises LookupError."""
+        """Find a kind by its name, plural or short name, as kubectl does. Raises LookupError."""
         deadline = time.monotonic() + _KIND_SERVED_WITHIN_S
         wanted, _, group = name.lower().partition(".")
         while True:
@@ -153,7 +154,7 @@ class BlockingClient:
         return found
 
     def all(self, kind: str, namespace: str = "", **query: str) -> list[dict[str, Any]]:
-        """Objects of all namespaces, or of one. The query's names are those of the API, such as labelSelector."""
+        """List objects in one or all namespaces. `query` takes the API's parameter names, such as labelSelector."""
         path = self.kind(kind).path(namespace)
         items: list[dict[str, Any]] = self.request("GET", f"{path}?{urlencode(query)}" if query else path)["items"]
         return items
@@ -167,7 +168,8 @@ class BlockingClient:
         self.request("DELETE", self.kind(kind).path(namespace, name))
 
     def apply(self, manifests: Manifests, namespace: str = "default", manager: str = "test") -> list[dict[str, Any]]:
-        """Server-side apply of all objects. Raises ValueError, before any is applied, if a document is no object."""
+        """Apply all objects with server-side apply. Raises ValueError, before applying any, if a document is not an
+        object."""
         return [self._apply(obj, namespace, manager) for obj in list(objects_in(manifests))]
 
     def _apply(self, obj: Mapping[str, Any], namespace: str, manager: str) -> dict[str, Any]:

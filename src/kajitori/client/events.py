@@ -102,7 +102,7 @@ class EventRecorder:
         self._dropped += 1
         if self._clock.monotonic() >= self._silent_until_s:
             self._silent_until_s = self._clock.monotonic() + WARN_EVERY_S
-            logger.warning("%s: events come faster than they can be sent; dropped: %d", self._component, self._dropped)
+            logger.warning("%s: the event queue is full; dropped: %d", self._component, self._dropped)
 
     async def flush(self) -> None:
         """Wait until every event recorded so far has been sent or given up."""
@@ -159,12 +159,12 @@ class EventRecorder:
                 name, is_taken = self._new_name(event), True  # another component used it in the same instant
             except _PASSING as error:
                 if attempt == TRIES:
-                    logger.warning("event %s of %s given up: %s", event.reason, event.involved["name"], error)
+                    logger.warning("giving up on event %s of %s: %s", event.reason, event.involved["name"], error)
                     return
                 await self._clock.sleep(BACKOFF.delay_s(attempt))
             except StatusError as error:
                 # This is usual while a namespace is being deleted.
-                logger.info("event %s of %s refused: %s", event.reason, event.involved["name"], error)
+                logger.info("event %s of %s was rejected: %s", event.reason, event.involved["name"], error)
                 return
 
     def _new_name(self, event: Occurrence) -> str:

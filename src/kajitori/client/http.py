@@ -1,4 +1,4 @@
-"""The `Client` that speaks to an API server over TLS."""
+"""The `Client` that connects to an API server over TLS."""
 
 from kajitori.client.acting import AccountTokens, ActingWire
 from kajitori.client.kubeconfig import ClusterAccess
@@ -10,8 +10,8 @@ from kajitori.kit.clock import Clock
 
 
 class HttpClient(WireClient):
-    """Cheap while idle: a few kept connections, no timers. `families` are its metrics. With `acts`, requests are made
-    as the service account in `ACTING`."""
+    """An asynchronous client with a small connection pool and no timers. `families` are its metrics. With `acts`,
+    requests are sent as the service account in `ACTING`."""
 
     def __init__(
         self,

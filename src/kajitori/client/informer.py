@@ -1,8 +1,8 @@
-"""One list and one endless watch of a resource, copied into memory and passed on to handlers.
+"""Lists and watches a resource, caches its objects, and notifies handlers.
 
-The protocol is upstream's "efficient detection of changes": list, then watch from the list's resourceVersion. After a
-watch has ended, the next one continues from the last revision seen (bookmarks advance it). The informer lists again
-only if the server does not know that revision (410, or 504 for one still to come); nothing is re-listed on a timer.
+The protocol is upstream's "efficient detection of changes": list, then watch from the list's resourceVersion. When a
+watch closes, the next one resumes from the last revision seen, which bookmarks advance. The informer relists only if
+the server does not have that revision (410, or 504 for a future one). There is no periodic resync.
 """
 
 import asyncio
@@ -35,7 +35,7 @@ PAGE = 500
 
 
 class Informer:
-    """Reads are answered from memory. Objects are shared: never change them, but make a `copy.deepcopy` first."""
+    """Serves reads from memory. Objects are shared, so `copy.deepcopy` one before you modify it."""
 
     def __init__(
         self,
@@ -70,7 +70,7 @@ class Informer:
         return self._synced.is_set()
 
     async def synced(self) -> None:
-        """Wait until the first list is in the cache."""
+        """Wait until the initial list is in the cache."""
         await self._synced.wait()
 
     def get(self, key: ObjectKey) -> Object | None:
@@ -104,7 +104,7 @@ class Informer:
         return unsubscribe
 
     async def run(self) -> None:
-        """Keep the copy current, until cancelled."""
+        """Keep the cache up to date until cancelled."""
         while True:
             try:
                 if not self._resource_version:
@@ -113,12 +113,12 @@ class Informer:
             except (StatusError, Disconnected) as error:
                 self._failures += 1
                 if _unknown_revision(error):
-                    logger.info("watch of %s: %s; listing again", self.resource.qualified_name, error)
+                    logger.info("watch of %s failed: %s; relisting", self.resource.qualified_name, error)
                     self._resource_version = ""
                 else:
                     # Log one line for a series of failures, not one for every try.
                     level = logging.WARNING if self._failures == 2 else logging.DEBUG
-                    logger.log(level, "watch of %s: %s; trying again", self.resource.qualified_name, error)
+                    logger.log(level, "watch of %s failed: %s; retrying", self.resource.qualified_name, error)
             if self._failures:
                 await self._clock.sleep(BACKOFF.delay_s(self._failures, self._rng))
 

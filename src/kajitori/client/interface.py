@@ -1,5 +1,4 @@
-"""The interface to an API server that every part uses. Errors are `kajitori.api.errors.StatusError` and
-`Disconnected`."""
+"""The client interface that all components use. It raises `kajitori.api.errors.StatusError` and `Disconnected`."""
 
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
@@ -11,7 +10,7 @@ from kajitori.api.resource import Resource
 
 
 class Disconnected(Exception):
-    """The server could not be reached or hung up; the message names the address and the reason."""
+    """The server is unreachable or closed the connection. The message names the address and the reason."""
 
 
 class PatchType(StrEnum):

@@ -210,7 +210,7 @@ def _named(tops: Sequence[Section], section: str, kind: str, name: str) -> Secti
     for top in tops:
         found = [entry.section(kind) for entry in top.sections(section) if entry.text("name") == name]
         if len(found) > 1:
-            raise top.error(section, f"{name!r} occurs {len(found)} times: give each a name of its own")
+            raise top.error(section, f"{name!r} occurs {len(found)} times: names must be unique")
         if found:
             return found[0]
     raise KubeconfigError(f"{tops[0].file}: there is no {kind} named {name!r}")

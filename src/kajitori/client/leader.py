@@ -1,8 +1,8 @@
-"""Leader election on a coordination.k8s.io Lease: one of several equal processes acts, the others stand by.
+"""Leader election with a coordination.k8s.io Lease: one replica is active, and the others stand by.
 
-The rules and numbers are those of upstream's client. The holder renews the lease. Another process takes it only after
-it has seen it unchanged for its whole duration, measured by its own clock. So clocks may differ, but must run at the
-same pace.
+The protocol and the timing match client-go. The holder renews the lease. Another process acquires it only after it has
+observed no change for the lease duration, measured with its local clock. Clock skew is therefore harmless, but clocks
+must run at the same rate.
 """
 
 import asyncio
@@ -22,7 +22,7 @@ logger = logging.getLogger(__name__)
 
 
 class LeadershipLost(Exception):
-    """The lease could not be renewed in time, so another process may already act. The message names the lease."""
+    """The lease was not renewed in time, so another process may already be the leader. The message names the lease."""
 
 
 class LeaseHeld(Exception):
@@ -35,8 +35,8 @@ class LeaseHeld(Exception):
 
 @dataclass(frozen=True, slots=True)
 class LeaseTiming:
-    """`duration_s`: how long a lease holds without renewal; `renew_s`: how long its holder tries to renew it before
-    giving up; `retry_s`: the pause between two tries."""
+    """`duration_s` is the lease duration, `renew_s` the deadline for a renewal, and `retry_s` the interval between
+    attempts."""
 
     duration_s: int = 15
     renew_s: float = 10.0
@@ -52,7 +52,7 @@ RETRY_JITTER = 1.2
 
 
 class LeaderElection:
-    """`identity` must differ between processes: host name and a random part."""
+    """`identity` must be unique per process, such as the hostname with a random suffix."""
 
     def __init__(
         self,
@@ -144,7 +144,7 @@ class LeaderElection:
             self._observe(await self._client.update(LEASE, self._taken(lease)))
             return True
         except (StatusError, Disconnected) as error:
-            logger.debug("lease %s/%s: %s; trying again", self._namespace, self._name, error)
+            logger.debug("lease %s/%s: %s; retrying", self._namespace, self._name, error)
             return False
 
     async def _read(self) -> Object | None:
@@ -202,4 +202,4 @@ class LeaderElection:
         try:
             await self._client.update(LEASE, {**self._observed, "spec": {**spec, "acquireTime": now}})
         except (StatusError, Disconnected) as error:
-            logger.info("lease %s/%s was not given back: %s", self._namespace, self._name, error)
+            logger.info("cannot release lease %s/%s: %s", self._namespace, self._name, error)

@@ -20,12 +20,10 @@ class MeasuredWire:
         self._host = str(wire.address)
         self._requests = Counter(
             "rest_client_requests_total",
-            "Requests by the status of their answers; <error> when there was none.",
+            "Requests by response status; <error> if there was no response.",
             "code method host",
         )
-        self._durations = Histogram(
-            "rest_client_request_duration_seconds", "How long answers took.", "verb host", BUCKETS_S
-        )
+        self._durations = Histogram("rest_client_request_duration_seconds", "Request latency.", "verb host", BUCKETS_S)
 
     @property
     def address(self) -> object:

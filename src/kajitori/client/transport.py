@@ -95,7 +95,7 @@ class Transport:
             return await self._deadlines.within(step)
         except TimeoutError:
             limit_s = self._settings.timeout_s
-            raise Disconnected(f"{self.address}: {method} {target}: no answer within {limit_s:g} s") from None
+            raise Disconnected(f"{self.address}: {method} {target}: no response within {limit_s:g} s") from None
 
     async def _request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Answer:
         async with self._slots:

@@ -209,7 +209,7 @@ def _document(body: bytes, wire: Wire) -> Object:
     try:
         document = orjson.loads(body)
     except orjson.JSONDecodeError as error:
-        raise Disconnected(f"{wire.address}: the answer is not JSON ({error}): is this an API server?") from error
+        raise Disconnected(f"{wire.address}: the response is not JSON ({error}): is this an API server?") from error
     return document  # type: ignore[no-any-return]
 
 
@@ -220,7 +220,7 @@ def _refusal(answer: Answer) -> StatusError:
         status = None
     if not isinstance(status, dict) or status.get("kind") != "Status":
         text = answer.body[:500].decode(errors="replace").strip()
-        message = text or f"the server answered {answer.status} without a reason"
+        message = text or f"the server responded with {answer.status} without a reason"
         status = {"message": message, "code": answer.status, "reason": _REASONS.get(answer.status, "")}
     return StatusError.from_status(status)
 

@@ -28,7 +28,7 @@ def read_file(path: Path) -> bytes:
     try:
         return path.read_bytes()
     except OSError as error:
-        raise BadConfiguration(f"{path}: {error.strerror}: give the path of a readable file") from error
+        raise BadConfiguration(f"{path}: {error.strerror}: specify a readable file") from error
 
 
 def duration_s(text: str) -> float | None:
@@ -74,7 +74,7 @@ class Section:
         except (YamlError, UnicodeDecodeError) as error:
             raise BadConfiguration(f"{path}: not YAML: {' '.join(str(error).split())}") from error
         if not isinstance(document, dict):
-            raise BadConfiguration(f"{path}: the document is no mapping: begin it with `kind:`")
+            raise BadConfiguration(f"{path}: the document is not a mapping: begin it with `kind:`")
         section = Section(path, "", document, lenient)
         for key in repeated:
             section._strictly(BadConfiguration(f"{path}: {key}: keep one of them"))
@@ -117,7 +117,7 @@ class Section:
         """Refuse fields with other names than these."""
         for name in self.fields:
             if name not in names:
-                self._strictly(self.error(name, f"unknown field; known are {', '.join(names)}"))
+                self._strictly(self.error(name, f"unknown field; known fields are {', '.join(names)}"))
         return self
 
     def text(self, name: str, default: str = "", *, required: bool = False, one_of: Sequence[str] = ()) -> str:
@@ -127,12 +127,12 @@ class Section:
                 raise self.error(name, "required" + (f": one of {', '.join(one_of)}" if one_of else ""))
             return default
         if not isinstance(value, str):  # it may be a secret, so only its type is shown
-            raise self.error(name, f"is a {literal(value)}: must be a string, so put it into quotes")
+            raise self.error(name, f"is a {literal(value)}: must be a string, so put it in quotes")
         if one_of and value not in one_of:
             raise self.error(name, f"{value!r}: must be one of {', '.join(one_of)}")
         return value
 
-    def binary(self, name: str, remedy: str = "copy it again, whole") -> bytes:
+    def binary(self, name: str, remedy: str = "copy the complete value again") -> bytes:
         """A value in base64, which may be broken into lines as `base64` and PEM do."""
         text = self.text(name)
         try:

@@ -1,8 +1,6 @@
-"""The control loops: each watches some kinds, compares their present state with the wanted one, and writes the
-difference.
+"""The controllers: each watches some kinds and reconciles their current state with the desired state.
 
-`run.ControllerManager` runs them. A loop is a `controller.Controller`: its `sources` name the events that wake it, and
-its `reconcile(key)` reads caches, gets its decisions from a pure `plan` beside it, and writes. Nothing runs while
-nothing changes: there are no periodic resyncs, only timers for moments that are due (a deadline, a schedule, a
-toleration that ends).
+`run.ControllerManager` runs them. The `sources` of a `controller.Controller` are the watches that trigger it. Its
+`reconcile(key)` reads caches, gets its decisions from a pure `plan` function, and writes. There are no periodic
+resyncs, only timers for deadlines, schedules and expiring tolerations.
 """

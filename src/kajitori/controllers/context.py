@@ -1,4 +1,4 @@
-"""The objects that every control loop gets: client, caches, clock, randomness, events."""
+"""The dependencies of every controller: client, informers, clock, randomness and event recorders."""
 
 import random
 
@@ -17,7 +17,7 @@ BY_CONTROLLER = "controller uid"
 
 
 class Context:
-    """Shared by all loops of a process, so that a kind is listed, watched and indexed only once."""
+    """Shared by all controllers of a process, so that each kind is listed, watched and indexed only once."""
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""The part that all control loops share: events become keys in a queue, workers reconcile them and back off."""
+"""The base of all controllers: events add keys to a work queue, and workers reconcile them with backoff."""
 
 import asyncio
 import contextlib
@@ -25,10 +25,8 @@ Keys = Callable[[Object], Iterable[ObjectKey]]
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """A kind whose events wake a loop, and the keys that an object stands for.
-
-    `changed(new, old)` may reject a modification that cannot matter.
-    """
+    """A watched kind, and the keys to reconcile for each of its objects. `changed(new, old)` can filter out irrelevant
+    updates."""
 
     resource: Resource
     keys: Keys
@@ -36,12 +34,12 @@ class Source:
 
 
 def own(resource: Resource, changed: Callable[[Object, Object], bool] | None = None) -> Source:
-    """The objects that the loop reconciles."""
+    """Watch the objects that the controller reconciles."""
     return Source(resource, lambda obj: (key_of(obj),), changed)
 
 
 def owned(resource: Resource, kind: str, changed: Callable[[Object, Object], bool] | None = None) -> Source:
-    """Objects whose controlling owner is of `kind`. They wake the loop for that owner."""
+    """Watch objects whose controller owner reference is of `kind`, and reconcile that owner."""
 
     def keys(obj: Object) -> Iterable[ObjectKey]:
         owner = controller_of(obj)
@@ -51,14 +49,14 @@ def owned(resource: Resource, kind: str, changed: Callable[[Object, Object], boo
 
 
 def mapped(resource: Resource, keys: Keys, changed: Callable[[Object, Object], bool] | None = None) -> Source:
-    """Objects that wake the loop for other objects, as `keys` says."""
+    """Watch objects, and reconcile the keys that `keys` returns for them."""
     return Source(resource, keys, changed)
 
 
 class Loop(Generic[K]):
-    """A queue of keys of any type, with workers that reconcile them.
+    """A work queue of keys of any type, with workers that reconcile them.
 
-    The queue holds a key only once, so it is bounded by the number of objects. A key that fails waits 5 ms to 60 s.
+    The queue deduplicates keys, so it is bounded by the number of objects. A failed key is requeued after 5 ms to 60 s.
     """
 
     name: ClassVar[str]
@@ -74,7 +72,7 @@ class Loop(Generic[K]):
         self.queue: WorkQueue[K] = WorkQueue(context.clock, Backoff(initial_s=0.005, max_s=60.0))
 
     async def reconcile(self, key: K) -> float | None:
-        """Bring the object closer to its wanted state. Returns the seconds until the next look, None for never."""
+        """Move the object towards its desired state. Returns the seconds after which to requeue it, or None."""
         raise NotImplementedError
 
     def attach(self) -> None:
@@ -82,7 +80,7 @@ class Loop(Generic[K]):
         raise NotImplementedError
 
     def look_again(self) -> None:
-        """Queue everything again after `run` has ended: its queue was lost, and others may have acted since."""
+        """Requeue all keys after `run` has stopped: its queue was lost, and another leader may have acted since."""
         raise NotImplementedError
 
     async def run(self) -> None:
@@ -107,7 +105,7 @@ class Loop(Generic[K]):
                 self.queue.done(key)
 
     async def reconcile_once(self, key: K) -> None:
-        """Reconcile, then schedule what follows: a later look, or a retry after a back-off. Raises nothing."""
+        """Reconcile a key, then requeue it as requested or, after an error, with backoff. Never raises."""
         try:
             again_s = await self.reconcile(key)
         except (Conflict, NotFound, AlreadyExists) as error:
@@ -120,7 +118,7 @@ class Loop(Generic[K]):
             log.warning("%s cannot reconcile %s yet: %s", self.name, key, error)
             self.queue.add_failed(key)
         except Exception:
-            log.exception("%s failed on %s (a defect; it will be tried again)", self.name, key)
+            log.exception("%s failed on %s (internal error; retrying)", self.name, key)
             self.queue.add_failed(key)
         else:
             self.queue.forget(key)
@@ -129,7 +127,7 @@ class Loop(Generic[K]):
 
 
 class Controller(Loop[ObjectKey]):
-    """A loop over objects by namespace and name. `sources` names the events that wake it."""
+    """Reconciles objects by namespace and name. `sources` returns the watches that trigger it."""
 
     def sources(self) -> Iterable[Source]:
         raise NotImplementedError
@@ -160,7 +158,7 @@ class Controller(Loop[ObjectKey]):
 
 
 def is_namespace_terminating(error: Exception) -> bool:
-    """Whether a creation was refused because its namespace is being deleted; then another attempt is useless."""
+    """Whether a create was rejected because its namespace is terminating, so that a retry is useless."""
     if not isinstance(error, Forbidden):
         return False
     causes = (error.details or {}).get("causes") or ()

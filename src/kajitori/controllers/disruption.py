@@ -31,8 +31,8 @@ EVICTION_PENDING_MAX_S = 120.0
 
 
 UNMANAGED = (
-    "Pods that this budget selects have no controller, so its share of them cannot be worked out exactly and they are "
-    "left out. Set .spec.minAvailable to a whole number to account for them."
+    "Some pods that this budget selects have no controller, so they are excluded from the calculation. Set "
+    ".spec.minAvailable to an integer to account for them."
 )
 BUILTIN = {
     ("apps", "ReplicaSet"): REPLICA_SET,

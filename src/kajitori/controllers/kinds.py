@@ -102,7 +102,7 @@ class Kinds:
             await within(self._clock, LISTED_WITHIN_S, asyncio.gather(*(i.synced() for _, i in awaited)))
         except TimeoutError:
             if names := ", ".join(resource.qualified_name for resource, i in awaited if not i.has_synced):
-                log.warning("cannot be listed yet, and are left out of garbage collection: %s", names)
+                log.warning("excluded from garbage collection until they can be listed: %s", names)
 
     def _is_failed(self, group: str) -> bool:
         return any(group_version.rpartition("/")[0] == group for group_version in self.failed)
@@ -180,5 +180,5 @@ class Kinds:
     async def _document(self, path: str) -> Any:
         status, _, body = await self._client.raw("GET", path, headers={"accept": _ACCEPTED})
         if status != 200:
-            raise Disconnected(f"discovery of {path} answered {status}")
+            raise Disconnected(f"discovery of {path} responded with {status}")
         return orjson.loads(body)

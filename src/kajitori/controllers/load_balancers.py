@@ -228,7 +228,7 @@ class LoadBalancerController(Controller):
         if candidates and (is_internal(service) or (wanted is not None and not wanted.is_global)):
             candidates = [each for each in candidates if not _is_public(each.address)]
             if not candidates:
-                return [], [("NoPrivateAddress", "the Service asks for a private address, and no machine has one")]
+                return [], [("NoPrivateAddress", "the Service requests a private address, and no machine has one")]
         if _is_local(service):
             candidates = _near_pods(candidates, set(self._nodes_with_pods(service)), addresses_of(service))
         for machine in candidates:

@@ -137,4 +137,6 @@ async def _insist_on_life(context: Context, resource: Resource, owner: Object) -
     key = key_of(owner)
     newest = await context.client.get(resource, key.name, key.namespace or None)
     if uid_of(newest) != uid_of(owner) or is_deleting(newest):
-        raise Conflict.of(resource.group, resource.plural, key.name, "it has just been deleted and adopts nothing")
+        raise Conflict.of(
+            resource.group, resource.plural, key.name, "it has just been deleted and cannot adopt objects"
+        )

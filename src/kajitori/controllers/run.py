@@ -1,4 +1,4 @@
-"""Runs the control loops of a process together, on shared caches."""
+"""The controller manager: runs the controllers of a process on shared informers."""
 
 import asyncio
 import contextlib
@@ -34,14 +34,11 @@ log = logging.getLogger("kajitori.controllers")
 
 
 class ControllerManager:
-    """Attaches the loops to shared caches and runs them until cancelled.
+    """Attaches controllers to shared informers, and runs them until cancelled.
 
-    Loops are independent: one that fails is restarted with back-off, and one whose kinds cannot be listed waits for
-    them.
-
-    `lead` is leader election among several processes; None means that this process is alone. It begins when the caches
-    are full, so that a new leader starts warm. Leadership may be lost and won again. `trim` returns the part of each
-    object that the caches keep.
+    Controllers are independent: one that fails is restarted with backoff, and one whose kinds cannot be listed waits
+    for them. `lead` runs leader election; None disables it. The election starts once the caches are synced, so that a
+    new leader can act immediately. Leadership can be lost and regained. `trim` reduces each object before it is cached.
     """
 
     def __init__(
@@ -78,7 +75,7 @@ class ControllerManager:
         self._clock = clock
 
     def trouble(self, name: str) -> str:
-        """The reason why a loop does not run; empty when it does."""
+        """The reason why a controller is not running; empty if it is."""
         return self.troubles.get(name, "")
 
     async def run(self) -> None:
@@ -93,7 +90,7 @@ class ControllerManager:
             await asyncio.gather(loops, caches, return_exceptions=True)
 
     async def synced(self) -> None:
-        """Wait until every cache has listed its kind once, or the time for that is over."""
+        """Wait until every informer has its initial list, or until the timeout."""
         with contextlib.suppress(TimeoutError):
             await within(self._clock, LISTED_WITHIN_S, self.cache.synced())
 
@@ -120,7 +117,7 @@ class ControllerManager:
         ACTING.set(ACCOUNTS.get(name, ""))
         waits = sorted(i.resource.qualified_name for i in self._needed[name] if not i.has_synced)
         if waits:
-            self.troubles[name] = f"waits for the first list of {', '.join(waits)}"
+            self.troubles[name] = f"is waiting for the initial list of {', '.join(waits)}"
             log.warning("%s %s", name, self.troubles[name])
             await asyncio.gather(*(informer.synced() for informer in self._needed[name]))
         if again:
@@ -136,7 +133,7 @@ class ControllerManager:
                 why = f"{type(error).__name__}: {error}"
             failures = 1 if self._clock.monotonic() - began_s > STEADY_S else failures + 1
             pause_s = STARTS.delay_s(failures)
-            self.troubles[name] = f"{why}; it starts again after {pause_s:g} s"
+            self.troubles[name] = f"{why}; restarting in {pause_s:g} s"
             log.warning("%s: %s", name, self.troubles[name])
             await self._clock.sleep(pause_s)
             controller.look_again()

@@ -1,1 +1,1 @@
-"""Clock, back-off, bounded queues, logging and other small tools that every part needs."""
+"""Utilities that every component uses: clock, backoff, bounded queues, logging and metrics."""

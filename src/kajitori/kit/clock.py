@@ -184,7 +184,7 @@ async def within(clock: Clock, timeout_s: float, awaitable: Awaitable[T]) -> T:
         return await task
     except asyncio.CancelledError:
         if expired:
-            raise TimeoutError(f"nothing happened within {timeout_s:g} s") from None
+            raise TimeoutError(f"timed out after {timeout_s:g} s") from None
         if task.cancelled() and (own := asyncio.current_task()) is not None and not own.cancelling():
             # Somebody ended the step alone. Passed on, it would end the caller without a word.
             raise TimeoutError("the step was cancelled") from None

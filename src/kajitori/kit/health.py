@@ -59,8 +59,13 @@ class Health:
 
     def families(self) -> Iterator[Family]:
         """The results of the checks that were asked for, as metrics: /metrics/slis."""
-        yield Family("kubernetes_healthcheck", "gauge", "How each check went last: 1 well, 0 not.", self._last)
-        help = "How often each check was made, by how it went."
+        yield Family(
+            "kubernetes_healthcheck",
+            "gauge",
+            "Result of the last run of each check: 1 for success, 0 for failure.",
+            self._last,
+        )
+        help = "Runs of each check, by result."
         yield Family("kubernetes_healthchecks_total", "counter", help, self._made)
 
     def _last(self) -> Iterator[Sample]:

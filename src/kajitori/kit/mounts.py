@@ -123,7 +123,7 @@ def remove_tree(top: Path) -> None:
     if not top.exists():
         return
     if points := current_mounts_under(top):
-        raise OSError(errno.EBUSY, "something is still mounted there, so nothing above it is deleted", points[0])
+        raise OSError(errno.EBUSY, "still mounted, so its parent directories were not deleted", points[0])
     device = top.stat().st_dev
     here = os.open(top.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     inside: list[tuple[str, list[str]]] = [("", [top.name])]
@@ -134,7 +134,9 @@ def remove_tree(top: Path) -> None:
                 name = inside[-1][1].pop()
                 here = _step(here, name)
                 if os.fstat(here).st_dev != device:
-                    raise OSError(errno.EXDEV, f"{name!r} in it is another file system, which is not deleted", str(top))
+                    raise OSError(
+                        errno.EXDEV, f"contains {name!r}, which is on another file system and was not deleted", str(top)
+                    )
                 inside.append((name, _remove_files(here)))
             else:
                 name, _ = inside.pop()

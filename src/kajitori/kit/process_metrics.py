@@ -18,13 +18,28 @@ def families() -> Iterator[Family]:
         ("process_cpu_seconds_total", "counter", "Processor time, user and system.", _cpu_s),
         ("process_resident_memory_bytes", "gauge", "Memory in use.", lambda: _memory_bytes(1)),
         ("process_virtual_memory_bytes", "gauge", "Address space in use.", lambda: _memory_bytes(0)),
-        ("process_start_time_seconds", "gauge", "When the process began, since the epoch.", _started_s),
+        ("process_start_time_seconds", "gauge", "Start time of the process, in seconds since the epoch.", _started_s),
         ("process_open_fds", "gauge", "Open file descriptors.", lambda: sum(1 for _ in _FDS.iterdir())),
-        ("process_virtual_memory_max_bytes", "gauge", "Address space that may be in use.", _memory_most),
-        ("process_network_receive_bytes_total", "counter", "Bytes received in this network.", lambda: _network(0)),
-        ("process_network_transmit_bytes_total", "counter", "Bytes sent in this network.", lambda: _network(8)),
-        ("go_goroutines", "gauge", "Tasks under way, by the name that dashboards look for.", _tasks),
-        ("process_max_fds", "gauge", "How many may be open.", lambda: resource.getrlimit(resource.RLIMIT_NOFILE)[0]),
+        ("process_virtual_memory_max_bytes", "gauge", "Maximum virtual memory size.", _memory_most),
+        (
+            "process_network_receive_bytes_total",
+            "counter",
+            "Bytes received in this network namespace.",
+            lambda: _network(0),
+        ),
+        (
+            "process_network_transmit_bytes_total",
+            "counter",
+            "Bytes sent in this network namespace.",
+            lambda: _network(8),
+        ),
+        ("go_goroutines", "gauge", "Number of asyncio tasks, under the name that Go dashboards use.", _tasks),
+        (
+            "process_max_fds",
+            "gauge",
+            "Maximum number of open file descriptors.",
+            lambda: resource.getrlimit(resource.RLIMIT_NOFILE)[0],
+        ),
     )
     for name, kind, help, read in figures:
         yield Family(name, "counter" if kind == "counter" else "gauge", help, lambda read=read: _one(read))  # type: ignore[misc]

@@ -32,7 +32,7 @@ class Reread(Generic[T]):
                 if state != self._refused:
                     self._refused = state
                     names = ", ".join(map(str, self._files))
-                    log.warning("%s cannot be used yet, so what was read before stays in force: %s", names, error)
+                    log.warning("cannot use %s yet; keeping the previous content: %s", names, error)
             else:
                 self._seen = state
         return self._value

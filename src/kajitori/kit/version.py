@@ -62,4 +62,4 @@ def release_of(version: str) -> tuple[int, int, int, int]:
 def build_info(version: str = VERSION) -> Family:
     document = version_document(version)
     labels = {label: document[field] for label, field in _LABELS.items()}
-    return Family("kubernetes_build_info", "gauge", "What this is; always 1.", lambda: [(labels, 1)])
+    return Family("kubernetes_build_info", "gauge", "Build information; always 1.", lambda: [(labels, 1)])

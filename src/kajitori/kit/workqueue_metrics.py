@@ -19,25 +19,27 @@ def families(queues: Mapping[str, Queue]) -> Iterator[Family]:
     def distribution(durations: Callable[[Queue], Durations]) -> Callable[[], list[Sample]]:
         return each(lambda queue: Distribution(BUCKETS_S, durations(queue).counts, durations(queue).sum_s))
 
-    yield Family("workqueue_depth", "gauge", "Keys that wait.", each(len))
-    yield Family("workqueue_adds_total", "counter", "Keys that came.", each(lambda queue: queue.added))
-    yield Family("workqueue_retries_total", "counter", "Keys that come after a delay.", each(lambda q: q.retried))
+    yield Family("workqueue_depth", "gauge", "Keys in the queue.", each(len))
+    yield Family("workqueue_adds_total", "counter", "Keys added to the queue.", each(lambda queue: queue.added))
+    yield Family("workqueue_retries_total", "counter", "Keys requeued with a delay.", each(lambda q: q.retried))
     yield Family(
         "workqueue_queue_duration_seconds",
         "histogram",
-        "How long keys waited.",
+        "Time that keys spent in the queue.",
         distribution(lambda queue: queue.waits),
     )
-    yield Family("workqueue_work_duration_seconds", "histogram", "How long they took.", distribution(lambda q: q.works))
+    yield Family(
+        "workqueue_work_duration_seconds", "histogram", "Time to process a key.", distribution(lambda q: q.works)
+    )
     yield Family(
         "workqueue_unfinished_work_seconds",
         "gauge",
-        "How long all the keys that are being worked on have been, together.",
+        "Total age of the work in progress.",
         each(lambda queue: sum(queue.unfinished_s())),
     )
     yield Family(
         "workqueue_longest_running_processor_seconds",
         "gauge",
-        "How long the oldest of them has been.",
+        "Age of the oldest work in progress.",
         each(lambda queue: max(queue.unfinished_s(), default=0.0)),
     )

@@ -1,5 +1,5 @@
-"""The node agent: runs the pods bound to its node through CRI and reports what it sees.
+"""The kubelet: runs the pods that are bound to its node through CRI, and reports their status.
 
-`kubelet` is the agent, `pods` one pod on it, `runtime` containerd, `node` the node itself, and `server` the node's own
-API.
+`kubelet` is the main loop, `pods` manages a single pod, `runtime` talks to containerd, `node` maintains the Node, and
+`server` serves the kubelet API.
 """

@@ -374,7 +374,7 @@ class Kubelet:
         self._resizes.retry()
         self._changes.forget(uid)
         if not task.cancelled() and (error := task.exception()) is not None:
-            logger.error("the worker of pod %s failed; it is tried again", uid, exc_info=error)
+            logger.error("the worker of pod %s failed; retrying", uid, exc_info=error)
             self._clock.call_later(WORKER_RETRY_S, lambda: self._start_again(uid))
 
     def _start_again(self, uid: str) -> None:

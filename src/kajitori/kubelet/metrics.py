@@ -70,60 +70,65 @@ def _histogram(name: str, help: str, labels: str = "", bounds_s: Sequence[float]
 class AgentFigures:
     def __init__(self) -> None:
         self.runtime = _histogram(
-            "runtime_operations_duration_seconds", "How long the runtime took.", "operation_type", RUNTIME_S
+            "runtime_operations_duration_seconds", "Latency of runtime operations.", "operation_type", RUNTIME_S
         )
         self.runtime_errors = Counter(
-            "kubelet_runtime_operations_errors_total", "What the runtime refused.", "operation_type"
+            "kubelet_runtime_operations_errors_total", "Failed runtime operations.", "operation_type"
         )
-        self.relist = _histogram("pleg_relist_duration_seconds", "How long listing all that runs took.")
-        self.relist_interval = _histogram("pleg_relist_interval_seconds", "Time between two such lists.")
-        self.sync = _histogram("pod_worker_duration_seconds", "How long one look at a pod took.", "operation_type")
+        self.relist = _histogram("pleg_relist_duration_seconds", "Duration of a relist of all containers.")
+        self.relist_interval = _histogram("pleg_relist_interval_seconds", "Interval between relists.")
+        self.sync = _histogram("pod_worker_duration_seconds", "Duration of a pod sync.", "operation_type")
         self.start = _histogram(
-            "pod_start_duration_seconds", "From seeing a pod to its containers running.", bounds_s=START_S
+            "pod_start_duration_seconds", "Time from first seeing a pod until its containers run.", bounds_s=START_S
         )
         self.start_total = _histogram(
-            "pod_start_total_duration_seconds", "From a pod's creation to its containers running.", bounds_s=START_S
+            "pod_start_total_duration_seconds",
+            "Time from the creation of a pod until its containers run.",
+            bounds_s=START_S,
         )
-        self.sandboxes = _histogram("run_podsandbox_duration_seconds", "How long sandboxes took.", "runtime_handler")
+        self.sandboxes = _histogram("run_podsandbox_duration_seconds", "Time to create a sandbox.", "runtime_handler")
         self.sandbox_errors = Counter(
-            "kubelet_run_podsandbox_errors_total", "Sandboxes that could not be made.", "runtime_handler"
+            "kubelet_run_podsandbox_errors_total", "Sandboxes that could not be created.", "runtime_handler"
         )
         self.pulls = _histogram(
-            "image_pull_duration_seconds", "How long pulls took, turns included.", "image_size_in_bytes", PULL_S
+            "image_pull_duration_seconds",
+            "Duration of image pulls, including the time in the queue.",
+            "image_size_in_bytes",
+            PULL_S,
         )
         self.rejections = Counter("kubelet_admission_rejections_total", "Pods that were not taken.", "reason")
         self.mounts = Histogram(
             "storage_operation_duration_seconds",
-            "How long volumes took.",
+            "Duration of volume operations.",
             "volume_plugin operation_name status migrated",
             MOUNT_S,
         )
-        self.started_pods = Counter("kubelet_started_pods_total", "Sandboxes that were made.", "")
+        self.started_pods = Counter("kubelet_started_pods_total", "Sandboxes created.", "")
         self.started_pod_errors = Counter("kubelet_started_pods_errors_total", "Sandboxes that could not be.", "")
         self.started_containers = Counter("kubelet_started_containers_total", "Containers begun.", "container_type")
         self.container_errors = Counter(
             "kubelet_started_containers_errors_total", "Containers that could not be.", "code container_type"
         )
         self.terminated_containers = Counter(
-            "kubelet_terminated_containers_total", "Containers that ended.", "container_type exit_code reason"
+            "kubelet_terminated_containers_total", "Containers that terminated.", "container_type exit_code reason"
         )
-        self.evictions = Counter("kubelet_evictions", "Pods that had to go, by what was short.", "eviction_signal")
+        self.evictions = Counter("kubelet_evictions", "Evicted pods, by eviction signal.", "eviction_signal")
         self.preemptions = Counter(
-            "kubelet_preemptions", "Pods that had to go for critical ones, by what these needed.", "preemption_signal"
+            "kubelet_preemptions", "Pods preempted for critical pods, by resource.", "preemption_signal"
         )
         self.provider_errors = Counter(
-            "kubelet_credential_provider_plugin_errors_total", "Credentials that a program did not give.", "plugin_name"
+            "kubelet_credential_provider_plugin_errors_total", "Errors of credential providers.", "plugin_name"
         )
         self.providers = _histogram(
-            "credential_provider_plugin_duration", "How long programs took to give credentials.", "plugin_name"
+            "credential_provider_plugin_duration", "Latency of credential providers.", "plugin_name"
         )
         self.probes = Counter(
             "prober_probe_total",
-            "Looks at containers by what they found.",
+            "Probes by result.",
             "probe_type result container pod namespace pod_uid",
         )
         self.probe_durations = Histogram(
-            "prober_probe_duration_seconds", "How long a look took.", "probe_type container pod namespace", SHORT_S
+            "prober_probe_duration_seconds", "Duration of probes.", "probe_type container pod namespace", SHORT_S
         )
 
     def count_ends(self, old: Object, new: Object) -> None:
@@ -141,7 +146,7 @@ class AgentFigures:
         yield Family(
             "kubelet_runtime_operations_total",
             "counter",
-            "What the runtime was asked.",
+            "Runtime operations.",
             lambda: [(labels, sum(found.counts)) for labels, found in operations.read()],  # type: ignore[union-attr]
         )
         for series in (

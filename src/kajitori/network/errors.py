@@ -21,7 +21,7 @@ class CommandMissing(NetworkError):
 
 class CommandFailed(NetworkError):
     def __init__(self, argv: tuple[str, ...], code: int, stderr: str) -> None:
-        super().__init__(f"{' '.join(argv)} ended with {code}: {stderr.strip() or 'no message'}")
+        super().__init__(f"{' '.join(argv)} exited with code {code}: {stderr.strip() or 'no message'}")
         self.argv = argv
         self.code = code
         self.stderr = stderr
@@ -30,6 +30,6 @@ class CommandFailed(NetworkError):
 class AddressTaken(NetworkError):
     def __init__(self, what: str, address: str, port: int, reason: str) -> None:
         super().__init__(
-            f"{what} cannot listen on {with_port(address, port)}: {reason}; stop what listens there "
+            f"{what} cannot listen on {with_port(address, port)}: {reason}; stop the process that uses the port "
             f"(ss -lnp 'sport = :{port}') or choose another port"
         )

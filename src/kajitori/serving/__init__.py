@@ -1,2 +1,1 @@
-"""Small servers of the parts beside the API server: health and metrics for probes and scrapers, and who may read
-them."""
+"""The health and metrics endpoints of all components except the API server, and their authorization."""

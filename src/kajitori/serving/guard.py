@@ -47,7 +47,7 @@ class Guard:
         except Unauthorized:
             raise
         except (StatusError, Disconnected) as error:
-            raise InternalError.of(f"cannot ask the API server who may read this: {error}") from None
+            raise InternalError.of(f"cannot authorize the request with the API server: {error}") from None
         raise Forbidden(f'forbidden: User "{caller.name}" cannot {verb} path "{path}"'.translate(_PLAIN), {})
 
     def _is_open(self, path: str) -> bool:

@@ -67,7 +67,7 @@ class StatusPort:
                 failures += 1
                 if failures == 1:
                     reason = error.strerror or error
-                    log.warning("health and metrics are not served: %s:%d: %s; trying again", address, port, reason)
+                    log.warning("cannot serve health and metrics on %s:%d: %s; retrying", address, port, reason)
                 await self._clock.sleep(backoff.delay_s(failures))
                 continue
             async with server:

@@ -72,7 +72,7 @@ class Profiles:
     async def _profile(self, asked: str) -> Answer:
         seconds = unsigned(asked) or SECONDS
         if seconds > SECONDS_MAX:
-            message = f"a profile takes at most {SECONDS_MAX} seconds\n"
+            message = f"the duration of a profile must not exceed {SECONDS_MAX} seconds\n"
             return Answer(message.encode(), status=HTTPStatus.BAD_REQUEST)
         if self._busy:
             message = "Could not enable CPU profiling: cpu profiling already in use\n"

@@ -1,5 +1,5 @@
-"""etcd's semantics over memory, SQLite or etcd itself. This package knows bytes and revisions, nothing of Kubernetes.
+"""The datastore: etcd's semantics on memory, SQLite or etcd. It stores bytes and revisions, and has no API types.
 
-`interface` is the contract; `memory`, `sqlite` and `etcd` fulfil it, and `factory` chooses one by its URL.
-`sqlite_writer` commits for `sqlite`, in groups.
+`interface` is the contract. `memory`, `sqlite` and `etcd` implement it, and `factory` selects one by URL.
+`sqlite_writer` implements group commit for `sqlite`.
 """

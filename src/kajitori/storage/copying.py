@@ -26,7 +26,7 @@ async def copy_to_etcd(source: Storage, target: EtcdStorage, skipped: Revision =
     calls, prefix = target.calls, target.calls.prefix
     everything = pb.RangeRequest(key=f"{prefix}/".encode(), range_end=f"{prefix}0".encode(), limit=1)
     if (await calls.range(everything)).count or (await calls.range(pb.RangeRequest(key=offset_key(prefix)))).count:
-        raise CannotOpen(f"etcd {calls.members.chosen} already has objects below {prefix}: give another prefix or etcd")
+        raise CannotOpen(f"etcd {calls.members.chosen} already has objects below {prefix}: use another prefix or etcd")
     revision, count = await source.revision(), 0
     running: set[asyncio.Future[Revision]] = set()
     async for page in _pages(source, revision):

@@ -116,7 +116,7 @@ class EtcdStorage:
                         found = self._event(event)
                         yield found
                         position = found.revision
-                reason = "the member ended the watch"
+                reason = "the member closed the watch"
             except Left:
                 await self._clock.sleep(BACKOFF.initial_s)
                 continue
@@ -250,7 +250,7 @@ class EtcdStorage:
                     found.append(self._event(event))
                 if event.kv.mod_revision + self._known_offset >= until or len(found) >= limit:
                     return found
-        raise self.calls.unreachable(self.calls.members.chosen, "the member ended the watch")
+        raise self.calls.unreachable(self.calls.members.chosen, "the member closed the watch")
 
     async def _watched(self, begin: bytes, end: bytes, after: Revision) -> AsyncGenerator[pb.WatchEvent, None]:
         """The events of one stream after a revision of the store. Raises Compacted, Left, AioRpcError."""

@@ -159,7 +159,7 @@ class Calls:
             return Unavailable(f"etcd {member}: {details}")
         if error.code() in _FORBIDDEN:
             return Unavailable(
-                f"etcd {member}: {details}: give a certificate of an etcd user who may use {self.prefix}"
+                f"etcd {member}: {details}: use the certificate of an etcd user with access to {self.prefix}"
             )
         if "database space exceeded" in details:
             return Full(
@@ -172,11 +172,11 @@ class Calls:
 
     def unreachable(self, member: str, reason: str) -> Unavailable:
         sent = not any(words in reason for words in _NOT_SENT)
-        remedy = "check that most members of the cluster are up and reachable"
+        remedy = "check that etcd has a quorum and is reachable"
         if "SSL" in reason.upper():
             remedy = "check its address and --etcd-cafile, --etcd-certfile and --etcd-keyfile"
         elif not self.members.secured:
-            remedy += ", and whether they want TLS (--etcd-cafile)"
+            remedy += ", and whether they require TLS (--etcd-cafile)"
         return (Unanswered if sent else Unavailable)(f"etcd {member}: {reason}: {remedy}")
 
     # members
@@ -187,7 +187,7 @@ class Calls:
             return
         self._looked_s = now_s
         if earlier := self.members.renewed():
-            logger.info("changed certificates for etcd are in use")
+            logger.info("reloaded the etcd certificates")
             for stream in tuple(self._streams):
                 self._streams[stream] = ""
                 stream.cancel()

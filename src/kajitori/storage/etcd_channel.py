@@ -65,10 +65,10 @@ class EtcdAddress:
         hosts, _, path = rest.partition("/")
         members = tuple(member for member in hosts.split(",") if member)
         if scheme != "etcd" or not members or not all(m.rpartition(":")[2].isdigit() for m in members):
-            raise CannotOpen(f"store {url!r}: not an etcd address; give etcd://host:port,host:port")
+            raise CannotOpen(f"store {url!r}: not an etcd address; use etcd://host:port,host:port")
         given = {name: values[-1] for name, values in parse_qs(query).items()}
         if unknown := given.keys() - {"ca", "cert", "key", "keepalive"}:
-            raise CannotOpen(f"store {url!r}: unknown setting {min(unknown)!r}; there are ca, cert and key")
+            raise CannotOpen(f"store {url!r}: unknown setting {min(unknown)!r}; choose from ca, cert and key")
         prefix = f"/{path.rstrip('/')}" if path.rstrip("/") else DEFAULT_PREFIX
         keepalive_s = float(given.get("keepalive", KEEPALIVE_S))
         return cls(members, prefix, given.get("ca", ""), given.get("cert", ""), given.get("key", ""), keepalive_s)
@@ -167,7 +167,7 @@ def _credentials(address: EtcdAddress) -> Any:
     if not (address.ca or address.certificate or address.key):
         return None
     if bool(address.certificate) != bool(address.key):
-        raise UnusableFile("the etcd connection needs a certificate and its key: give both, or neither")
+        raise UnusableFile("the etcd connection needs a certificate and its key: specify both, or neither")
     ca, key, certificate = (_read(path) for path in (address.ca, address.key, address.certificate))
     if address.certificate:
         _refuse_mismatch(address.certificate, address.key)
@@ -180,14 +180,14 @@ def _refuse_mismatch(certificate: str, key: str) -> None:
         ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(certificate, key, password="")
     except (ssl.SSLError, ValueError) as error:
         if getattr(error, "reason", "") == "KEY_VALUES_MISMATCH":
-            raise UnusableFile(f"{certificate} and {key} do not belong together: give a matching pair") from error
+            raise UnusableFile(f"{certificate} and {key} do not match: specify a matching pair") from error
 
 
 def _read(path: str) -> bytes | None:
     try:
         return Path(path).read_bytes() if path else None
     except OSError as error:
-        raise UnusableFile(f"{path}: {error.strerror}: give a readable file for the etcd connection") from error
+        raise UnusableFile(f"{path}: {error.strerror}: specify a readable file for the etcd connection") from error
 
 
 UNREACHABLE: Sequence[grpc.StatusCode] = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)

@@ -93,7 +93,7 @@ class EtcdCluster:
                 member.client_addresses[0], "Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, STATUS_LIMIT_S
             )
         except grpc.aio.AioRpcError as error:
-            return MemberStatus(f"does not answer ({error.details() or error.code().name})")
+            return MemberStatus(f"does not respond ({error.details() or error.code().name})")
         fault = "; ".join(found.errors) or ("" if found.leader else "has no leader")
         is_leader = found.leader == found.header.member_id
         return MemberStatus(fault, found.dbSize, found.dbSizeInUse, is_leader, found.version)

@@ -168,7 +168,7 @@ class Writes:
                         # Attempts are younger than anything that is forgotten.
                         return int(response.compact_revision) - 1
                     if response.canceled:
-                        raise Unanswered(f"etcd ended a watch: {response.cancel_reason}")
+                        raise Unanswered(f"etcd cancelled a watch: {response.cancel_reason}")
                     for event in response.events:
                         since = event.kv.mod_revision
                         if attempt := attempts.get(event.kv.value):
@@ -183,5 +183,5 @@ class Writes:
             raise self.calls.unreachable(self.calls.members.chosen, error.details() or "") from error
 
 
-_NOT_KNOWN = "etcd did not say in time whether it took the write: check that most members of the cluster are reachable"
-_NOT_WRITTEN = "etcd did not take the write in time: check that most members of the cluster are up and reachable"
+_NOT_KNOWN = "timed out, and the write may or may not have been applied: check that etcd has a quorum and is reachable"
+_NOT_WRITTEN = "timed out, and the write was not applied: check that etcd has a quorum and is reachable"

@@ -21,7 +21,7 @@ async def open_storage(where: str | Path, clock: Clock | None = None) -> Storage
         return _etcd(text, clock or SystemClock())
     if isinstance(where, Path) or "/" in kind:
         return await _sqlite(Path(where))
-    raise CannotOpen(f"store {text!r}: unknown kind; give `memory`, `sqlite:<path>` or `etcd://host:port`")
+    raise CannotOpen(f"store {text!r}: unknown type; use `memory`, `sqlite:<path>` or `etcd://host:port`")
 
 
 async def _sqlite(path: Path) -> Storage:

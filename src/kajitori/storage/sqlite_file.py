@@ -2,7 +2,7 @@
 
 One row of `history` is one committed change. `current` finds the newest record of every key that exists. `previous` is
 the revision of the record that a change replaced, 0 when there was none; a deletion has no value. `checksum` covers
-key, revision and value (SQLite itself has none); rows written before version 0.2 lack it. `meta` holds the format, the
+key, revision and value (SQLite itself has none); rows that early builds wrote lack it. `meta` holds the format, the
 newest revision, and the oldest one that can be read.
 """
 
@@ -72,7 +72,9 @@ def _open_lock(path: Path) -> IO[str]:
         path.parent.mkdir(parents=True, exist_ok=True)
         return os.fdopen(os.open(path, os.O_RDWR | os.O_CREAT, 0o600), "r+")
     except OSError as error:
-        raise CannotOpen(f"{path}: {error.strerror}: make the folder writable or choose another --data-dir") from error
+        raise CannotOpen(
+            f"{path}: {error.strerror}: make the directory writable or choose another --data-dir"
+        ) from error
 
 
 def open_writer(path: Path, *, whole: bool = True) -> apsw.Connection:
@@ -185,11 +187,11 @@ def _explain(error: Exception) -> str:
         case apsw.FullError():
             return "the disk is full and nothing was written: free some space, then try again"
         case apsw.IOError():
-            return f"the disk failed, and what was being written may be lost ({error}): look at the kernel's log"
+            return f"the disk failed, and the current write may be lost ({error}): check the kernel log"
         case apsw.ReadOnlyError() | apsw.CantOpenError() | PermissionError():
             return f"cannot be written ({error}): check the permissions and that the file system is not read-only"
         case apsw.CorruptError() | apsw.NotADBError():
             return f"the file is damaged ({error}): restore a backup, or choose another --data-dir"
         case apsw.BusyError() | apsw.LockedError():
-            return "another program holds the file: end it, then try again"
-    return f"SQLite refuses: {error}"
+            return "another program has locked the file: stop it, then try again"
+    return f"SQLite error: {error}"

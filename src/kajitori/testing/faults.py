@@ -86,13 +86,13 @@ class FaultyWire:
         self._asked(Asked(self._clock.now(), method, target))
         await self._wait(self.faults.slow_s)
         if self._happens(self.faults.refused):
-            return _answer(self._rng.choice(_REFUSALS)("this is a bad day"))
+            return _answer(self._rng.choice(_REFUSALS)("injected fault"))
         if method in _CHANGES and self._happens(self.faults.conflicts):
             return _answer(Conflict("the object has been modified"))
         answer = await self._wire.request(method, target, body, headers)
         await self._wait(self.faults.slow_s)
         if self._happens(self.faults.unanswered):
-            raise Disconnected(f"{self.address} hung up before it answered")
+            raise Disconnected(f"{self.address} closed the connection before it responded")
         return answer
 
     @asynccontextmanager
@@ -109,7 +109,7 @@ class FaultyWire:
     async def _lagging(self, pieces: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
         async for piece in pieces:
             if self._happens(self.faults.cut):
-                raise Disconnected(f"{self.address} broke the watch off")
+                raise Disconnected(f"{self.address} interrupted the watch")
             if self._happens(self.faults.late):
                 await self._wait(self.faults.late_s)
             yield piece

@@ -1,13 +1,13 @@
-"""pytest fixtures for programs that speak to an API server: a cluster for each test, without root and containers.
+"""pytest fixtures for API clients and operators: one cluster per test, without root or containers.
 
-pytest_plugins = ["kajitori.testing.fixtures"]    # in the uppermost conftest.py
+pytest_plugins = ["kajitori.testing.fixtures"]    # in the top-level conftest.py
 
 def test_rollout(cluster):
     cluster.apply(Path("app.yaml"))
     cluster.until("deployment", "web", "Available")
 
-`@pytest.mark.cluster(nodes=3)` says how many nodes a test needs. When a test fails, its report shows the events, what
-pods have logged, and every object that has changed since the test began.
+`@pytest.mark.cluster(nodes=3)` sets the number of nodes. When a test fails, its report shows the events, the
+pod logs, and every object that has changed since the test began.
 """
 
 import warnings
@@ -21,8 +21,8 @@ import pytest
 
 from kajitori.client.blocking import ApiFailure
 from kajitori.testing.isolation import DEFAULTS
-from kajitori.testing.nursery import Cluster, Nursery
 from kajitori.testing.observed import UnusedFaultWarning
+from kajitori.testing.pool import Cluster, ClusterPool
 from kajitori.testing.report import sections
 
 _CLUSTER = pytest.StashKey[Cluster]()
@@ -31,7 +31,7 @@ _BEGAN_AT = pytest.StashKey[dict[Cluster, str]]()
 """The revisions of shared clusters when a test began."""
 
 
-class _IsolatingNursery(Nursery):
+class _IsolatingPool(ClusterPool):
     """Each of its clusters is the default of this process while it runs, whatever the scope of its fixture."""
 
     def __init__(self) -> None:
@@ -63,11 +63,11 @@ def _warn_of_unused_faults(cluster: Cluster) -> None:
 
 _OWN: set[Cluster] = set()
 """The cluster of the running test, if it has one for itself."""
-_NURSERIES: list[_IsolatingNursery] = []
+_POOLS: list[_IsolatingPool] = []
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--cluster-seed", type=int, help="the seed for the faults of `bad_day`, as a failed test named it")
+    parser.addoption("--cluster-seed", type=int, help="the seed of the `chaos` fixture, from a failed test's report")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -75,19 +75,19 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 @pytest.fixture(scope="session")
-def nursery() -> Iterator[Nursery]:
-    """The process from which clusters fork; each worker of pytest-xdist has its own."""
-    with _IsolatingNursery() as found:
-        _NURSERIES.append(found)
+def cluster_pool() -> Iterator[ClusterPool]:
+    """Creates clusters by forking one process. Each pytest-xdist worker has a separate pool."""
+    with _IsolatingPool() as found:
+        _POOLS.append(found)
         yield found
-        _NURSERIES.remove(found)
+        _POOLS.remove(found)
 
 
 @pytest.fixture
-def cluster(nursery: Nursery, request: pytest.FixtureRequest) -> Iterator[Cluster]:
-    """A new cluster. KUBECONFIG names it, so that kopf, kr8s, lightkube and programs find it by themselves."""
+def cluster(cluster_pool: ClusterPool, request: pytest.FixtureRequest) -> Iterator[Cluster]:
+    """A new cluster. KUBECONFIG points to it, so kopf, kr8s, lightkube and subprocesses use it by default."""
     marker = request.node.get_closest_marker("cluster")
-    with nursery.cluster(*(marker.args if marker else ()), **(marker.kwargs if marker else {})) as found:
+    with cluster_pool.cluster(*(marker.args if marker else ()), **(marker.kwargs if marker else {})) as found:
         request.node.stash[_CLUSTER] = found
         _OWN.add(found)
         yield found
@@ -97,23 +97,35 @@ def cluster(nursery: Nursery, request: pytest.FixtureRequest) -> Iterator[Cluste
 @pytest.fixture(autouse=True)
 def _cluster_first(request: pytest.FixtureRequest) -> None:
     """Start the test's cluster before its other fixtures, which would otherwise find the developer's cluster."""
-    if {"cluster", "nursery"} <= set(request.fixturenames):
+    if {"cluster", "cluster_pool"} <= set(request.fixturenames):
         request.getfixturevalue("cluster")
 
 
 @pytest.fixture
-def bad_day(cluster: Cluster, request: pytest.FixtureRequest) -> int:
-    """Some of every fault that real clusters have, for the clients of the test's cluster. Returns the seed."""
+def chaos(cluster: Cluster, request: pytest.FixtureRequest) -> int:
+    """Inject a random mix of API faults into the test's cluster. Returns the seed."""
     chosen = request.config.getoption("--cluster-seed")
     seed = randrange(1 << 32) if chosen is None else int(chosen)
-    cluster.have_bad_day(seed)
+    cluster.inject_chaos(seed)
     return seed
 
 
 @pytest.fixture(scope="session")
-def shared_cluster(nursery: Nursery) -> Iterator[Cluster]:
+def nursery(cluster_pool: ClusterPool) -> ClusterPool:
+    """The former name of `cluster_pool`."""
+    return cluster_pool
+
+
+@pytest.fixture
+def bad_day(chaos: int) -> int:
+    """The former name of `chaos`."""
+    return chaos
+
+
+@pytest.fixture(scope="session")
+def shared_cluster(cluster_pool: ClusterPool) -> Iterator[Cluster]:
     """One cluster with three nodes for all tests."""
-    with nursery.cluster(nodes=3) as found:
+    with cluster_pool.cluster(nodes=3) as found:
         yield found
 
 
@@ -160,7 +172,7 @@ def _prefer(values: Iterable[object]) -> None:
 def pytest_fixture_setup(
     fixturedef: pytest.FixtureDef[Any], request: pytest.FixtureRequest
 ) -> Generator[None, object, object]:
-    if not _NURSERIES:
+    if not _POOLS:
         return (yield)
     arguments = [request.getfixturevalue(name) for name in fixturedef.argnames]
     _prefer(arguments)
@@ -175,7 +187,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     # The shared cluster starts first, for the reason that `_cluster_first` gives.
     getattr(item, "fixturenames", []).sort(key=lambda name: name != "shared_cluster")
     began_at = item.stash[_BEGAN_AT] = {}
-    for found in (found for nursery in _NURSERIES for found in nursery.running):
+    for found in (found for pool in _POOLS for found in pool.running):
         with suppress(OSError, ApiFailure):  # the tests that use it will report that
             began_at[found] = found.revision()
 
@@ -196,9 +208,9 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     report = yield
     found = next((value for value in _arguments(item) if isinstance(value, Cluster)), None)
     if report.when != "teardown" and report.failed and found is not None:
-        if (seed := getattr(item, "funcargs", {}).get("bad_day")) is not None:
-            found.disturb()
-            report.sections.append(("cluster: faults", f"again: pytest '{item.nodeid}' --cluster-seed={seed}"))
+        if (seed := getattr(item, "funcargs", {}).get("chaos")) is not None:
+            found.inject_faults()
+            report.sections.append(("cluster: faults", f"to reproduce: pytest '{item.nodeid}' --cluster-seed={seed}"))
         since = item.stash.get(_BEGAN_AT, {}).get(found, found.began_at)
         report.sections += [(f"cluster: {title}", text) for title, text in sections(found, since)]
     return report

@@ -27,7 +27,7 @@ from kajitori.testing.waiting import Condition, holds, state_of
 __tracebackhide__ = True
 """Keeps pytest from printing the arguments of these functions, which may be Secrets."""
 
-BAD_DAY: Sequence[Mapping[str, Any]] = (
+CHAOS_RULES: Sequence[Mapping[str, Any]] = (
     {"on": "", "share": 0.02, "answer": 503},
     {"on": "", "share": 0.02, "answer": 429},
     {"on": "^(PUT|PATCH) ", "share": 0.02, "answer": 409},
@@ -36,10 +36,12 @@ BAD_DAY: Sequence[Mapping[str, Any]] = (
     {"on": "^WATCH ", "share": 0.5, "late_s": 1.0},
     {"on": "", "share": 0.3, "delay_s": 0.1},
 )
-"""The rules of `have_bad_day`. The first that applies to a request counts."""
+"""The rules of `inject_chaos`. The first rule that matches a request applies."""
+BAD_DAY = CHAOS_RULES
+"""The former name."""
 _STOOD_STILL = (
-    "\n  The test's event loop stood still meanwhile. If an operator runs there, write "
-    "`await asyncio.to_thread(cluster.until, ...)`"
+    "\n  This call blocked the test's event loop. If an operator runs there, write `await "
+    "asyncio.to_thread(cluster.until, ...)`"
 )
 
 
@@ -54,7 +56,7 @@ class Cluster:
         self.client = BlockingClient(read_kubeconfig(kubeconfig), {UNDISTURBED: "true"})
         self.began_at = self.revision()
         self.faults: list[Fault] = []
-        """The results of all calls of `disturb`."""
+        """The results of all calls of `inject_faults`."""
         self._clients = [self.client]
 
     @property
@@ -63,8 +65,8 @@ class Cluster:
         return environment_for(self.kubeconfig, os.environ)
 
     def as_default(self) -> AbstractContextManager[None]:
-        """Within this context, the programs and client libraries of this process use this cluster and no other. The
-        pytest fixtures do that by themselves."""
+        """Within this context, subprocesses and client libraries use only this cluster. The pytest fixtures do this
+        automatically."""
         return DEFAULTS.claimed(self.kubeconfig, self.client.access.server)
 
     def close(self) -> None:
@@ -118,7 +120,8 @@ class Cluster:
     def until(
         self, kind: str, name: str, condition: Condition, namespace: str = "default", within_s: float = 20.0
     ) -> dict[str, Any]:
-        """Wait for a condition of an object, and return the object. A failure names what was awaited, and what was."""
+        """Wait for a condition of an object, and return the object. A failure shows the expected and the actual
+        state."""
         deadline = time.monotonic() + within_s
         while True:
             found = self._found(kind, name, namespace)
@@ -148,7 +151,7 @@ class Cluster:
         found.sort(key=lambda event: int(event["metadata"]["resourceVersion"]))
         return [_event_line(event) for event in found]
 
-    def disturb(self, *rules: Mapping[str, Any], seed: int = 0) -> Fault:
+    def inject_faults(self, *rules: Mapping[str, Any], seed: int = 0) -> Fault:
         """Replace the fault rules for clients (`app/test_cluster/fault_rules.py`); without any, the faults end.
         The result says how often they have fired."""
         ids = self.client.request("PUT", "/kajitori/faults", {"rules": rules, "seed": seed})["ids"]
@@ -166,9 +169,13 @@ class Cluster:
     def clear_requests(self) -> None:
         self.client.request("DELETE", "/kajitori/requests")
 
-    def have_bad_day(self, seed: int) -> Fault:
-        """Give clients some of every fault that real clusters have; the same seed makes the same choices."""
-        return self.disturb(*BAD_DAY, seed=seed)
+    def inject_chaos(self, seed: int) -> Fault:
+        """Inject a random mix of API faults into client requests. The same seed makes the same choices."""
+        return self.inject_faults(*CHAOS_RULES, seed=seed)
+
+    # Former names, kept for existing test suites.
+    disturb = inject_faults
+    have_bad_day = inject_chaos
 
     def restart_server(self, down_s: float = 1.0) -> None:
         """Drop all connections, and refuse new ones for a while, as a restart of the API server does."""
@@ -186,7 +193,7 @@ class Cluster:
         self.until("node", name, result)
 
     def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
-        """The output of the bundled kubectl. Raises AssertionError with its words when it fails."""
+        """Run the bundled kubectl and return its output. Raises AssertionError with its error message if it fails."""
         return _output((str(kubectl_path()), *arguments), self._undisturbed(), stdin)
 
     def install_chart(self, chart: str | Path, release: str, *options: str, namespace: str = "default") -> str:
@@ -215,7 +222,7 @@ def _output(command: Sequence[str], environment: Mapping[str, str], stdin: str |
         command, env=environment, input=stdin, capture_output=True, text=True, timeout=300, check=False
     )
     if done.returncode:
-        raise AssertionError(f"{_shown(command)} ended with {done.returncode}: {done.stderr or done.stdout}")
+        raise AssertionError(f"{_shown(command)} exited with code {done.returncode}: {done.stderr or done.stdout}")
     return done.stdout
 
 

@@ -1,4 +1,4 @@
-"""The faults that an operator has met and the requests that it has made, as a test observes them."""
+"""The injected faults and the recorded requests of a test cluster."""
 
 import time
 from collections.abc import Mapping, Sequence
@@ -32,7 +32,7 @@ class RecordedRequest:
 
 
 class Fault:
-    """The rules of one call of `Cluster.disturb`. Their counts remain after other rules have replaced them."""
+    """The rules of one call of `Cluster.inject_faults`. Their counts are kept after other rules replace them."""
 
     def __init__(self, client: BlockingClient, rules: Sequence[Mapping[str, Any]], ids: Sequence[str]) -> None:
         self.rules = tuple(rules)
@@ -49,7 +49,7 @@ class Fault:
         return sum(self.counts)
 
     def wait(self, times: int = 1, within_s: float = 20.0) -> None:
-        """Wait until the rules have fired this often in all. Raises AssertionError."""
+        """Wait until the rules have fired this many times in total. Raises AssertionError."""
         deadline = time.monotonic() + within_s
         while (fired := self.fired) < times:
             if time.monotonic() > deadline:
@@ -57,7 +57,7 @@ class Fault:
             time.sleep(POLL_S)
 
     def unused(self) -> list[Mapping[str, Any]]:
-        """The rules that have never fired, apart from those that leave it to chance or only exempt requests."""
+        """The rules that never fired, except probabilistic ones and those that only exempt requests."""
         return [
             rule
             for rule, count in zip(self.rules, self.counts, strict=True)

@@ -52,8 +52,8 @@ def blocked(others: Collection[Address], own: Callable[[], Iterable[str]]) -> It
         address = (str(host).lower(), int(str(port)) if str(port).isdecimal() else 0)
         if address in others and address not in map(_address, own()):
             raise PermissionError(
-                f"{host}:{port} is the API server of another cluster than the test's: create the client inside the "
-                "test or a fixture, from KUBECONFIG"
+                f"{host}:{port} is the API server of another cluster, not the test's: create the client inside "
+                "the test or a fixture, from KUBECONFIG"
             )
 
     def checked_resolve(host: Any, port: Any, *more: Any, **named: Any) -> Any:

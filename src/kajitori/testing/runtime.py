@@ -162,13 +162,13 @@ class FakeRuntime:
     async def exec_url(
         self, container_id: str, command: Sequence[str], *, tty: bool, stdin: bool, stdout: bool, stderr: bool
     ) -> str:
-        raise RuntimeFailure("there is nothing to speak to in a fake container")
+        raise RuntimeFailure("a fake container does not support streams")
 
     async def attach_url(self, container_id: str, *, tty: bool, stdin: bool, stdout: bool, stderr: bool) -> str:
-        raise RuntimeFailure("there is nothing to speak to in a fake container")
+        raise RuntimeFailure("a fake container does not support streams")
 
     async def port_forward_url(self, sandbox_id: str, ports: Sequence[int]) -> str:
-        raise RuntimeFailure("there is nothing to speak to in a fake container")
+        raise RuntimeFailure("a fake container does not support streams")
 
     async def reopen_log(self, container_id: str) -> None:
         self._check("reopen_log", self.found[container_id].name)
@@ -209,7 +209,7 @@ class FakeRuntime:
         while True:
             event = await self._events.get()
             if event is None:
-                raise RuntimeUnavailable("the stream of events broke off")
+                raise RuntimeUnavailable("the event stream was interrupted")
             yield event
 
     def _tell(self, kind: RuntimeEventKind, container_id: str) -> None:

@@ -303,7 +303,7 @@ def test_webhooks_may_be_told_who_asks(tmp_path: Path) -> None:
 
 
 def test_a_plugin_that_makes_no_sense_without_settings_asks_for_them() -> None:
-    with pytest.raises(BadConfiguration, match="EventRateLimit: needs its settings"):
+    with pytest.raises(BadConfiguration, match="EventRateLimit: requires a configuration"):
         refuse_unconfigured(("EventRateLimit",), PluginSettings())
 
 

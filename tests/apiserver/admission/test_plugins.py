@@ -337,7 +337,7 @@ def test_a_node_only_lets_go_of_volumes_that_it_has_cleaned_up() -> None:
     with pytest.raises(Forbidden, match="can only remove the finalizer"):
         world.admit(core.PERSISTENT_VOLUME, {**cleaned, "spec": {"hostPath": {"path": "/"}}}, old, user=NODE)
     elsewhere = {**old, "metadata": {**meta, "annotations": {}}}
-    with pytest.raises(Forbidden, match="await their clean-up"):
+    with pytest.raises(Forbidden, match="are waiting for it to clean them up"):
         world.admit(core.PERSISTENT_VOLUME, cleaned, elsewhere, user=NODE)
 
 

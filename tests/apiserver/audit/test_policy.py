@@ -92,7 +92,7 @@ def test_what_the_policy_says_of_all_holds_unless_a_rule_says_otherwise(tmp_path
         ("[{level: Everything}]", "rules[0].level: 'Everything': must be one of None, Metadata"),
         ("[{level: Metadata, omitStages: [Later]}]", "rules[0].omitStages: 'Later': must be one of"),
         ("[{level: Metadata, nonResourceURLs: [healthz]}]", "rules[0].nonResourceURLs: 'healthz': must be *"),
-        ("[{level: Metadata, namespaces: [a], nonResourceURLs: [/x]}]", "rules[0].nonResourceURLs: cannot stand"),
+        ("[{level: Metadata, namespaces: [a], nonResourceURLs: [/x]}]", "rules[0].nonResourceURLs: cannot be combined"),
         ("[{level: Metadata, resources: [{group: '', resourceNames: [a]}]}]", "rules[0].resources[0].resourceNames"),
         ("[{level: Metadata, resources: [{group: apps/v1}]}]", "rules[0].resources[0].group: 'apps/v1': must be"),
         ("{}", "rules: must be a list"),

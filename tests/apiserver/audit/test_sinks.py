@@ -140,7 +140,7 @@ def test_a_log_goes_on_where_it_was_after_a_restart(tmp_path: Path) -> None:
 
 def test_a_place_that_cannot_be_written_is_refused_at_the_start(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
-    with pytest.raises(BadConfiguration, match=r"--audit-log-path .*file/audit\.log: .*: choose another place"):
+    with pytest.raises(BadConfiguration, match=r"--audit-log-path .*file/audit\.log: .*: choose another path"):
         LogFile(tmp_path / "file" / "audit.log", Rotation())
 
 

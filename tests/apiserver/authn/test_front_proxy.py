@@ -203,7 +203,7 @@ def test_what_is_configured_is_published(tmp_path) -> None:
     assert "requestheader-uid-headers" not in published
     assert trust.clients.period_of(chain_of(client(PROXIES, "joe"))) is not None
     bundle.write_text("nothing")
-    with pytest.raises(BadConfiguration, match=r"clients\.pem: holds no certificate"):
+    with pytest.raises(BadConfiguration, match="clients\\.pem: contains no PEM certificate"):
         trust.reload()
     assert trust.published == published
 

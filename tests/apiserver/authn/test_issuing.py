@@ -57,7 +57,7 @@ def test_a_clock_that_was_in_local_time_keeps_nobody_out(tmp_path: Path) -> None
 
 def test_an_authority_that_seems_to_have_expired_names_the_clock(tmp_path: Path) -> None:
     pki_files.ensure(tmp_path, ("api.test",), NOW_S)
-    with pytest.raises(pki.PkiError, match="the clock says 2037-12-28: set the clock"):
+    with pytest.raises(pki.PkiError, match="the current time is 2037-12-28: set the clock"):
         pki_files.ensure(tmp_path, ("api.test",), NOW_S + 4000 * DAY_S)
 
 

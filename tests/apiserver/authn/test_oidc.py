@@ -241,7 +241,7 @@ def test_mappings_and_rules_of_a_configuration(tmp_path: Path) -> None:
         (
             "claims.exp - claims.iat",
             "claims.exp -",
-            "jwt[0].claimValidationRules[1].expression: no valid expression: 1:",
+            "jwt[0].claimValidationRules[1].expression: invalid expression: 1:",
         ),
         ("      claim: sub\n", "      claims: sub\n", "jwt[0].claimMappings.uid.claims: unknown field"),
         (
@@ -254,7 +254,7 @@ def test_mappings_and_rules_of_a_configuration(tmp_path: Path) -> None:
             "kubernetes.io/tenant",
             "jwt[0].claimMappings.extra[0].key: 'kubernetes.io/tenant': that",
         ),
-        ("  enabled: true", "  enabled: false", "anonymous.conditions: must be left out"),
+        ("  enabled: true", "  enabled: false", "anonymous.conditions: must be omitted"),
     ],
 )
 def test_a_mistake_in_a_configuration_is_told_with_its_place(

@@ -83,7 +83,7 @@ def test_a_switch_that_was_interrupted_between_certificate_and_key_is_completed(
     with monkeypatch.context() as broken:
         broken.setattr(Rotation, "complete", lambda self: None)
         rotation.switch(NOW_S)
-    with pytest.raises(pki.PkiError, match="do not belong together"):
+    with pytest.raises(pki.PkiError, match="do not match"):
         pki_files.ensure(tmp_path, SANS, NOW_S)
     rotation.complete()
     pki_files.ensure(tmp_path, SANS, NOW_S)

@@ -73,7 +73,7 @@ def test_a_line_break_between_quotes_is_part_of_a_value(tmp_path: Path) -> None:
     [
         ("token,jane\n", "line 1: 2 columns"),
         ("a,jane,1\nb,,2\n", "line 2: the user has no name"),
-        ('a,jane,1, "dev,ops"\n', "line 1: a quote after a space"),
+        ('a,jane,1, "dev,ops"\n', "line 1: unexpected quote after a space"),
         ('a,jane,1,"open\n', "not CSV"),
     ],
 )
@@ -208,7 +208,7 @@ def test_a_new_key_signs_while_the_old_ones_still_verify(tmp_path: Path) -> None
 
 def test_a_file_without_keys_is_refused(tmp_path: Path) -> None:
     (tmp_path / "k").write_text("nothing")
-    with pytest.raises(BadConfiguration, match="holds no PEM block"):
+    with pytest.raises(BadConfiguration, match="contains no PEM block"):
         read_verifying_keys(tmp_path / "k")
     (tmp_path / "k").write_text("-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n")
     with pytest.raises(BadConfiguration, match="key 1: "):

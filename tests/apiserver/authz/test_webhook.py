@@ -184,9 +184,9 @@ def test_match_conditions_keep_requests_from_the_webhook(tmp_path: Path) -> None
         ("timeout: 3s", "timeout: 31s", "authorizers[0].webhook.timeout: required: more than 0 and at most 30s"),
         ("timeout: 3s", "timeout: soon", "authorizers[0].webhook.timeout: 'soon': must be a duration"),
         ("Deny", "Allow", "authorizers[0].webhook.failurePolicy: 'Allow': must be one of NoOpinion, Deny"),
-        ("type: RBAC", "type: Node", "authorizers[2].name: Node 'rbac': given twice"),
+        ("type: RBAC", "type: Node", "authorizers[2].name: Node 'rbac': duplicate"),
         ("type: RBAC", "type: ABAC", "authorizers[2].type: 'ABAC': must be one of Node, RBAC"),
-        ("== 'team'", "==", "authorizers[0].webhook.matchConditions[1].expression: no valid expression: 1:"),
+        ("== 'team'", "==", "authorizers[0].webhook.matchConditions[1].expression: invalid expression: 1:"),
         (
             "FILE",
             "relative",

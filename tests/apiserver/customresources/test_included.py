@@ -72,19 +72,19 @@ GOOD = [
 ]
 BAD = {
     "backendRequest": route(backendRefs=[WEB], timeouts={"request": "1s", "backendRequest": "2s"}),
-    "a path has no //": route(matches=[{"path": {"value": "/a//b"}}]),
-    "a path begins with /": route(matches=[{"path": {"value": "a"}}]),
-    "needs %": route(matches=[{"path": {"value": "/ä"}}]),
-    "a Service needs a port": route(backendRefs=[{"name": "web"}]),
+    "a path must not contain //": route(matches=[{"path": {"value": "/a//b"}}]),
+    "a path must begin with /": route(matches=[{"path": {"value": "a"}}]),
+    "need percent-encoding": route(matches=[{"path": {"value": "/ä"}}]),
+    "a Service reference requires a port": route(backendRefs=[{"name": "web"}]),
     "exactly one match": route(matches=[{}, {"path": {"value": "/a"}}], filters=[REWRITE], backendRefs=[WEB]),
-    "has no backendRefs": route(filters=[{"type": "RequestRedirect", "requestRedirect": {}}], backendRefs=[WEB]),
-    "cors is for type CORS": route(filters=[{"type": "CORS"}]),
+    "must not have backendRefs": route(filters=[{"type": "RequestRedirect", "requestRedirect": {}}], backendRefs=[WEB]),
+    "cors must be specified if and only if type is CORS": route(filters=[{"type": "CORS"}]),
     "only one filter of type URLRewrite": route(
         matches=[{"path": {"value": "/a"}}], filters=[REWRITE, REWRITE], backendRefs=[WEB]
     ),
-    "tls is not for HTTP": gateway({**HTTP, "tls": {"certificateRefs": [{"name": "t"}]}}),
+    "tls must not be specified for HTTP": gateway({**HTTP, "tls": {"certificateRefs": [{"name": "t"}]}}),
     "must differ": gateway(HTTP, {**HTTP, "name": "again"}),
-    "needs certificateRefs": gateway({**SECURE, "tls": {}}),
+    "requires certificateRefs": gateway({**SECURE, "tls": {}}),
     "tls.mode": gateway({**SECURE, "tls": {"mode": "Passthrough"}}),
 }
 

@@ -259,7 +259,7 @@ HEAD = "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\n"
         (HEAD + "resources: [{resources: [secrets], provider: []}]", "resources[0].provider: unknown field"),
         (HEAD + "resources: [{resources: [secrets], providers: []}]", "resources[0].providers: required"),
         (HEAD + "resources: []\nresources: []", 'line 4: key "resources" already set in map: keep one'),
-        (HEAD + "resources: [{resources: ['*'], providers: [{identity: {}}]}]", "resources[0].resources: '*': write"),
+        (HEAD + "resources: [{resources: ['*'], providers: [{identity: {}}]}]", "resources[0].resources: '*': use"),
         (
             HEAD + "resources: [{resources: [Secrets], providers: [{identity: {}}]}]",
             "resources[0].resources: 'Secrets'",
@@ -267,12 +267,12 @@ HEAD = "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\n"
         *(
             (f"{HEAD}resources: [{{resources: [{names}], providers: [{{identity: {{}}}}]}}]", f"resources[0]{place}")
             for names, place in (
-                ("secrets, secrets", ".resources: 'secrets' is there twice"),
-                ("secrets, '*.'", ".resources: 'secrets' is among '*.' already"),
-                ("a.apps, '*.*'", ".resources: 'a.apps' is among '*.*' already"),
+                ("secrets, secrets", ".resources: 'secrets' is listed twice"),
+                ("secrets, '*.'", ".resources: 'secrets' is already covered by '*.'"),
+                ("a.apps, '*.*'", ".resources: 'a.apps' is already covered by '*.*'"),
                 ("events.events.k8s.io", ".resources: 'events.events.k8s.io': events are stored in the core group"),
-                ("ingresses.extensions", ".resources: 'ingresses.extensions': nothing is stored in this group"),
-                ("'secrets.*'", ".resources: 'secrets.*': a star stands alone"),
+                ("ingresses.extensions", ".resources: 'ingresses.extensions': this group is no longer stored"),
+                ("'secrets.*'", ".resources: 'secrets.*': a wildcard must be"),
             )
         ),
         (HEAD + "resources: [{resources: [s], providers: [{identity: }]}]", "resources[0].providers[0]: must have"),
@@ -300,7 +300,7 @@ HEAD = "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\n"
             )
             for fields, place in (
                 ("endpoint: 'unix:///k'", "[0].providers[0].kms.name: required"),
-                ("name: 'a:b'", "[0].providers[0].kms.name: 'a:b': must hold no colon"),
+                ("name: 'a:b'", "[0].providers[0].kms.name: 'a:b': must not contain a colon"),
                 ("name: a, endpoint: 'tcp://k'", "[0].providers[0].kms.endpoint: 'tcp://k': must name a unix socket"),
                 ("name: a, endpoint: 'unix:///'", "[0].providers[0].kms.endpoint: 'unix:///'"),
                 ("name: a, endpoint: 'unix:///k', timeout: 0s", "[0].providers[0].kms.timeout: must be more than 0"),
@@ -311,7 +311,7 @@ HEAD = "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\n"
             HEAD
             + "resources:\n"
             + 2 * "- {resources: [s], providers: [{kms: {apiVersion: v2, name: a, endpoint: 'unix:///k'}}]}\n",
-            "resources: the kms plugin 'a' is named twice",
+            "resources: the kms plugin 'a' is listed twice",
         ),
     ],
 )
@@ -387,7 +387,7 @@ def test_a_server_without_the_configuration_does_not_start_on_encrypted_objects(
         async with ControlPlane(storage=storage) as plane:
             await plane.add(_secret("word"))
             blind = ControlPlane(storage=inner)
-            with pytest.raises(Unavailable, match="give --encryption-provider-config"):
+            with pytest.raises(Unavailable, match="specify --encryption-provider-config"):
                 await blind.server.start()
 
     run(scenario)

@@ -190,7 +190,7 @@ def test_a_plugin_that_comes_up_later_is_found_within_ten_seconds(tmp_path: Path
         w = World(tmp_path, plugin=plugin)
         await w.storage.begin()
         assert await w.storage.health() == "kms-provider-0: no such socket"
-        with pytest.raises(Unavailable, match=r"has never been ready: no such socket: look at the plugin"):
+        with pytest.raises(Unavailable, match="has never been ready: no such socket: check the plugin"):
             await w.storage.commit(Put(PLACE, b"value"))
         plugin.down = ""
         await w.clock.advance(10)
@@ -205,12 +205,12 @@ def test_a_plugin_that_comes_up_later_is_found_within_ten_seconds(tmp_path: Path
 @pytest.mark.parametrize(
     ("change", "why"),
     [
-        ({"version": "v1"}, "it speaks version 'v1' of the API, it must be 'v2'"),
-        ({"version": "v2beta1"}, "it speaks version 'v2beta1' of the API, it must be 'v2'"),
+        ({"version": "v1"}, "it implements API version 'v1', but 'v2' is required"),
+        ({"version": "v2beta1"}, "it implements API version 'v2beta1', but 'v2' is required"),
         ({"key_id": ""}, "the key id is empty"),
-        ({"key_id": "k" * 1025}, "the key id has 1025 bytes, allowed are 1024"),
+        ({"key_id": "k" * 1025}, "the key id has 1025 bytes, but the limit is 1024"),
         ({"healthz": "sealed"}, "it reports that it is unhealthy: sealed"),
-        ({"key_id": "key-2", "encrypts_with": "key-3"}, "with another key than its current one"),
+        ({"key_id": "key-2", "encrypts_with": "key-3"}, "with a key other than its current one"),
     ],
 )
 def test_what_is_wrong_with_a_plugin_is_said(tmp_path: Path, change: dict[str, str], why: str) -> None:
@@ -235,8 +235,9 @@ def test_a_value_that_cannot_be_opened_says_what_why_and_what_to_do(tmp_path: Pa
         with pytest.raises(Unavailable) as caught:
             await again.value()
         assert str(caught.value) == (
-            f'{PLACE} was encrypted with kms, plugin "vault", and {again.path} cannot decrypt it (the KMS plugin vault '
-            "cannot decrypt its seed: the key was destroyed): see that the plugin runs and still has the key"
+            f'{PLACE} was encrypted with kms, plugin "vault", and {again.path} cannot decrypt it (the KMS plugin '
+            "vault cannot decrypt its seed: the key was destroyed): check that the plugin is running and still "
+            "has the key"
         )
         await again.storage.end()
 
@@ -398,7 +399,9 @@ def test_over_a_real_socket_from_the_api_to_the_plugin_and_back(
             plugin.down = ""
             storage, _ = await opened()
             plugin.down = "sealed"
-            with pytest.raises(Unavailable, match=r"Decrypt: FailedPrecondition: sealed\): see that the plugin runs"):
+            with pytest.raises(
+                Unavailable, match="Decrypt: FailedPrecondition: sealed\\): check that the plugin is running"
+            ):
                 await storage.read(PLACE)
             await storage.end()
         await server.stop(None)

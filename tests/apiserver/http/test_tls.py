@@ -282,7 +282,7 @@ def test_only_the_chosen_suites_and_versions_are_spoken(folder):
 def test_every_suite_that_may_be_named_is_one_of_openssl():
     for suite in ciphers._OPENSSL:
         ssl.create_default_context().set_ciphers(":".join(ciphers.openssl_names([suite])))
-    with pytest.raises(ValueError, match="unknown cipher suite TLS_FOO; known are TLS_AES_128_GCM_SHA256"):
+    with pytest.raises(ValueError, match="unknown cipher suite TLS_FOO; choose from TLS_AES_128_GCM_SHA256"):
         ciphers.openssl_names(["TLS_FOO"])
 
 

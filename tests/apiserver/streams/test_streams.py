@@ -85,7 +85,7 @@ def test_a_log_that_is_followed_ends_when_the_browser_leaves(tmp_path: Path) -> 
 
 def test_a_websocket_of_an_unknown_protocol_is_refused_before_the_kubelet_is_asked(tmp_path: Path) -> None:
     headers = upgrade_to("v4.channel.k8s.io")
-    with pytest.raises(BadRequest, match=r"ask for binary\.k8s\.io, base64\.binary\.k8s\.io"):
+    with pytest.raises(BadRequest, match=r"use binary\.k8s\.io, base64\.binary\.k8s\.io"):
         asyncio.run(World(tmp_path).ask("log", headers=headers))
 
 

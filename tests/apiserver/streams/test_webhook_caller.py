@@ -130,7 +130,7 @@ def test_a_connection_is_kept_for_the_next_call_and_replaced_when_it_died(tmp_pa
         assert await caller.call(config, b"", 5) == b"1"
         assert await caller.call(config, b"", 5) == b"2"
         assert len(connections) == 1
-        with pytest.raises(CallFailed, match="the answer is longer than"):
+        with pytest.raises(CallFailed, match="the response is longer than"):
             await caller.call(config, b"", 5)
         assert await caller.call(config, b"", 5) == b"4"
         assert len(connections) == 2
@@ -191,7 +191,7 @@ def test_it_asks_again_when_it_was_told_to_and_reads_what_is_packed(tmp_path: Pa
 
     too_long, away, nothing, elsewhere, gone = asyncio.run(scenario())
     assert Hasty.slept == [3, 0]
-    assert "the answer is longer than" in too_long
+    assert "the response is longer than" in too_long
     assert away == "the server is currently unable to handle the request"
     assert nothing == "0-length response with status code: 204 and content type: text/plain"
     assert elsewhere == "the server responded with the status code 307 but did not return more information"

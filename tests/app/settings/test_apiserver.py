@@ -172,17 +172,20 @@ def test_whose_certificates_count_and_what_is_shown(tmp_path: Path) -> None:
     ("arguments", "line"),
     [
         (["--event-ttl=soon"], "--event-ttl soon: must be a duration"),
-        (["--authorization-mode=Webhook"], "--authorization-mode Webhook: needs --authorization-webhook-config-file"),
+        (
+            ["--authorization-mode=Webhook"],
+            "--authorization-mode Webhook: requires --authorization-webhook-config-file",
+        ),
         (["--authorization-mode=ABAC"], "--authorization-mode ABAC: unknown; choose from Node, RBAC"),
-        (["--authorization-webhook-config-file=/f"], "--authorization-webhook-config-file: add Webhook to"),
+        (["--authorization-webhook-config-file=/f"], "--authorization-webhook-config-file: requires Webhook in"),
         (["--authorization-config=/f", "--authorization-mode=RBAC"], "--authorization-config: cannot be combined with"),
         (["--audit-policy-file=/f"], "--audit-policy-file: needs --audit-log-path or --audit-webhook-config-file too"),
         (["--audit-log-path=/f"], "--audit-log-path: needs --audit-policy-file too"),
         (["--oidc-client-id=x"], "--oidc-client-id: needs --oidc-issuer-url too"),
-        (["--oidc-issuer-url=https://x"], "--oidc-issuer-url: needs --oidc-client-id too"),
+        (["--oidc-issuer-url=https://x"], "--oidc-issuer-url: requires --oidc-client-id,"),
         (["--oidc-issuer-url=http://x", "--oidc-client-id=x"], "--oidc-issuer-url http://x: must begin with https://"),
         (["--service-account-max-token-expiration=5m"], "--service-account-max-token-expiration 5m: must be from 1h"),
-        (["--token-auth-file=/none"], "/none: No such file or directory: give the path of a readable file"),
+        (["--token-auth-file=/none"], "/none: No such file or directory: specify a readable file"),
         (["--encryption-provider-config=/none"], "/none: No such file"),
         (
             ["--encryption-provider-config-automatic-reload=true"],
@@ -192,7 +195,7 @@ def test_whose_certificates_count_and_what_is_shown(tmp_path: Path) -> None:
             ["--tls-min-version=VersionTLS10"],
             "--tls-min-version VersionTLS10: unknown; choose from VersionTLS12, ",
         ),
-        (["--tls-cipher-suites=TLS_FOO"], "--tls-cipher-suites: unknown cipher suite TLS_FOO; known are "),
+        (["--tls-cipher-suites=TLS_FOO"], "--tls-cipher-suites: unknown cipher suite TLS_FOO; choose from "),
         (["--tls-cert-file=/f"], "--tls-cert-file: needs --tls-private-key-file too"),
         (["--proxy-client-key-file=/f"], "--proxy-client-key-file: needs --proxy-client-cert-file too"),
         (["--tls-sni-cert-key=a.crt"], "--tls-sni-cert-key a.crt: must be /path/CERT,/path/KEY or "),
@@ -211,7 +214,7 @@ def test_a_mistake_is_one_line(arguments: list[str], line: str) -> None:
     [
         ({"Gravity"}, set(), "--enable-admission-plugins Gravity: unknown; choose from "),
         (set(), {"Gravity"}, "--disable-admission-plugins Gravity: unknown; choose from "),
-        ({"PodSecurity"}, {"PodSecurity"}, "--disable-admission-plugins PodSecurity: is enabled too"),
+        ({"PodSecurity"}, {"PodSecurity"}, "--disable-admission-plugins PodSecurity: is also enabled"),
     ],
 )
 def test_admission_plugins_go_by_upstreams_names(tmp_path: Path, on: set[str], off: set[str], line: str) -> None:

@@ -130,7 +130,7 @@ def test_files_that_cannot_sign_are_refused_at_the_start(tmp_path: Path) -> None
     with pytest.raises(CommandError, match=f"{key}: No such file"):
         signing_authorities({"s": (certificate, key)})
     key.write_bytes(other.key)
-    with pytest.raises(CommandError, match="the key is not the certificate's: give the two that belong together"):
+    with pytest.raises(CommandError, match="the key does not match the certificate: specify a matching pair"):
         signing_authorities({"s": (certificate, key)})
     key.write_bytes(authority.key)
     found = signing_authorities({"s": (certificate, key)})

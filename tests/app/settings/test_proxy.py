@@ -50,7 +50,7 @@ def test_nothing_given_is_upstreams_defaults() -> None:
 @pytest.mark.parametrize(
     ("option", "said"),
     [
-        ("--nodeport-addresses=primary,192.0.2.0/24", "cannot stand together"),
+        ("--nodeport-addresses=primary,192.0.2.0/24", "cannot be combined"),
         ("--nodeport-addresses=192.0.2.1", "192.0.2.1: must be a range"),
         ("--conntrack-udp-timeout=30", "must be a duration"),
     ],

@@ -396,7 +396,7 @@ def test_a_job_with_a_million_ended_indexes_is_left_and_told(loops: Any) -> None
         assert loops.api.one(JOB, "work")["status"] == status
 
     loops.run([JobController], scenario)
-    assert any(event.startswith("TooManyIndexes: The status names more than 1,000,000") for event in loops.api.events())
+    assert any(event.startswith("TooManyIndexes: The status lists more than 1,000,000") for event in loops.api.events())
 
 
 def test_a_longer_time_to_live_counts_although_the_cache_lags(loops: Any) -> None:

@@ -30,7 +30,7 @@ def test_a_pod_becomes_ready():
 
 def test_a_container_starts_only_when_the_pods_network_is_guarded():
     async def story(node):
-        problems = ["its NetworkPolicies are not in force yet: deny"]
+        problems = ["its NetworkPolicies are not enforced yet: deny"]
 
         async def guard(pod, ips):
             assert (pod["metadata"]["name"], tuple(ips)) == ("web", ("10.244.0.1",))

@@ -114,8 +114,8 @@ def test_who_wants_the_pods_account_gets_its_token_and_the_annotations_it_names(
     ("answer", "code", "why"),
     [
         ({"cacheKeyType": "Image"}, 3, "exit status 3"),
-        ({"cacheKeyType": "Pod"}, 0, "its cacheKeyType is none of Image, Registry, Global"),
-        ({"apiVersion": "v1"}, 0, "it answers in 'v1' instead of"),
+        ({"cacheKeyType": "Pod"}, 0, "its cacheKeyType is not one of Image, Registry, Global"),
+        ({"apiVersion": "v1"}, 0, "it responded with 'v1' instead of"),
     ],
 )
 def test_a_program_that_fails_costs_no_more_than_its_credentials(
@@ -131,7 +131,7 @@ def test_a_program_that_fails_costs_no_more_than_its_credentials(
     ("provider", "why"),
     [
         ({"name": "../sh"}, "name: '../sh': must be the name of a program"),
-        ({"name": "none"}, "name: there is no program"),
+        ({"name": "none"}, "name: the binary"),
         ({"matchImages": []}, "matchImages: required"),
         ({"defaultCacheDuration": None}, "defaultCacheDuration: required"),
         ({"apiVersion": "v1"}, "apiVersion: 'v1': must be one of"),

@@ -18,6 +18,10 @@ def test_parameters_of_our_classes_and_classes_that_do_not_exist_are_told() -> N
         for name, wanted in (("a", "nginx"), ("b", "ours"), ("c", "theirs"))
     ]
     assert [(notice.kind, str(notice.owner), notice.message) for notice in class_notices(ingresses, classes)] == [
-        ("Ingress", "shop/a", "there is no IngressClass nginx, so nobody serves this; served here: ours, plain"),
-        ("IngressClass", "ours", "IngressParameters external has no effect: settings are annotations of the Ingresses"),
+        (
+            "Ingress",
+            "shop/a",
+            "there is no IngressClass nginx, so no controller serves this Ingress; available classes: ours, plain",
+        ),
+        ("IngressClass", "ours", "IngressParameters external has no effect: use annotations on the Ingresses instead"),
     ]

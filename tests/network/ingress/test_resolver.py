@@ -47,7 +47,7 @@ def test_only_addresses_of_other_machines_are_used(addresses: list[str], expecte
     asyncio.run(resolver.resolve_new())
     resources = compiled(resolver)
     assert targets(resources) == [(address, 8080) for address in expected]
-    said = "shop.test/ is answered with 503: box.example resolves only to addresses of the node itself"
+    said = "shop.test/ responds with 503: box.example resolves only to addresses of the node itself"
     assert [notice.message for notice in resources.notices] == ([] if expected else [said])
     assert "host_rewrite" not in str(resources.routes["virtual_hosts"]), "the backend gets the client's Host"
 

@@ -142,7 +142,7 @@ def test_a_port_that_another_program_uses_on_one_address_is_taken(
         if protocol == "TCP":
             program.listen(1)
         stream = Stream(protocol, program.getsockname()[1], Backend("a", "b", "5"))
-        assert reason_against(stream, EVERYWHERE).startswith("another program of the node uses it")
+        assert reason_against(stream, EVERYWHERE).startswith("another program on the node uses it")
 
 
 def taking(monkeypatch: pytest.MonkeyPatch, *ports: int) -> None:
@@ -193,7 +193,7 @@ def test_a_port_that_envoy_cannot_open_holds_up_no_other_change(
         await bench.add("late")
         await bench.plane.virtual.advance(5)
         assert "late.test" in bench.envoy.hosts()
-        assert any("Envoy cannot listen there" in message for message in await told(bench))
+        assert any("Envoy cannot listen on it" in message for message in await told(bench))
         bench.envoy.deaf.clear()
         await bench.plane.virtual.advance(11)
         assert "tcp-9000" in await bench.envoy.listeners()

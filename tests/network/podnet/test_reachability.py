@@ -44,7 +44,7 @@ def test_a_node_that_is_alive_but_silent_is_told_until_it_answers() -> None:
             assert failing == {}, "one silence may be a restart"
             await plane.virtual.advance(EVERY_S + PATIENCE_S)
             assert failing.keys() == {"the node walled"}
-            assert "by way of 192.0.2.14: allow UDP 8472" in failing["the node walled"]
+            assert "via 192.0.2.14: allow UDP 8472" in failing["the node walled"]
             assert asked == {"10.244.3.1", "192.0.2.13", "10.244.4.1"}, "neither itself nor a dead one"
             silent = {"192.0.2.14"}
             await plane.virtual.advance(EVERY_S + PATIENCE_S)

@@ -71,7 +71,7 @@ def during(
     families: Collection[IPFamily] = (IPV4,),
 ) -> None:
     kernel = Kernel()
-    for module in ("tables.kernel_table", "policy.keeper"):
+    for module in ("kernel.tables.kernel_table", "policy.controller"):
         monkeypatch.setattr(f"kajitori.network.{module}.nft", kernel.nft)
     monkeypatch.setattr("kajitori.network.kernel.tables.kernel_table.run", kernel.run)
 
@@ -148,7 +148,7 @@ def test_while_the_kernel_refuses_everything_only_pods_with_policies_wait(monkey
         ]
         await bench.plane.virtual.advance(PATIENCE_S + 1)
         assert [answer.result() for answer in answers] == [
-            "its NetworkPolicies are not in force yet: deny",
+            "its NetworkPolicies are not enforced yet: deny",
             "",
         ]
         bench.kernel.unknown = "nonsense"

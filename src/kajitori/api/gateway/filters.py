@@ -8,12 +8,12 @@ _HEADERS = listing(struct("name value", name=HEADER_NAME, value=text(4096)), 16,
 _HEADER_CHANGES = struct(set=_HEADERS, add=_HEADERS, remove=listing(text(), 16, is_set=True))
 _MIRROR = struct(
     "backendRef",
-    ("!has(self.percent) || !has(self.fraction)", "only one of percent and fraction may be given"),
+    ("!has(self.percent) || !has(self.fraction)", "only one of percent and fraction may be specified"),
     backendRef=BACKEND,
     percent=number(0, 100),
     fraction=struct(
         "numerator",
-        ("self.numerator <= self.denominator", "a fraction may not be more than the whole"),
+        ("self.numerator <= self.denominator", "numerator must not be greater than denominator"),
         numerator=number(0),
         denominator=number(1, default=100),
     ),
@@ -21,7 +21,7 @@ _MIRROR = struct(
 
 
 def _belongs(field: str, kind: str) -> Rule:
-    return f"has(self.{field}) == (self.type == '{kind}')", f"{field} is for type {kind}, which needs it"
+    return f"has(self.{field}) == (self.type == '{kind}')", f"{field} must be specified if and only if type is {kind}"
 
 
 _PATH_CHANGE = struct(
@@ -41,7 +41,7 @@ _REDIRECT = struct(
 )
 _ORIGIN = text(253, r"(^\*$)|(^(http(s)?):\/\/(((\*\.)?([a-zA-Z0-9\-]+\.)*[a-zA-Z0-9-]+|\*)(:([0-9]{1,5}))?)$)")
 METHODS = ("GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OPTIONS", "TRACE", "PATCH")
-_ALONE: Rule = ("!('*' in self) || self.size() == 1", "* stands for all and must be alone")
+_ALONE: Rule = ("!('*' in self) || self.size() == 1", "the wildcard * cannot be combined with other values")
 _CORS = struct(
     allowOrigins=listing(_ORIGIN, 64, _ALONE, is_set=True),
     allowMethods=listing(choice(*METHODS, "*"), 9, _ALONE, is_set=True),
@@ -70,7 +70,7 @@ def _filters(*kinds: str) -> Object:
     ]
     if "URLRewrite" in kinds:
         both = "self.exists(f, f.type == 'RequestRedirect') && self.exists(f, f.type == 'URLRewrite')"
-        once.append((f"!({both})", "RequestRedirect and URLRewrite exclude each other"))
+        once.append((f"!({both})", "RequestRedirect and URLRewrite are mutually exclusive"))
     rules = [_belongs(_SHAPES[kind][0], kind) for kind in kinds]
     fields = dict(_SHAPES[kind] for kind in kinds)
     return listing(struct("type", *rules, type=choice(*kinds), **fields), 16, *once)

@@ -28,7 +28,7 @@ _IP_OR_NAME = [
 ]
 _HOST_VALUE: Rule = (
     f"self.type != 'Hostname' || !has(self.value) || self.value == '' || self.value.matches(r'^(\\*\\.)?{SUBDOMAIN}$')",
-    "this is no host name",
+    "must be a valid hostname",
 )
 
 
@@ -51,7 +51,7 @@ _LISTENER_TLS = struct(
     "",
     (
         "self.mode != 'Terminate' || size(self.certificateRefs) > 0 || size(self.options) > 0",
-        "mode Terminate needs certificateRefs or options",
+        "mode Terminate requires certificateRefs or options",
     ),
     mode=choice("Terminate", "Passthrough", default="Terminate"),
     certificateRefs=listing(SECRET_REFERENCE, 64),
@@ -75,20 +75,23 @@ _LISTENERS = listing(
         ),
     ),
     64,
-    ("self.all(l, !(l.protocol in ['HTTP', 'TCP', 'UDP']) || !has(l.tls))", "tls is not for HTTP, TCP and UDP"),
+    (
+        "self.all(l, !(l.protocol in ['HTTP', 'TCP', 'UDP']) || !has(l.tls))",
+        "tls must not be specified for HTTP, TCP and UDP",
+    ),
     (
         "self.all(l, l.protocol != 'HTTPS' || !has(l.tls) || l.tls.mode in ['', 'Terminate'])",
         "tls.mode of an HTTPS listener must be Terminate",
     ),
     (
         "self.all(l, l.protocol != 'TLS' || (has(l.tls) && has(l.tls.mode) && l.tls.mode != ''))",
-        "a TLS listener needs tls.mode",
+        "a TLS listener requires tls.mode",
     ),
     (
         "self.all(l, !(l.protocol in ['TCP', 'UDP']) || !has(l.hostname) || l.hostname == '')",
-        "hostname is not for TCP and UDP",
+        "hostname must not be specified for TCP and UDP",
     ),
-    ("self.all(a, self.exists_one(b, a.name == b.name))", "names of listeners must be unique"),
+    ("self.all(a, self.exists_one(b, a.name == b.name))", "listener names must be unique"),
     (
         f"self.all(a, self.exists_one(b, {_SAME_PLACE}))",
         "listeners must differ in port, protocol or hostname",
@@ -128,7 +131,7 @@ _FRONTEND = struct(
 _PER_PORT = listing(
     struct("port tls", port=PORT, tls=_FRONTEND),
     64,
-    ("self.all(a, self.exists_one(b, a.port == b.port))", "each port may be named once"),
+    ("self.all(a, self.exists_one(b, a.port == b.port))", "ports must be unique"),
     keys=("port",),
 )
 
@@ -138,7 +141,7 @@ GATEWAY_CLASS = struct(
         "controllerName",
         controllerName={
             **CONTROLLER_NAME,
-            "x-kubernetes-validations": [{"rule": "self == oldSelf", "message": "the controller cannot be changed"}],
+            "x-kubernetes-validations": [{"rule": "self == oldSelf", "message": "controllerName is immutable"}],
         },
         parametersRef=struct("group kind name", **LOCAL_REFERENCE, namespace=NAMESPACE),
         description=text(64, least=0),

@@ -31,7 +31,10 @@ REFERENCE_GRANT = struct(
 
 def _named_by(field: str, kind_of_name: str) -> Rule:
     given = f"has(self.{field}) && self.{field} != ''"
-    return f"({given}) == (self.type == '{kind_of_name}')", f"{field} is for type {kind_of_name}, which needs it"
+    return (
+        f"({given}) == (self.type == '{kind_of_name}')",
+        f"{field} must be specified if and only if type is {kind_of_name}",
+    )
 
 
 _LISTED = "has(self.caCertificateRefs) && size(self.caCertificateRefs) > 0"
@@ -48,7 +51,7 @@ BACKEND_TLS_POLICY = struct(
         ),
         validation=struct(
             "hostname",
-            (f"({_LISTED}) != ({_KNOWN})", "exactly one of caCertificateRefs and wellKnownCACertificates is needed"),
+            (f"({_LISTED}) != ({_KNOWN})", "exactly one of caCertificateRefs and wellKnownCACertificates is required"),
             hostname=HOST,
             caCertificateRefs=listing(struct("group kind name", **LOCAL_REFERENCE), 8),
             wellKnownCACertificates=text(

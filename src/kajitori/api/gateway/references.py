@@ -49,7 +49,7 @@ def conditions(*waiting: str, least: int = 0) -> Object:
             "type": name,
             "status": "Unknown",
             "reason": "Pending",
-            "message": "No controller has looked at this yet",
+            "message": "Waiting for controller",
             "lastTransitionTime": "1970-01-01T00:00:00Z",
         }
         for name in waiting
@@ -66,7 +66,10 @@ LOCAL_REFERENCE = {"group": group(), "kind": kind(), "name": OBJECT_NAME}
 SECRET_REFERENCE = struct("name", group=group(""), kind=kind("Secret"), name=OBJECT_NAME, namespace=NAMESPACE)
 ROUTE_KIND = struct("kind", group=group(GROUP), kind=kind())
 
-_NEEDS_PORT: Rule = ("self.group != '' || self.kind != 'Service' || has(self.port)", "a Service needs a port")
+_NEEDS_PORT: Rule = (
+    "self.group != '' || self.kind != 'Service' || has(self.port)",
+    "a Service reference requires a port",
+)
 _BACKEND = {"group": group(""), "kind": kind("Service"), "name": OBJECT_NAME, "namespace": NAMESPACE, "port": PORT}
 BACKEND = struct("name", _NEEDS_PORT, **_BACKEND)
 
@@ -96,7 +99,7 @@ def distinct_parts(what: str, *fields: str) -> tuple[Rule, Rule]:
     several = f"self.all(a, self.all(b, !({same}) || has(a.sectionName) == has(b.sectionName)))"
     return (
         (several, f"references to the same {what} must all have a sectionName"),
-        (f"self.all(a, self.exists_one(b, {same} && {_same('sectionName')}))", f"a {what} is named twice"),
+        (f"self.all(a, self.exists_one(b, {same} && {_same('sectionName')}))", f"duplicate reference to a {what}"),
     )
 
 

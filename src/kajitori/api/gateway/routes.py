@@ -28,19 +28,25 @@ def _route(needed: str, **spec: Object) -> Object:
 def _few_matches() -> Rule:
     """CEL cannot add up a list, so each rule is named."""
     counts = (f"(size(self) > {i} && has(self[{i}].matches) ? size(self[{i}].matches) : 0)" for i in range(_RULES_MAX))
-    return f"{' + '.join(counts)} <= {_MATCHES_MAX}", f"all rules together may have {_MATCHES_MAX} matches"
+    return (
+        f"{' + '.join(counts)} <= {_MATCHES_MAX}",
+        f"the total number of matches in all rules must not exceed {_MATCHES_MAX}",
+    )
 
 
 def _literal_path() -> Iterator[Rule]:
     """Rules for paths that are compared letter by letter: no normalized request has these parts."""
     literal = "self.type == 'RegularExpression' ||"
-    yield f"{literal} self.value.startsWith('/')", "a path begins with /"
+    yield f"{literal} self.value.startsWith('/')", "a path must begin with /"
     for part in ("//", "/./", "/../", "%2f", "%2F", "#"):
-        yield f"{literal} !self.value.contains('{part}')", f"a path has no {part}"
+        yield f"{literal} !self.value.contains('{part}')", f"a path must not contain {part}"
     for end in ("/..", "/."):
-        yield f"{literal} !self.value.endsWith('{end}')", f"a path does not end with {end}"
+        yield f"{literal} !self.value.endsWith('{end}')", f"a path must not end with {end}"
     letters = r"^(?:[-A-Za-z0-9/._~!$&\'()*+,;=:@]|[%][0-9a-fA-F]{2})+$"
-    yield f'{literal} self.value.matches(r"{letters}")'.replace(r"\'", "'"), "a path has a character that needs %"
+    yield (
+        f'{literal} self.value.matches(r"{letters}")'.replace(r"\'", "'"),
+        "a path must not contain characters that need percent-encoding",
+    )
 
 
 _HTTP_MATCH = struct(
@@ -71,7 +77,7 @@ def _prefix_rules() -> Iterator[Rule]:
 _REDIRECT_ALONE: Rule = (
     "!has(self.backendRefs) || size(self.backendRefs) == 0 || !has(self.filters) || "
     "self.filters.all(f, !has(f.requestRedirect))",
-    "a rule with RequestRedirect has no backendRefs",
+    "a rule with RequestRedirect must not have backendRefs",
 )
 _DURATION = text(pattern="^([0-9]{1,5}(h|m|s|ms)){1,4}$")
 _TIMEOUTS = struct(
@@ -108,14 +114,14 @@ HTTP_ROUTE = _route(
 _EXACT = "self.type == 'RegularExpression' ||"
 _GRPC_METHOD = struct(
     "",
-    ("has(self.service) || has(self.method)", "service or method is needed"),
+    ("has(self.service) || has(self.method)", "service or method is required"),
     (
         f"{_EXACT} !has(self.service) || self.service.matches(r'^(?i)\\.?[a-z_][a-z_0-9]*(\\.[a-z_][a-z_0-9]*)*$')",
-        "service is no name of a gRPC service",
+        "service must be a valid gRPC service name",
     ),
     (
         f"{_EXACT} !has(self.method) || self.method.matches(r'^[A-Za-z_][A-Za-z_0-9]*$')",
-        "method is no name of a gRPC method",
+        "method must be a valid gRPC method name",
     ),
     type=_HOW,
     service=text(1024, least=0),

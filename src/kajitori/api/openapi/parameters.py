@@ -54,8 +54,8 @@ _CHOOSING = (
             ("labelSelector", "string", "Restricts the list of returned objects by their labels."),
             ("limit", "integer", "The maximum number of responses to return for a list call."),
             ("resourceVersionMatch", "string", "How resourceVersion is applied to list calls."),
-            ("sendInitialEvents", "boolean", "Begin a watch with synthetic events for the objects that exist."),
-            ("shardSelector", "string", "Restricts the list of returned objects to a part of them (alpha)."),
+            ("sendInitialEvents", "boolean", "Start a watch with synthetic events for existing objects."),
+            ("shardSelector", "string", "Restricts the list of returned objects to a shard (alpha)."),
             ("timeoutSeconds", "integer", "Timeout for the list or watch call."),
         )
     ),
@@ -66,7 +66,7 @@ LISTING = (
     *_table(
         (
             ("allowWatchBookmarks", "boolean", 'Requests watch events with type "BOOKMARK".'),
-            ("watch", "boolean", "Watch for changes: a stream of what is added, updated and removed."),
+            ("watch", "boolean", "Watch for changes, and return a stream of add, update and remove events."),
         )
     ),
 )
@@ -87,25 +87,25 @@ DELETING = (
 )
 DELETING_MANY = (*_CHOOSING, *DELETING)
 _LOG = (
-    ("container", "string", "The container whose log is read; the only one of a pod by default."),
-    ("follow", "boolean", "Keep the answer open and send what is written."),
+    ("container", "string", "The container to read logs from. Defaults to the only container of the pod."),
+    ("follow", "boolean", "Follow the log stream."),
     ("insecureSkipTLSVerifyBackend", "boolean", "Do not check the certificate of the kubelet."),
-    ("limitBytes", "integer", "The number of bytes after which the answer ends."),
-    ("previous", "boolean", "Read the log of the container's last instance that ended."),
-    ("sinceSeconds", "integer", "Leave out what is older than so many seconds."),
+    ("limitBytes", "integer", "The maximum number of bytes to return."),
+    ("previous", "boolean", "Return the logs of the previous terminated container."),
+    ("sinceSeconds", "integer", "Return only logs that are newer than this number of seconds."),
     ("stream", "string", "Which stream is read: All, Stdout or Stderr."),
-    ("tailLines", "integer", "Begin so many lines before the end."),
-    ("timestamps", "boolean", "Begin every line with its time."),
+    ("tailLines", "integer", "The number of lines to return from the end of the log."),
+    ("timestamps", "boolean", "Add a timestamp to every line."),
 )
 
 
 def _terminal(verb: str) -> tuple[tuple[str, str, str], ...]:
     return (
-        ("container", "string", f"The container to {verb}; the only one of a pod by default."),
-        ("stderr", "boolean", f"Redirect standard error of what you {verb}."),
-        ("stdin", "boolean", f"Redirect standard input of what you {verb}."),
-        ("stdout", "boolean", f"Redirect standard output of what you {verb}."),
-        ("tty", "boolean", f"Give what you {verb} a terminal."),
+        ("container", "string", f"The container to {verb}. Defaults to the only container of the pod."),
+        ("stderr", "boolean", f"Redirect standard error of the container that you {verb}."),
+        ("stdin", "boolean", f"Redirect standard input of the container that you {verb}."),
+        ("stdout", "boolean", f"Redirect standard output of the container that you {verb}."),
+        ("tty", "boolean", f"Allocate a TTY for the container that you {verb}."),
     )
 
 

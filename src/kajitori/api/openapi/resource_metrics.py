@@ -9,7 +9,7 @@ GROUP = "metrics.k8s.io"
 _META = "#/$defs/io.k8s.apimachinery.pkg.apis.meta.v1."
 _QUANTITY = {"$ref": "#/$defs/io.k8s.apimachinery.pkg.api.resource.Quantity"}
 _USAGE = {
-    "description": "What was used over the window: cpu and memory.",
+    "description": "CPU and memory usage during the window.",
     "type": "object",
     "additionalProperties": _QUANTITY,
 }
@@ -19,9 +19,9 @@ _HEAD = {
 }
 _MEASURED = {
     **_HEAD,
-    "metadata": {"description": "Name, namespace and labels of what was measured.", "$ref": f"{_META}ObjectMeta"},
-    "timestamp": {"description": "When the window ended.", "$ref": f"{_META}Time"},
-    "window": {"description": "Over how long it was measured, such as 10s.", "type": "string"},
+    "metadata": {"description": "Name, namespace and labels of the measured object.", "$ref": f"{_META}ObjectMeta"},
+    "timestamp": {"description": "The end of the window.", "$ref": f"{_META}Time"},
+    "window": {"description": "The length of the window, such as 10s.", "type": "string"},
 }
 
 
@@ -43,7 +43,7 @@ def _list(kind: str) -> Object:
     items = {"type": "array", "items": {"$ref": f"#/$defs/{definition_name_of('v1beta1', kind)}"}}
     properties = {
         **_HEAD,
-        "items": {"description": "What was measured.", **items},
+        "items": {"description": "The list of metrics.", **items},
         "metadata": {"description": "Standard list metadata.", "$ref": f"{_META}ListMeta"},
     }
     return _kind(f"{kind}List", f"{kind}List is a list of {kind}.", properties, ["items"])
@@ -52,22 +52,26 @@ def _list(kind: str) -> Object:
 def definitions() -> dict[str, Object]:
     container = definition_name_of("v1beta1", "ContainerMetrics")
     containers = {
-        "description": "What each container used.",
+        "description": "The resource usage of each container.",
         "type": "array",
         "items": {"$ref": f"#/$defs/{container}"},
         "x-kubernetes-patch-merge-key": "name",
         "x-kubernetes-patch-strategy": "merge",
     }
-    name = {"type": "string", "description": "The container's name, as the pod has it."}
+    name = {"type": "string", "description": "The name of the container in the pod spec."}
     measured = ["timestamp", "window"]
     kinds = {
-        "NodeMetrics": ("What a node uses.", {**_MEASURED, "usage": _USAGE}, [*measured, "usage"]),
-        "PodMetrics": ("What a pod uses.", {**_MEASURED, "containers": containers}, [*measured, "containers"]),
+        "NodeMetrics": ("The resource usage of a node.", {**_MEASURED, "usage": _USAGE}, [*measured, "usage"]),
+        "PodMetrics": (
+            "The resource usage of a pod.",
+            {**_MEASURED, "containers": containers},
+            [*measured, "containers"],
+        ),
     }
     found = {definition_name_of("v1beta1", kind): _kind(kind, *rest) for kind, rest in kinds.items()}
     found |= {definition_name_of("v1beta1", f"{kind}List"): _list(kind) for kind in kinds}
     found[container] = {
-        "description": "What a container uses.",
+        "description": "The resource usage of a container.",
         "type": "object",
         "properties": {"name": name, "usage": _USAGE},
         "required": ["name", "usage"],

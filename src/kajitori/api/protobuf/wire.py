@@ -17,7 +17,7 @@ def varint(data: memoryview, at: int) -> tuple[int, int]:
     result = shift = 0
     while True:
         if at >= len(data) or shift > 63:
-            raise Malformed("a number is cut off")
+            raise Malformed("a number is truncated")
         byte = data[at]
         at += 1
         result |= (byte & 0x7F) << shift
@@ -45,7 +45,7 @@ def fields(data: memoryview) -> Iterator[tuple[int, Value]]:
             size, at = varint(data, at)
             end = at + size
             if end > len(data):
-                raise Malformed("a field is cut off")
+                raise Malformed("a field is truncated")
             value, at = data[at:end], end
         elif wire_type == FIXED64:
             value, at = _fixed("<d", data, at, 8)
@@ -58,7 +58,7 @@ def fields(data: memoryview) -> Iterator[tuple[int, Value]]:
 
 def _fixed(layout: str, data: memoryview, at: int, size: int) -> tuple[float, int]:
     if at + size > len(data):
-        raise Malformed("a number is cut off")
+        raise Malformed("a number is truncated")
     return struct.unpack(layout, data[at : at + size])[0], at + size
 
 

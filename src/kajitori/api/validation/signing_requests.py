@@ -51,7 +51,7 @@ def _request(encoded: str | None) -> Errors:
 
     try:
         if not x509.load_der_x509_csr(block.der).is_signature_valid:
-            yield invalid("spec.request", encoded, "x509: the signature is not that of the key in it")
+            yield invalid("spec.request", encoded, "x509: the signature does not match the public key")
     except (ValueError, TypeError, UnsupportedAlgorithm) as error:
         yield invalid("spec.request", encoded, f"x509: {error}")
 

@@ -1,2 +1,1 @@
-"""Admission control: upstream's default plugins, which change or refuse objects before they are stored, in upstream's
-order."""
+"""Admission control: upstream's plugins, in upstream's order, which mutate or reject objects before they are stored."""

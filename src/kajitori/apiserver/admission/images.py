@@ -99,7 +99,7 @@ class ImagePolicyWebhook(Plugin):
             status = await self._reviewed(spec)
         except Unanswered as error:
             if self._policy.default_allow:
-                log.warning("the image policy webhook did not answer, so the pod is admitted: %s", error)
+                log.warning("the image policy webhook did not respond, so the pod is admitted: %s", error)
                 request.annotations[f"{_AUDIT}failed-open"] = "true"
                 return
             raise refusal(request, str(error)) from None
@@ -119,7 +119,7 @@ class ImagePolicyWebhook(Plugin):
             review = {"apiVersion": "imagepolicy.k8s.io/v1alpha1", "kind": "ImageReview", "spec": spec}
             status = (await self._caller.post(review)).get("status")
             if not isinstance(status, dict):
-                raise Unanswered("the image policy webhook's answer has no status")
+                raise Unanswered("the image policy webhook's response has no status")
             return status, self._policy.allowed_s if status.get("allowed") is True else self._policy.denied_s
 
         return await self._answers.of(orjson.dumps(spec, option=orjson.OPT_SORT_KEYS), ask)

@@ -35,7 +35,7 @@ class AdmissionFigures:
         self.steps = StepFigures(now_s, name_of_plugin)
         self._durations = Histogram(
             f"{_WEBHOOK}admission_duration_seconds",
-            "How long webhooks took.",
+            "Admission webhook latency.",
             "name type operation rejected",
             _BUCKETS_S,
         )
@@ -44,13 +44,13 @@ class AdmissionFigures:
         )
         self._refusals = Counter(
             f"{_WEBHOOK}rejection_count",
-            "Requests refused by a webhook, or because of one.",
+            "Requests rejected by a webhook or because of a webhook error.",
             "name type operation error_type rejection_code",
         )
         self._failed_open = Counter(f"{_WEBHOOK}fail_open_count", "Webhooks that failed and were ignored.", "name type")
         self._checks = Counter(
             "apiserver_validating_admission_policy_check_total",
-            "Validations that did not hold or could not be evaluated, by enforcement action.",
+            "Validations that failed or could not be evaluated, by enforcement action.",
             "policy policy_binding error_type enforcement_action",
         )
         self._mutations = Counter(
@@ -60,7 +60,7 @@ class AdmissionFigures:
         )
         self._mutation_durations = Histogram(
             "apiserver_mutating_admission_policy_check_duration_seconds",
-            "How long mutations by policies took.",
+            "Latency of mutating admission policies.",
             "policy policy_binding error_type",
             _EXPRESSION_BUCKETS_S,
         )

@@ -167,7 +167,10 @@ class NodeRestriction(Plugin):
         if request.name != node and name_of(request.object or request.old or {"metadata": {}}) != node:
             raise refusal(request, f'node "{node}" is not allowed to modify node "{request.name}"')
         if request.object and (address := unseen_address(request.object, request.old, request.peer, self._node_ranges)):
-            why = f"connected from {request.peer}: it may name that one, and an administrator any in {MACHINE_IP}"
+            why = (
+                f"connected from {request.peer}: a node may only set that address in {MACHINE_IP}; an administrator "
+                "may set any"
+            )
             raise refusal(request, f'node "{node}" is not at {address}, but {why}')
         if request.operation is Operation.CREATE:
             restricted = [label for label in labels_of(subject(request)) if _is_restricted(label)]
@@ -223,7 +226,9 @@ class NodeRestriction(Plugin):
         if old and new and local_path.node_of(old) == node and _is_creation_report(new, old):
             return
         if old is None or new is None or not local_path.awaits_cleanup(old, node):
-            raise refusal(request, f'node "{node}" can only update local-path volumes that await their clean-up by it')
+            raise refusal(
+                request, f'node "{node}" can only update local-path volumes that are waiting for it to clean them up'
+            )
         if _without_finalizers(new) != _without_finalizers(old):
             raise refusal(request, f'node "{node}" can only remove the finalizer of a volume')
 
@@ -248,7 +253,7 @@ class NodeRestriction(Plugin):
             or labels_of(slice_).get("kubernetes.io/service-name") != "kube-dns"
             or any(end != (node, {"forNodes": [{"name": node}]}) for end in ends)
         ):
-            raise refusal(request, f'node "{node}" can only write the EndpointSlice of its own name server')
+            raise refusal(request, f'node "{node}" can only write the EndpointSlice of its own DNS server')
 
     @staticmethod
     def _signing_request(request: AdmissionRequest, node: str) -> None:

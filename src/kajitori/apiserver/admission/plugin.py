@@ -204,7 +204,9 @@ class Chain(Plugin):
                 if name not in known:
                     raise BadConfiguration(f"{flag} {name}: unknown; choose from {', '.join(known)}")
         for name in set(on) & set(off):
-            raise BadConfiguration(f"--disable-admission-plugins {name}: is enabled too; give one of the two")
+            raise BadConfiguration(
+                f"--disable-admission-plugins {name}: is also enabled; remove it from one of the two options"
+            )
         return Chain([*self._offered, *more], self._figures, (self._off - {*on}) | {*off})
 
     def _for(self, request: AdmissionRequest) -> _Concerned:

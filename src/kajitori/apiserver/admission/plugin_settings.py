@@ -219,5 +219,5 @@ def refuse_unconfigured(plugins_on: Sequence[str] | frozenset[str], settings: Pl
     for name, told in (("EventRateLimit", settings.event_limits), ("ImagePolicyWebhook", settings.image_policy)):
         if name in plugins_on and not told:
             raise BadConfiguration(
-                f"--enable-admission-plugins {name}: needs its settings in the file of --admission-control-config-file"
+                f"--enable-admission-plugins {name}: requires a configuration in --admission-control-config-file"
             )

@@ -65,7 +65,7 @@ class PolicyStatus:
         except NotFound:
             return
         except StatusError as error:
-            log.warning("status of ValidatingAdmissionPolicy %s: %s; retrying", name, error)
+            log.warning("cannot update the status of ValidatingAdmissionPolicy %s: %s; retrying", name, error)
             await self._clock.sleep(_RETRY_S)
             self._waiting[name] = None
 

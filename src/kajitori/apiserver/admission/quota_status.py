@@ -102,5 +102,10 @@ class QuotaStatus:
         except NotFound:
             return
         except StatusError as error:
-            log.warning("status of ResourceQuota %s/%s: %s; retrying", namespace_of(quota), name_of(quota), error)
+            log.warning(
+                "cannot update the status of ResourceQuota %s/%s: %s; retrying",
+                namespace_of(quota),
+                name_of(quota),
+                error,
+            )
             self._touch(namespace_of(quota))

@@ -24,7 +24,7 @@ class StepFigures:
         self._name_of = name_of
         self._plugins = Histogram(
             f"{_PREFIX}controller_admission_duration_seconds",
-            "How long each plugin took.",
+            "Latency of each admission plugin.",
             "name type operation rejected",
             _BUCKETS_S,
         )
@@ -53,7 +53,7 @@ class StepFigures:
                 if any(counts)
             ]
 
-        name, help = f"{_PREFIX}step_admission_duration_seconds", "How long all plugins took together."
+        name, help = f"{_PREFIX}step_admission_duration_seconds", "Total latency of all admission plugins."
         return Family(name, "histogram", help, steps), self._plugins.family
 
 

@@ -1,2 +1,1 @@
-"""API servers behind this one: their APIServices, the requests forwarded to them, and their documents merged into
-ours."""
+"""The aggregation layer: APIServices, proxying to aggregated API servers, and merged discovery and OpenAPI."""

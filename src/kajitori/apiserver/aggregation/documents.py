@@ -61,7 +61,7 @@ class RemoteDocuments:
             headers["if-none-match"] = self._discovery_tag
         status, answered, body = await fetch("/apis", headers)
         if status == 503:
-            raise StatusError("/apis answered 503")
+            raise StatusError("/apis responded with 503")
         if status == 304 and self._discovery is not None:
             self._stale = False
             return
@@ -74,7 +74,7 @@ class RemoteDocuments:
             path = f"/apis/{self._group}/{self._version}" if self._group else f"/api/{self._version}"
             status, _, body = await fetch(path, _JSON)
             if status != 200:
-                raise StatusError(f"{path} answered {status}")
+                raise StatusError(f"{path} responded with {status}")
             resources = from_resource_list(json_object(body), self._group, self._version)
             found = {"version": self._version, "resources": resources}
         self._discovery = {key: value for key, value in found.items() if key != "freshness"}

@@ -76,7 +76,7 @@ class Proxy:
                 pieces.append(piece)
                 size += len(piece)
                 if size > DOCUMENT_BYTES_MAX:
-                    raise ValueError(f"{path}: the answer is longer than {DOCUMENT_BYTES_MAX} bytes")
+                    raise ValueError(f"{path}: the response is longer than {DOCUMENT_BYTES_MAX} bytes")
         return response.status, {"content-type": response.content_type, **dict(response.headers)}, b"".join(pieces)
 
 

@@ -1,1 +1,1 @@
-"""The audit log: who asked for what, when, and with which result, as a policy (audit.k8s.io/v1) selects it."""
+"""Audit logging: records the requests that an audit policy (audit.k8s.io/v1) selects."""

@@ -65,12 +65,15 @@ class Auditor:
 
     def measure(self, metrics: Metrics) -> None:
         """Adds the counters, under upstream's names."""
-        events, rejected = "Audit events handed to the sinks.", "Requests refused because their event was not stored."
+        events, rejected = (
+            "Audit events sent to the backends.",
+            "Requests rejected because their audit event could not be stored.",
+        )
         metrics.counter("apiserver_audit_event_total", events, lambda: [({}, self.events)])
         metrics.counter("apiserver_audit_requests_rejected_total", rejected, lambda: [({}, self.rejected)])
         metrics.counter(
             "apiserver_audit_error_total",
-            "Audit events that were lost, by the log or webhook that lost them.",
+            "Audit events that were dropped, by backend.",
             lambda: [({"plugin": sink.losses.name}, sink.losses.count) for sink in self._sinks],
         )
 

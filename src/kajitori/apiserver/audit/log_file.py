@@ -52,7 +52,7 @@ class LogFile:
             # The log shows what every user does, so only its owner may read it.
             descriptor = os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
         except OSError as error:
-            raise BadConfiguration(f"--audit-log-path {self._path}: {error.strerror}: choose another place") from error
+            raise BadConfiguration(f"--audit-log-path {self._path}: {error.strerror}: choose another path") from error
         return os.fdopen(descriptor, "ab")
 
     def write(self, lines: bytes, now_s: float) -> None:
@@ -73,7 +73,7 @@ class LogFile:
         self._delete_old(path, now_s)
         if self._rotation.compress and not (self._packing and self._packing.is_alive()):
             waiting = [found for _, found in _set_aside_by(path) if found.suffix != _PACKED]
-            self._packing = threading.Thread(target=_pack, args=(waiting,), name="audit log packing", daemon=True)
+            self._packing = threading.Thread(target=_pack, args=(waiting,), name="audit log compression", daemon=True)
             self._packing.start()
 
     def _delete_old(self, path: Path, now_s: float) -> None:
@@ -119,4 +119,4 @@ def _pack(files: Sequence[Path]) -> None:
             each.unlink()
         except OSError as error:
             unfinished.unlink(missing_ok=True)
-            log.warning("%s is kept as it is: it cannot be packed: %s", each, error)
+            log.warning("%s is kept uncompressed: compression failed: %s", each, error)

@@ -142,7 +142,7 @@ def read_policy(path: Path) -> Policy:
     omitted, managed = _stages(top), top.flag("omitManagedFields")
     rules = [_rule(section, omitted, managed) for section in top.sections("rules")]
     if not rules:
-        raise top.error("rules", "required: at least one, or nothing is ever logged")
+        raise top.error("rules", "required: at least one rule, or nothing is logged")
     return Policy(rules)
 
 
@@ -162,7 +162,7 @@ def _rule(section: Section, omitted: frozenset[str], managed: bool) -> Rule:
     resources = tuple(_resources(entry) for entry in section.sections("resources"))
     paths, namespaces = section.texts("nonResourceURLs"), section.texts("namespaces")
     if paths and (resources or namespaces):
-        raise section.error("nonResourceURLs", "cannot stand beside resources or namespaces; write two rules")
+        raise section.error("nonResourceURLs", "cannot be combined with resources or namespaces; write two rules")
     for path in paths:
         if path != "*" and (not path.startswith("/") or "*" in path[:-1]):
             raise section.error("nonResourceURLs", f"{path!r}: must be *, or begin with / and may end with *")
@@ -181,7 +181,7 @@ def _resources(section: Section) -> Resources:
     section.only("group", "resources", "resourceNames")
     group, plurals, names = section.text("group"), section.texts("resources"), section.texts("resourceNames")
     if names and not plurals:
-        raise section.error("resourceNames", "needs resources too")
+        raise section.error("resourceNames", "requires resources")
     if "/" in group:
         raise section.error("group", f"{group!r}: must be a group without a version")
     return Resources(group, plurals, frozenset(names))

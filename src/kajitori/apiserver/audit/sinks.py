@@ -145,7 +145,7 @@ class BatchFile:
                 if len(self._waiting) in (1, BATCH_MAX):
                     self._some.notify()
         if full:
-            self.losses.add(1, "the disk does not keep up (the queue is full)")
+            self.losses.add(1, "the disk is too slow (the queue is full)")
         return True
 
     async def close(self) -> None:
@@ -208,7 +208,7 @@ class Webhook:
 
     def put(self, entry: Entry) -> bool:
         if len(self._waiting) >= self._batches.queued or self._bytes + entry.size > QUEUED_BYTES_MAX:
-            self.losses.add(1, "the webhook does not keep up (the queue is full)")
+            self.losses.add(1, "the webhook is too slow (the queue is full)")
             return True
         self._waiting.append(entry)
         self._bytes += entry.size

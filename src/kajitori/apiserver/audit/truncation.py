@@ -45,7 +45,7 @@ class Limits:
 
 
 NO_LIMITS = Limits()
-TOO_LARGE = "they are too large even without the objects that they show"
+TOO_LARGE = "they are too large even without their request and response objects"
 
 
 def _size(document: Object) -> int:

@@ -30,7 +30,7 @@ class Anchors:
         try:
             return Anchors(read_file(path))
         except ValueError as error:
-            raise BadConfiguration(f"{path}: holds no certificate in PEM ({error}): give a bundle of CAs") from error
+            raise BadConfiguration(f"{path}: contains no PEM certificate ({error}): specify a CA bundle") from error
 
     def __or__(self, other: "Anchors") -> "Anchors":
         return Anchors(self.pem.rstrip() + b"\n" + other.pem)

@@ -23,7 +23,7 @@ class VerifyingKey:
 
     def __init__(self, public: Any) -> None:
         if not isinstance(public, PublicKey):
-            raise ValueError("a key of service account tokens must be an RSA or EC key")
+            raise ValueError("a service account key must be an RSA or EC key")
         self.public = public
         der = public.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
         self.id = base64.urlsafe_b64encode(hashlib.sha256(der).digest()).rstrip(b"=").decode()
@@ -32,7 +32,9 @@ class VerifyingKey:
         elif public.curve.name in _CURVES:
             self.algorithm = _CURVES[public.curve.name]
         else:
-            raise ValueError(f"the curve {public.curve.name} does not sign tokens; use P-256, P-384 or P-521")
+            raise ValueError(
+                f"the curve {public.curve.name} is not supported for signing tokens; use P-256, P-384 or P-521"
+            )
 
     def jwk(self) -> Object:
         """The public key as a JSON Web Key (RFC 7517)."""
@@ -54,7 +56,7 @@ class SigningKey(VerifyingKey):
     def __init__(self, private_key: bytes) -> None:
         key = serialization.load_pem_private_key(private_key, password=None)
         if not isinstance(key, ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey):
-            raise ValueError("a key of service account tokens must be an RSA or EC key")
+            raise ValueError("a service account key must be an RSA or EC key")
         super().__init__(key.public_key())
         self.private = key
 
@@ -82,7 +84,7 @@ def read_signing_key(path: Path) -> SigningKey:
     try:
         return SigningKey(read_file(path))
     except (ValueError, TypeError) as error:
-        raise BadConfiguration(f"{path}: no private key to sign tokens with ({error}): give a PEM file") from error
+        raise BadConfiguration(f"{path}: no private key to sign tokens with ({error}): specify a PEM file") from error
 
 
 def read_verifying_keys(path: Path) -> list[VerifyingKey]:
@@ -92,9 +94,9 @@ def read_verifying_keys(path: Path) -> list[VerifyingKey]:
         try:
             keys.append(VerifyingKey(_public(block)))
         except (ValueError, TypeError) as error:
-            raise BadConfiguration(f"{path}: key {len(keys) + 1}: {error}: give RSA or EC keys in PEM") from error
+            raise BadConfiguration(f"{path}: key {len(keys) + 1}: {error}: use RSA or EC keys in PEM format") from error
     if not keys:
-        raise BadConfiguration(f"{path}: holds no PEM block: give RSA or EC public keys in PEM")
+        raise BadConfiguration(f"{path}: contains no PEM block: use RSA or EC public keys in PEM format")
     return keys
 
 

@@ -223,7 +223,7 @@ def key_pem(key: Key) -> bytes:
 def private_key(pem: bytes) -> ec.EllipticCurvePrivateKey:
     key = serialization.load_pem_private_key(pem, password=None)
     if not isinstance(key, ec.EllipticCurvePrivateKey):
-        raise PkiError("the certificate authority's key is not an EC key; give one of P-256")
+        raise PkiError("the CA key is not an EC key; use a P-256 key")
     return key
 
 

@@ -134,14 +134,14 @@ def ensure_authority(directory: Path, name: str, common_name: str, now_s: float)
         write_pair(stem, found)
         return found
     if not _belong_together(found):
-        raise PkiError(f"{stem}.crt and {stem}.key do not belong together: restore the right pair")
+        raise PkiError(f"{stem}.crt and {stem}.key do not match: restore the correct pair")
     private_key(found.key)  # one that cannot sign is named now
     end = x509.load_pem_x509_certificate(found.certificate).not_valid_after_utc
     if end.timestamp() <= now_s:
         clock = datetime.fromtimestamp(int(now_s), UTC)
         raise PkiError(
-            f"{stem}.crt has expired on {end:%Y-%m-%d}, as the clock says {clock:%Y-%m-%d}: set the clock if that is "
-            f"wrong, or remove {directory} to create a new cluster"
+            f"{stem}.crt has expired on {end:%Y-%m-%d}, and the current time is {clock:%Y-%m-%d}: set the clock "
+            f"if that is wrong, or remove {directory} to create a new cluster"
         )
     return found
 
@@ -186,7 +186,7 @@ def signing_pair(stem: Path) -> Pair:
     """An authority that is about to sign. Raises ValueError while its two files are being replaced."""
     found = read_pair(stem)
     if found is None or not _belong_together(found):
-        raise ValueError(f"{stem}.crt and {stem}.key do not belong together")
+        raise ValueError(f"{stem}.crt and {stem}.key do not match")
     return found
 
 

@@ -52,7 +52,7 @@ def read_authentication(path: Path, compiled: Compile, own_issuers: Sequence[str
     urls = [issuer.url for issuer in issuers]
     for number, url in enumerate(urls):
         if url in urls[:number]:
-            raise top.error(f"jwt[{number}].issuer.url", f"{url!r}: duplicate; put both into one entry")
+            raise top.error(f"jwt[{number}].issuer.url", f"{url!r}: duplicate; merge the two entries")
     return issuers, _anonymous(top)
 
 
@@ -63,7 +63,7 @@ def _anonymous(top: Section) -> Anonymous:
     enabled = section.flag("enabled")
     paths = [condition.only("path").text("path", required=True) for condition in section.sections("conditions")]
     if paths and not enabled:
-        raise section.error("conditions", "must be left out when enabled is false")
+        raise section.error("conditions", "must be omitted when enabled is false")
     return Anonymous(enabled, frozenset(paths) if paths else None)
 
 
@@ -77,7 +77,7 @@ def _issuer(section: Section, compiled: Compile, own_issuers: Sequence[str]) -> 
     )
     url = https_url(issuer, "url")
     if url in own_issuers:
-        raise issuer.error("url", f"{url!r}: is this server's own issuer of service account tokens; name another")
+        raise issuer.error("url", f"{url!r}: is this server's service account issuer; use another URL")
     audiences = issuer.texts("audiences")
     if not audiences:
         raise issuer.error("audiences", "required: at least one")
@@ -92,25 +92,25 @@ def _issuer(section: Section, compiled: Compile, own_issuers: Sequence[str]) -> 
         try:
             return compiled(text, (variable,))
         except ValueError as error:
-            raise where.error(name, f"no valid expression: {error}") from error
+            raise where.error(name, f"invalid expression: {error}") from error
 
     def mapped(where: Section, *, prefixed: bool = True, required: bool = False) -> Mapped:
         where.only("claim", "expression", *(("prefix",) if prefixed else ()))
         claim, program = where.text("claim"), expression(where, "expression", "claims")
         if claim and program is not None:
-            raise where.error("", "give claim or expression, not both")
+            raise where.error("", "specify claim or expression, not both")
         if required and not claim and program is None:
-            raise where.error("", "required: give claim or expression")
+            raise where.error("", "required: specify claim or expression")
         if prefixed and claim and not where.has("prefix"):
             raise where.error("prefix", 'required with claim; write "" for none')
         if program is not None and where.has("prefix"):
-            raise where.error("prefix", "goes with claim only; put it into the expression")
+            raise where.error("prefix", "is only valid with claim; put it into the expression")
         return Mapped(claim, where.text("prefix") if prefixed else "", program)
 
     def rule(where: Section, variable: str) -> Rule:
         claim, program = where.text("claim"), expression(where, "expression", variable)
         if bool(claim) == (program is not None):
-            raise where.error("", "give claim or expression, one of the two")
+            raise where.error("", "specify exactly one of claim and expression")
         return Rule(claim, where.text("requiredValue"), program, where.text("message"))
 
     mappings = section.section("claimMappings").only("username", "groups", "uid", "extra")
@@ -182,7 +182,7 @@ def issuer_of_flags(flags: OidcFlags) -> Any:
     if not flags.issuer_url.startswith("https://"):
         raise BadConfiguration(f"--oidc-issuer-url {flags.issuer_url}: must begin with https://")
     if not flags.client_id:
-        raise BadConfiguration("--oidc-issuer-url: needs --oidc-client-id too: the audience of the tokens")
+        raise BadConfiguration("--oidc-issuer-url: requires --oidc-client-id, the audience of the tokens")
     for name in flags.algorithms:
         if name not in ALGORITHMS:
             raise BadConfiguration(f"--oidc-signing-algs {name}: unknown; choose from {', '.join(ALGORITHMS)}")

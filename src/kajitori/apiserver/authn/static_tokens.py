@@ -38,7 +38,7 @@ class StaticTokens:
             if not row:
                 continue
             if any(part[:1].isspace() and part.lstrip().startswith('"') for part in row):
-                raise BadConfiguration(f"{path}: line {line}: a quote after a space: {_FORM}")
+                raise BadConfiguration(f"{path}: line {line}: unexpected quote after a space: {_FORM}")
             if len(row) < 3:
                 raise BadConfiguration(f"{path}: line {line}: {len(row)} columns: {_FORM}")
             token, name, uid = (part.strip() for part in row[:3])

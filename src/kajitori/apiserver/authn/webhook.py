@@ -46,7 +46,7 @@ class WebhookTokens:
         try:
             (found,) = await self._answers.of(question, ask)
         except Unanswered as error:
-            log.warning("the authentication webhook gave no answer: %s", error)
+            log.warning("the authentication webhook did not respond: %s", error)
             raise Unauthorized() from error
         return found
 
@@ -56,7 +56,7 @@ class WebhookTokens:
         answer = await self._caller.post(review)
         status = answer.get("status")
         if not isinstance(status, dict):
-            raise Unanswered("the answer has no status")
+            raise Unanswered("the response has no status")
         if status.get("authenticated") is not True:
             return None
         told = status.get("audiences")
@@ -70,11 +70,11 @@ class WebhookTokens:
 def user_of(info: Any) -> User:
     """The user for a UserInfo. Raises Unanswered if it is malformed."""
     if not isinstance(info, dict) or not isinstance(info.get("username"), str) or not info["username"]:
-        raise Unanswered("the answer's user has no name")
+        raise Unanswered("the user in the response has no name")
     groups = info.get("groups") or []
     extra = info.get("extra") or {}
     if not isinstance(groups, list) or not isinstance(extra, dict):
-        raise Unanswered("the answer's groups or extra are of the wrong type")
+        raise Unanswered("groups or extra in the response have the wrong type")
     return User(
         info["username"],
         tuple(str(group) for group in groups),

@@ -58,7 +58,7 @@ class CertificateAuthenticator:
     def _judged(self, certificate: bytes, chain: tuple[bytes, ...]) -> tuple[User, float, float]:
         user, period = _read(certificate), self._anchors.period_of(chain)
         if period is None or chain[0] != certificate:
-            raise Unacceptable("another authority's")
+            raise Unacceptable("signed by another CA")
         return user, *period
 
 
@@ -70,7 +70,7 @@ def client_name(der: bytes) -> str:
 def _names_client(certificate: x509.Certificate) -> str:
     usage = certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
     if ExtendedKeyUsageOID.CLIENT_AUTH not in usage and ExtendedKeyUsageOID.ANY_EXTENDED_KEY_USAGE not in usage:
-        raise Unacceptable("not made for clients")
+        raise Unacceptable("not valid for client authentication")
     names = _texts(certificate.subject, NameOID.COMMON_NAME)
     if not names or not names[-1]:
         raise Unacceptable("no common name")

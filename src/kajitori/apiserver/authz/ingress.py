@@ -56,7 +56,7 @@ class IngressAuthorizer:
             return Verdict.NO_OPINION, ""
         if (is_server and asked.field_selector == _CERTIFICATES) or key == networking.DEFAULT_CERTIFICATE:
             return Verdict.ALLOW, ""
-        return Verdict.NO_OPINION, "no Ingress that this cluster serves names this Secret"
+        return Verdict.NO_OPINION, "no Ingress that this cluster serves references this Secret"
 
     def _is_named_by_ingresses(self, kind: str, key: ObjectKey) -> bool:
         classes = self._classes.get((kind, key))

@@ -72,15 +72,15 @@ def steps_of_modes(modes: Sequence[str], webhook: Webhook | None) -> tuple[Step,
         if mode not in MODES:
             raise BadConfiguration(f"--authorization-mode {mode}: unknown; choose from {', '.join(MODES)}")
         if modes.count(mode) > 1:
-            raise BadConfiguration(f"--authorization-mode {mode}: given twice; name each once")
+            raise BadConfiguration(f"--authorization-mode {mode}: duplicate; list each mode once")
         if mode != WEBHOOK:
             steps.append(mode)
         elif webhook is None:
-            raise BadConfiguration("--authorization-mode Webhook: needs --authorization-webhook-config-file too")
+            raise BadConfiguration("--authorization-mode Webhook: requires --authorization-webhook-config-file")
         else:
             steps.append(webhook)
     if webhook is not None and WEBHOOK not in modes:
-        raise BadConfiguration("--authorization-webhook-config-file: add Webhook to --authorization-mode too")
+        raise BadConfiguration("--authorization-webhook-config-file: requires Webhook in --authorization-mode")
     return tuple(steps)
 
 
@@ -94,10 +94,12 @@ def read_authorization(path: Path, compiled: Compile) -> tuple[Step, ...]:
         kind = section.only("type", "name", "webhook").text("type", required=True, one_of=MODES)
         name = section.text("name", required=True)
         if name in names or (kind != WEBHOOK and kind in steps):
-            raise section.error("name", f"{kind} {name!r}: given twice; each type but Webhook, and each name, once")
+            raise section.error(
+                "name", f"{kind} {name!r}: duplicate; names must be unique, and only the type Webhook can be repeated"
+            )
         names.add(name)
         if kind != WEBHOOK and section.has("webhook"):
-            raise section.error("webhook", "goes with the type Webhook only")
+            raise section.error("webhook", "is only valid with the type Webhook")
         steps.append(_webhook(section.section("webhook"), name, compiled) if kind == WEBHOOK else kind)
     if not steps:
         raise top.error("authorizers", "required: at least one")
@@ -155,7 +157,7 @@ def _condition(section: Section, compiled: Compile) -> Condition:
     try:
         program = compiled(text, ("request",))
     except ValueError as error:
-        raise section.error("expression", f"no valid expression: {error}") from error
+        raise section.error("expression", f"invalid expression: {error}") from error
 
     def holds(spec: dict[str, object]) -> bool:
         return program({"request": spec}) is True

@@ -69,7 +69,7 @@ class WebhookAuthorizer:
         try:
             return await self._answers.of(attributes_key(attributes), post)
         except Unanswered as error:
-            log.warning("the authorization webhook %s gave no answer: %s", self._policy.name, error)
+            log.warning("the authorization webhook %s did not respond: %s", self._policy.name, error)
             return self._policy.on_failure, ""
 
     def _excused(self, spec: Object) -> Answer | None:
@@ -90,7 +90,7 @@ class WebhookAuthorizer:
         answer = await self._caller.post(review)
         status = answer.get("status")
         if not isinstance(status, dict):
-            raise Unanswered("the answer has no status")
+            raise Unanswered("the response has no status")
         reason = str(status.get("reason") or "")
         if status.get("denied") is True:
             return Verdict.DENY, reason

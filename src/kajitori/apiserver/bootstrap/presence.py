@@ -102,7 +102,9 @@ class Presence:
                 except (StatusError, StorageError) as error:
                     failures += 1
                     log.log(
-                        logging.WARNING if failures == 2 else logging.DEBUG, "this server is not announced: %s", error
+                        logging.WARNING if failures == 2 else logging.DEBUG,
+                        "cannot register this API server: %s",
+                        error,
                     )
                     await self._clock.sleep(AGAIN.delay_s(failures))
                 else:
@@ -119,7 +121,7 @@ class Presence:
         try:
             await within(self._clock, LEAVE_S, self._leave())
         except (StatusError, StorageError, TimeoutError) as error:
-            log.info("the lease of this server stays until it expires: %s", error)
+            log.info("cannot delete the lease of this API server, so it stays until it expires: %s", error)
 
     async def _leave(self) -> None:
         if self._publishes and (others := await self._alive()):

@@ -1,1 +1,1 @@
-"""CertificateSigningRequests: recorded with the user that asks, and signed once approved."""
+"""CertificateSigningRequests: records the requesting user, and signs approved requests."""

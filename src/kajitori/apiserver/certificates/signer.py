@@ -93,7 +93,7 @@ _BY_ITSELF = (
 )
 """The permission that approves a kubelet's certificate automatically, and the message that records it. The first is
 only for a node that asks for a certificate in its own name."""
-_OWN_NAMES = "Auto approving kubelet serving certificate: its names are the node's own."
+_OWN_NAMES = "Auto approving kubelet serving certificate: all its names belong to the node."
 
 
 class CertificateSigner:
@@ -135,7 +135,7 @@ class CertificateSigner:
                 except NotFound:
                     self._queue.forget(name)
                 except Exception as error:
-                    log.warning("CertificateSigningRequest %s: %s; trying again later", name, error)
+                    log.warning("CertificateSigningRequest %s: %s; retrying later", name, error)
                     self._queue.add_failed(name)
                 finally:
                     self._queue.done(name)
@@ -306,9 +306,9 @@ def check_authority(authority: Pair) -> None:
         issuer = x509.load_pem_x509_certificate(authority.certificate)
         key = _key_of(authority)
     except (ValueError, TypeError) as error:
-        raise ValueError(f"{error}; give a PEM certificate and its unencrypted PEM key") from error
+        raise ValueError(f"{error}; specify a PEM certificate and its unencrypted PEM key") from error
     if issuer.public_key() != key.public_key():
-        raise ValueError("the key is not the certificate's: give the two that belong together")
+        raise ValueError("the key does not match the certificate: specify a matching pair")
 
 
 def _key_of(authority: Pair) -> ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey:

@@ -77,7 +77,7 @@ def _check_kind(review: Object) -> None:
 def accepted(original: Object, converted: Any, api_version: str) -> Object:
     """The converted object with the original's metadata, except for labels and annotations. Raises UnfitObject."""
     if not isinstance(converted, dict):
-        raise UnfitObject(f"it is no object but {_go_type(converted)}")
+        raise UnfitObject(f"expected an object, got {_go_type(converted)}")
     if converted.get("apiVersion") != api_version:
         raise UnfitObject(
             f"invalid groupVersion (expected {api_version}, received {converted.get('apiVersion', '')})", "kind"

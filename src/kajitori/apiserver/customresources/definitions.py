@@ -97,7 +97,7 @@ class CustomResourceDefinitions(RestHooks):
                 for name in list(self._refused):
                     await self._reconsider(name)
             except StatusError as error:
-                log.warning("custom resource definitions: %s; retrying", error)
+                log.warning("cannot sync CRDs: %s; retrying", error)
                 await self._clock.sleep(_RETRY_S)
                 self._work.set()
 

@@ -11,8 +11,8 @@ from kajitori.configuration.section import BadConfiguration, Section
 _CORE = "core"
 _KMS = SEALED + b"kms:v2:"
 _STORED_ELSEWHERE = {
-    "events.k8s.io": "events are stored in the core group: write events",
-    "extensions": "nothing is stored in this group any more: write the one that its resources have now",
+    "events.k8s.io": "events are stored in the core group: use events",
+    "extensions": "this group is no longer stored: use the current group of its resources",
 }
 
 
@@ -74,9 +74,9 @@ class Transformer:
 
     def unreadable(self, stored: bytes, place: str, reason: str) -> Unreadable:
         kept = any(provider.prefix and stored.startswith(provider.prefix) for provider in self.providers)
-        remedy = "put that key back into the file (as a second key, if it is retired)"
+        remedy = "add that key to the file again (as a second key, if it is retired)"
         if kept and stored.startswith(_KMS):
-            remedy = "see that the plugin runs and still has the key"
+            remedy = "check that the plugin is running and still has the key"
         return Unreadable(
             f"{place} was encrypted with {sealed_with(stored)} and {self.file} cannot decrypt it"
             f"{f' ({reason})' if reason else ''}: {remedy}"
@@ -112,7 +112,7 @@ def sealed_with(stored: bytes) -> str:
     """The provider and key for messages, such as `aescbc, key "key1"` or `kms, plugin "vault"`."""
     parts = stored[:300].split(b":", 5)
     if not is_sealed(stored) or len(parts) < 5:
-        return "nothing (plain text, which the provider identity reads)"
+        return "no encryption (plain text, which the identity provider reads)"
     kind = parts[2].decode(errors="replace")
     return f'{kind}, {"plugin" if kind == "kms" else "key"} "{parts[4].decode(errors="replace")}",'
 
@@ -162,17 +162,19 @@ def _each_plugin_once(top: Section, entries: Sequence[tuple[Sequence[str], Trans
     for prefix in prefixes:
         if prefixes.count(prefix) > 1:
             name = prefix[len(_KMS) : -1].decode()
-            raise top.error("resources", f"the kms plugin {name!r} is named twice: give each entry a plugin of its own")
+            raise top.error(
+                "resources", f"the kms plugin {name!r} is listed twice: use a separate plugin for each entry"
+            )
 
 
 def _check_pattern(section: Section, pattern: str) -> None:
     if pattern == "*":
-        raise section.error("resources", "'*': write '*.*' for all resources, '*.' for those of the core group")
+        raise section.error("resources", "'*': use '*.*' for all resources, or '*.' for the core group")
     if pattern != pattern.lower():
         raise section.error("resources", f"{pattern!r}: must be in lower case, like secrets or deployments.apps")
     _, _, group = pattern.partition(".")
     if ("*" in pattern and not pattern.startswith("*.")) or (group == "*" and pattern != "*.*"):
-        raise section.error("resources", f"{pattern!r}: a star stands alone before the group, like *.apps")
+        raise section.error("resources", f"{pattern!r}: a wildcard must be the whole resource name, like *.apps")
     if group in _STORED_ELSEWHERE:
         raise section.error("resources", f"{pattern!r}: {_STORED_ELSEWHERE[group]}")
 
@@ -181,10 +183,10 @@ def _check_overlap(section: Section, patterns: Sequence[str]) -> None:
     """Refuses an entry that names a resource twice, by itself or by its group: that is probably a mistake."""
     for pattern in patterns:
         if patterns.count(pattern) > 1:
-            raise section.error("resources", f"{pattern!r} is there twice: keep one of them")
+            raise section.error("resources", f"{pattern!r} is listed twice: remove one entry")
         whole = "*.*" if "*.*" in patterns else f"*.{pattern.partition('.')[2]}"
         if whole in patterns and pattern != whole:
-            raise section.error("resources", f"{pattern!r} is among {whole!r} already: keep one of them")
+            raise section.error("resources", f"{pattern!r} is already covered by {whole!r}: remove one entry")
 
 
 def _providers(section: Section, kms: Callable[[KmsSettings], Provider]) -> Sequence[Provider]:
@@ -199,7 +201,7 @@ def _providers(section: Section, kms: Callable[[KmsSettings], Provider]) -> Sequ
         return [kms(_plugin(section.section("kms")))]
     keys = list(section.section(kind).only("keys").sections("keys"))
     if not keys:
-        raise section.error(kind, "needs keys: at least one")
+        raise section.error(kind, "requires at least one key")
     return [_keyed(kind, key) for key in keys]
 
 
@@ -207,12 +209,12 @@ def _plugin(section: Section) -> KmsSettings:
     section.only("apiVersion", "name", "endpoint", "timeout", "cachesize")
     version = section.text("apiVersion", "v1")
     if version != "v2":
-        raise section.error("apiVersion", f"{version!r}: must be v2 (upstream has v1 switched off too)")
+        raise section.error("apiVersion", f"{version!r}: must be v2 (v1 is also disabled in upstream)")
     if section.has("cachesize"):
-        raise section.error("cachesize", "cannot be used with apiVersion v2: leave it out")
+        raise section.error("cachesize", "cannot be used with apiVersion v2: remove it")
     name = section.text("name", required=True)
     if ":" in name:
-        raise section.error("name", f"{name!r}: must hold no colon")
+        raise section.error("name", f"{name!r}: must not contain a colon")
     endpoint = section.text("endpoint", required=True)
     scheme, _, path = endpoint.partition("://")
     if scheme != "unix" or not path.lstrip("/"):
@@ -228,10 +230,10 @@ def _plugin(section: Section) -> KmsSettings:
 def _keyed(kind: str, section: Section) -> Provider:
     name = section.only("name", "secret").text("name", required=True)
     if ":" in name:
-        raise section.error("name", f"{name!r}: must hold no colon")
+        raise section.error("name", f"{name!r}: must not contain a colon")
     provider = KEYED[kind]
     section.text("secret", required=True)
-    key = section.binary("secret", "make one with `head -c 32 /dev/urandom | base64`")
+    key = section.binary("secret", "generate one with `head -c 32 /dev/urandom | base64`")
     if len(key) not in provider.KEY_BYTES:
         sizes = " or ".join(map(str, provider.KEY_BYTES))
         raise section.error("secret", f"has {len(key)} bytes, {kind} needs {sizes}: `head -c 32 /dev/urandom | base64`")

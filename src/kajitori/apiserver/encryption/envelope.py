@@ -38,19 +38,19 @@ class Wrapped:
         if fault := key_id_fault(self.key_id):
             return fault
         if not 0 < len(self.source) <= _SOURCE_BYTES_MAX:
-            return f"the encrypted seed has {len(self.source)} bytes, allowed are 1 to {_SOURCE_BYTES_MAX}"
+            return f"the encrypted seed has {len(self.source)} bytes, but must have 1 to {_SOURCE_BYTES_MAX}"
         size = sum(len(name.encode()) + len(value) for name, value in self.annotations)
         if size > _ANNOTATIONS_BYTES_MAX:
-            return f"the annotations have {size} bytes, allowed are {_ANNOTATIONS_BYTES_MAX}"
+            return f"the annotations have {size} bytes, but the limit is {_ANNOTATIONS_BYTES_MAX}"
         bad = [name for name, _ in self.annotations if len(name) > 253 or not _DOMAIN.fullmatch(name)]
-        return f"the annotation {bad[0]!r} is no fully qualified domain name" if bad else ""
+        return f"the annotation {bad[0]!r} is not a fully qualified domain name" if bad else ""
 
 
 def key_id_fault(key_id: str) -> str:
     if not key_id:
         return "the key id is empty"
     size = len(key_id.encode())
-    return f"the key id has {size} bytes, allowed are {_KEY_ID_BYTES_MAX}" if size > _KEY_ID_BYTES_MAX else ""
+    return f"the key id has {size} bytes, but the limit is {_KEY_ID_BYTES_MAX}" if size > _KEY_ID_BYTES_MAX else ""
 
 
 def wrapped(key_id: str, source: bytes, annotations: Mapping[str, bytes], direct: bool = False) -> Wrapped:
@@ -77,7 +77,7 @@ def unpacked(stored: bytes) -> tuple[Wrapped, bytes]:
     except DecodeError as error:
         raise WrongKey("the value is not whole") from error
     if found.encrypted_dek_source_type not in (api.AES_GCM_KEY, api.HKDF_SHA256_XNONCE_AES_GCM_SEED):
-        raise WrongKey(f"its seed is of a kind that is not known ({found.encrypted_dek_source_type})")
+        raise WrongKey(f"its seed has an unknown type ({found.encrypted_dek_source_type})")
     direct = found.encrypted_dek_source_type == api.AES_GCM_KEY
     wrap = wrapped(found.key_id, found.encrypted_dek_source, found.annotations, direct)
     if fault := wrap.fault():
@@ -91,7 +91,7 @@ class Seed:
     def __init__(self, secret: bytes, *, direct: bool = False) -> None:
         """Raises WrongKey if the secret has an invalid length."""
         if len(secret) not in (16, 24, 32) if direct else len(secret) < SEED_BYTES:
-            raise WrongKey(f"the plugin gave a seed of {len(secret)} bytes")
+            raise WrongKey(f"the plugin returned a seed of {len(secret)} bytes")
         self._secret = secret
         self._direct = direct
 

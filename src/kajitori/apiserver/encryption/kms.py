@@ -52,7 +52,7 @@ class KmsProvider:
         self._plugin = plugin
         self._current: _Current | None = None
         self._version = ""
-        self._trouble = "it has not answered yet"
+        self._trouble = "it has not responded yet"
         self._asked_s = -ASK_S
         self._asking = asyncio.Lock()
         self._seeds: OrderedDict[Wrapped, Seed] = OrderedDict()
@@ -64,11 +64,11 @@ class KmsProvider:
     def seal(self, value: bytes, place: bytes) -> bytes:
         current = self._current
         if current is None:
-            raise CannotSeal(f"the KMS plugin {self.name} has never been ready: {self._trouble}: look at the plugin")
+            raise CannotSeal(f"the KMS plugin {self.name} has never been ready: {self._trouble}: check the plugin")
         if self._clock.monotonic() > current.until_s:
             raise CannotSeal(
                 f"the KMS plugin {self.name} has not confirmed its key for {WRITES_FOR_S:.0f} s: {self._trouble}: "
-                "look at the plugin"
+                "check the plugin"
             )
         self._figures.key_used("to_storage", self.name, current.wrap.key_id)
         return packed(current.wrap, current.seed.seal(value, place))
@@ -163,7 +163,7 @@ class KmsProvider:
         status = await self._plugin.status()
         if status.version not in _VERSIONS or (self._version and status.version != self._version):
             wanted = self._version or _VERSIONS[0]
-            raise PluginFailed(f"it speaks version {status.version!r} of the API, it must be {wanted!r}")
+            raise PluginFailed(f"it implements API version {status.version!r}, but {wanted!r} is required")
         self._version = status.version
         if fault := key_id_fault(status.key_id):
             self._figures.invalid_key_id(self.name, "too_long" if status.key_id else "empty")
@@ -188,11 +188,11 @@ class KmsProvider:
         if fault := wrap.fault():
             raise PluginFailed(f"it encrypted a seed, but {fault}")
         if wrap.key_id != key_id:
-            raise PluginFailed("it encrypted a seed with another key than its current one")
+            raise PluginFailed("it encrypted a seed with a key other than its current one")
         self._figures.seed_made(self._clock.monotonic() - began_s)
         seed = Seed(secret)
         self._keep(wrap, seed)
         self._current = _Current(seed, wrap, until_s)
         if current is not None:
-            log.info("KMS plugin %s: another key is current; new values are encrypted with it", self.name)
+            log.info("KMS plugin %s: the key was rotated; new values are encrypted with the new key", self.name)
             self.on_rotated()

@@ -24,7 +24,7 @@ class EncryptionFigures:
         self._server = server_id_hash()
         self._durations = Histogram(
             f"{_STORAGE}transformation_duration_seconds",
-            "How long values took to encrypt and decrypt.",
+            "Latency of encryption and decryption.",
             "transformation_type transformer_prefix",
             _doubling(5e-6, 25),
         )
@@ -34,15 +34,15 @@ class EncryptionFigures:
             "resource transformation_type transformer_prefix status",
         )
         self._generation = Histogram(
-            f"{_STORAGE}data_key_generation_duration_seconds", "How long new seeds took.", "", _doubling(5e-6, 14)
+            f"{_STORAGE}data_key_generation_duration_seconds", "Latency of seed generation.", "", _doubling(5e-6, 14)
         )
-        self._failures = Counter(f"{_STORAGE}data_key_generation_failures_total", "New seeds that failed.", "")
+        self._failures = Counter(f"{_STORAGE}data_key_generation_failures_total", "Failed seed generations.", "")
         self._misses = Counter(
             f"{_STORAGE}envelope_transformation_cache_misses_total", "Seeds that the plugin had to decrypt.", ""
         )
         self._calls = Histogram(
             f"{_ENVELOPE}kms_operations_latency_seconds",
-            "How long KMS plugins took to answer.",
+            "Latency of KMS plugin calls.",
             "provider_name method_name grpc_status_code",
             _doubling(1e-4, 20),
         )
@@ -104,17 +104,17 @@ class EncryptionFigures:
             return [(self._labels(*key), count, at_s) for key, (count, at_s) in self._used.items()]
 
         name = f"{_ENVELOPE}key_id_hash_"
-        yield Family(f"{name}total", "counter", "How often a key was used.", lambda: [(k, n) for k, n, _ in used()])
+        yield Family(f"{name}total", "counter", "Uses of each key.", lambda: [(k, n) for k, n, _ in used()])
         yield Family(
             f"{name}last_timestamp_seconds",
             "gauge",
-            "When a key was last used.",
+            "Time of the last use of each key.",
             lambda: [(k, at) for k, _, at in used()],
         )
         yield Family(
             f"{name}status_last_timestamp_seconds",
             "gauge",
-            "When the plugin last reported the key as current.",
+            "Time when the plugin last reported the key as current.",
             lambda: [(self._labels("", *key), at_s) for key, at_s in self._told.items()],
         )
         yield Family(

@@ -84,9 +84,7 @@ class EncryptedStorage:
         ill = [f"{service.name}: {why}" for service in services if (why := await service.health())]
         if ill:
             await asyncio.gather(*(service.close() for service in services))
-            raise BadConfiguration(
-                f"a KMS plugin is unhealthy ({'; '.join(ill)}): look at it, then save the file again"
-            )
+            raise BadConfiguration(f"a KMS plugin is unhealthy ({'; '.join(ill)}): fix it, then save the file again")
         replaced, self._services = self._services, services
         self._encryption = encryption
         for kind in self._transformers:
@@ -111,7 +109,7 @@ class EncryptedStorage:
                 try:
                     page = await self._storage.scan(prefix, start, _EXAMINED_AT_ONCE)
                 except StorageError as error:
-                    log.warning("values of %s are not looked at: %s", kind, error)
+                    log.warning("cannot check the values of %s: %s", kind, error)
                     break
                 for record in page.records:
                     self._note_stale(record, self._of(record.key))

@@ -10,22 +10,22 @@ from kajitori.kit.exposition import Distribution, Family, Labels, Sample
 
 _PREFIX = "apiserver_flowcontrol_"
 _OF_LEVEL: tuple[tuple[str, str, Callable[[Level], float]], ...] = (
-    ("nominal_limit_seats", "Seats according to the shares, before lending.", lambda level: level.seats.nominal),
+    ("nominal_limit_seats", "Nominal number of seats, before lending.", lambda level: level.seats.nominal),
     ("lower_limit_seats", "Seats that are never lent.", lambda level: level.seats.lower),
-    ("upper_limit_seats", "Seats that borrowing may reach.", lambda level: level.seats.upper),
+    ("upper_limit_seats", "Maximum number of seats, with borrowing.", lambda level: level.seats.upper),
     (
         "current_limit_seats",
-        "Seats now, after lending.",
+        "Current number of seats, after lending.",
         lambda level: level.seats.nominal if level.exempt else level.limit,
     ),
-    ("demand_seats_high_watermark", "Most seats in use since seats were last divided.", lambda level: level.peak),
-    ("target_seats", "Seats that the level should have, if there were enough.", lambda level: level.target),
+    ("demand_seats_high_watermark", "Peak number of seats in use since the last adjustment.", lambda level: level.peak),
+    ("target_seats", "Target number of seats, before the server's limit is applied.", lambda level: level.target),
     ("demand_seats_smoothed", "Demand, smoothed.", lambda level: level.smoothed),
 )
 _OF_SCHEMA: tuple[tuple[str, str, Callable[[Tally], float]], ...] = (
-    ("current_inqueue_requests", "Requests that wait.", lambda tally: tally.waiting),
-    ("current_inqueue_seats", "Seats that are waited for.", lambda tally: tally.waiting_seats),
-    ("current_executing_requests", "Requests that run.", lambda tally: tally.executing),
+    ("current_inqueue_requests", "Requests in queues.", lambda tally: tally.waiting),
+    ("current_inqueue_seats", "Seats requested by queued requests.", lambda tally: tally.waiting_seats),
+    ("current_executing_requests", "Requests being executed.", lambda tally: tally.executing),
     ("current_executing_seats", "Seats in use.", lambda tally: tally.seats),
 )
 
@@ -38,12 +38,15 @@ def families(control: FlowControl) -> Iterator[Family]:
     yield Family(
         f"{_PREFIX}dispatched_requests_total",
         "counter",
-        "Requests that ran.",
+        "Requests that were dispatched.",
         partial(_schemas, control, lambda tally: tally.dispatched),
     )
-    yield Family(f"{_PREFIX}rejected_requests_total", "counter", "Requests refused.", partial(_rejected, control))
+    yield Family(f"{_PREFIX}rejected_requests_total", "counter", "Requests rejected.", partial(_rejected, control))
     yield Family(
-        f"{_PREFIX}request_wait_duration_seconds", "histogram", "How long requests waited.", partial(_waits, control)
+        f"{_PREFIX}request_wait_duration_seconds",
+        "histogram",
+        "Time that requests spent in queues.",
+        partial(_waits, control),
     )
     yield Family(
         f"{_PREFIX}request_queue_length_after_enqueue",

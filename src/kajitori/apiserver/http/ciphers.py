@@ -24,5 +24,5 @@ def openssl_names(suites: Sequence[str]) -> list[str]:
     one."""
     for suite in suites:
         if suite not in _TLS13 and suite not in _OPENSSL:
-            raise ValueError(f"unknown cipher suite {suite}; known are {', '.join((*_TLS13, *_OPENSSL))}")
+            raise ValueError(f"unknown cipher suite {suite}; choose from {', '.join((*_TLS13, *_OPENSSL))}")
     return [_OPENSSL[suite] for suite in suites if suite in _OPENSSL]

@@ -201,7 +201,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         if left_s > 0:
             self._timer = self._server.clock.call_later(left_s, self._expired)
         elif self._incoming is not None:
-            self._refuse(408, "the request did not arrive in time", reason="Timeout")
+            self._refuse(408, "timed out reading the request", reason="Timeout")
         else:
             self._transport.close()
 
@@ -415,7 +415,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
     async def take(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Hands over the transport, and the bytes that were read beyond the request."""
         if self.lost:
-            raise ConnectionResetError("the client has hung up")
+            raise ConnectionResetError("the client has disconnected")
         self.taken = True
         arrived, self._leftover = b"".join(self._leftover), []
         reader, writer = as_streams(self._transport, arrived, self.connection_lost, writable=self.writable)

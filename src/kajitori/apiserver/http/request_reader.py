@@ -92,7 +92,7 @@ class RequestReader:
         upgrade = self._parser.should_upgrade()
         if upgrade and ("transfer-encoding" in incoming.headers or _declared_length(incoming)):
             # llhttp leaves the body to the new protocol, so it would be read as the next request.
-            self._refuse(400, "a request that asks for an upgrade has no body: send one or the other")
+            self._refuse(400, "an upgrade request must not have a body")
         else:
             self._take(incoming, upgrade)
 

@@ -65,6 +65,6 @@ def _library() -> Any:
         library.X509_verify_cert.argtypes, library.X509_verify_cert.restype = [pointer], number
         library.X509_STORE_CTX_set0_verified_chain.argtypes = [pointer, pointer]
     except (AttributeError, OSError) as error:
-        log.info("client certificates of unknown authorities end the handshake here, instead of a 401: %s", error)
+        log.info("client certificates from unknown CAs will fail the TLS handshake instead of getting a 401: %s", error)
         return None
     return library

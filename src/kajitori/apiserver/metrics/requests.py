@@ -56,7 +56,7 @@ class Metrics(Figures):
         super().__init__()
         self._aborted = Counter(
             "apiserver_request_aborts_total",
-            "Requests whose client went away.",
+            "Requests whose client disconnected.",
             "verb group version resource subresource scope",
         )
         self._requested_deprecated: dict[tuple[str, str, str, str], None] = {}
@@ -173,7 +173,7 @@ class Metrics(Figures):
             Family(
                 "authentication_duration_seconds",
                 "histogram",
-                "Duration of authentication; answers from memory count as 0 s.",
+                "Duration of authentication; cached results count as 0 s.",
                 lambda: [
                     ({"result": "success"}, self._access(self._known_and_allowed()[0], self._who_s, self._who_sum_s))
                 ],
@@ -183,7 +183,7 @@ class Metrics(Figures):
             Family(
                 "authorization_duration_seconds",
                 "histogram",
-                "Duration of authorization; answers from memory count as 0 s.",
+                "Duration of authorization; cached results count as 0 s.",
                 lambda: [
                     (
                         {"result": "allowed"},
@@ -208,12 +208,12 @@ class Metrics(Figures):
                 for code, count in found.codes.items()
             ],
         )
-        self.counter("authentication_attempts", "Requests by whether their sender was known.", self._attempts)
+        self.counter("authentication_attempts", "Requests by authentication result.", self._attempts)
         families = (
             Family(
                 "apiserver_request_duration_seconds",
                 "histogram",
-                "From the request's last byte to its answer.",
+                "Request latency, from the last byte of the request to the response.",
                 lambda: [
                     ({**labels, "dry_run": ""}, Distribution(BUCKETS_S, found.buckets, found.sum_s))
                     for labels, found in series()
@@ -223,13 +223,13 @@ class Metrics(Figures):
             Family(
                 "apiserver_request_sli_duration_seconds",
                 "histogram",
-                "From the request's last byte to its answer, for service level indicators.",
+                "Request latency for service level indicators.",
                 lambda: [(labels, _coarse(found)) for labels, found in series() if labels["verb"] != "WATCH"],
             ),
             Family(
                 "apiserver_response_sizes",
                 "histogram",
-                "Bytes of the answers to GET and LIST.",
+                "Size of GET and LIST responses in bytes.",
                 lambda: [
                     (labels, Distribution(SIZE_BUCKETS, found.size_buckets, found.size_sum))
                     for labels, found in series()

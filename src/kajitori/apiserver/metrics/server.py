@@ -16,10 +16,10 @@ from kajitori.kit.version import build_info
 def measure(metrics: Metrics, flow: FlowControl, cache: WatchCache, size: StoreSize, version: dict[str, str]) -> None:
     for family in (*measures.families(flow), *process_metrics.families()):
         metrics.register(family)
-    metrics.gauge("apiserver_storage_size_bytes", "Size of the store on its disk.", size.gauge)
+    metrics.gauge("apiserver_storage_size_bytes", "Size of the datastore on disk.", size.gauge)
     metrics.gauge(
         "apiserver_current_inflight_requests",
-        "Requests under way, without watches and streams.",
+        "In-flight requests, excluding watches and streams.",
         lambda: [({"request_kind": "mutating"}, flow.mutating), ({"request_kind": "readOnly"}, flow.reading)],
     )
     metrics.gauge(
@@ -37,12 +37,12 @@ def measure(metrics: Metrics, flow: FlowControl, cache: WatchCache, size: StoreS
         "Bytes of the objects by group and resource.",
         lambda: [(_labels(kind), kind.size_bytes) for kind in cache.kinds()],
     )
-    metrics.gauge("apiserver_longrunning_requests", "Watches under way.", lambda: _watches(cache))
+    metrics.gauge("apiserver_longrunning_requests", "Open watches.", lambda: _watches(cache))
     _measure_cache(metrics, cache)
-    metrics.counter("apiserver_audit_event_total", "Audit events handed to the sinks.", lambda: [({}, 0)])
+    metrics.counter("apiserver_audit_event_total", "Audit events sent to the backends.", lambda: [({}, 0)])
     metrics.counter(
         "apiserver_audit_requests_rejected_total",
-        "Requests refused because their event was not stored.",
+        "Requests rejected because their audit event could not be stored.",
         lambda: [({}, 0)],
     )
     metrics.register(build_info(version["gitVersion"]))
@@ -66,7 +66,7 @@ def _measure_cache(metrics: Metrics, cache: WatchCache) -> None:
     )
     metrics.counter("apiserver_storage_events_received_total", "Changes that the store sent.", received)
     metrics.counter("apiserver_watch_cache_initializations_total", "Kinds that the cache holds.", kinds(lambda _: 1))
-    metrics.gauge("watch_cache_capacity", "Changes that are remembered at most.", kinds(lambda _: HISTORY_EVENTS))
+    metrics.gauge("watch_cache_capacity", "Capacity of the watch cache, in events.", kinds(lambda _: HISTORY_EVENTS))
     metrics.gauge(
         "apiserver_watch_cache_resource_version",
         "The revision that the cache has seen.",
@@ -80,7 +80,7 @@ def _measure_cache(metrics: Metrics, cache: WatchCache) -> None:
 
     metrics.counter(
         "apiserver_watch_events_total",
-        "Events sent to watchers, without those of a watch's beginning.",
+        "Events sent to watchers, excluding initial events.",
         lambda: [(labels, count) for labels, _, count in sent()],
     )
     metrics.register(

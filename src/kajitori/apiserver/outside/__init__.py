@@ -1,1 +1,1 @@
-"""Files and servers outside this process that configure the API server or decide for it."""
+"""External inputs of the API server: reloaded configuration files and remote servers such as webhooks."""

@@ -10,7 +10,7 @@ def json_object(body: bytes) -> Object:
     try:
         document = orjson.loads(body)
     except orjson.JSONDecodeError as error:
-        raise ValueError(f"the answer is not JSON: {error}") from None
+        raise ValueError(f"the response is not JSON: {error}") from None
     if not isinstance(document, dict):
-        raise ValueError("the answer is not a JSON object")
+        raise ValueError("the response is not a JSON object")
     return document

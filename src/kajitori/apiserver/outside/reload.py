@@ -119,9 +119,7 @@ class Reload:
             self._content = content
             await self.take_up()
         except (BadConfiguration, OSError, ValueError, StatusError) as error:
-            log.error(
-                "%s: a changed file cannot be used, the earlier configuration stays in force: %s", self.what, error
-            )
+            log.error("%s: cannot use the changed file; keeping the previous configuration: %s", self.what, error)
             self._note(None)
         else:
             log.info("%s: reloaded from %s", self.what, ", ".join(map(str, self.files)))
@@ -148,7 +146,7 @@ class Reloader:
         try:
             watch = self._watched(*directories)
         except OSError as error:
-            log.warning("changed files are found once a minute only: %s", error)
+            log.warning("file changes are detected only once a minute: %s", error)
             while True:
                 await self._clock.sleep(LOOK_S)
                 await self._look()

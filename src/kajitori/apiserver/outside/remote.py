@@ -57,7 +57,7 @@ class ReviewCaller:
                 continue
             if answer.status in (200, 201):
                 return _document(answer.body)
-            failure = f"{self._transport.address} answered {answer.status}"
+            failure = f"{self._transport.address} responded with {answer.status}"
             if answer.status not in _AGAIN:
                 break
         raise Unanswered(failure)

@@ -1,1 +1,1 @@
-"""Requests and responses, and the questions that every part asks of them: user, target, format, refusal."""
+"""Request and response types, and the shared helpers for user, target, content type and errors."""

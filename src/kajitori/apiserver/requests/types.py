@@ -122,7 +122,7 @@ class RequestContext:
         """The raw connection, bytes already read included. The caller writes the 101 answer (or any other) itself,
         closes the writer when done, and returns `CONNECTION_TAKEN`."""
         if self.request.connection is None:
-            raise RuntimeError("this request came without a connection to take (an in-process call)")
+            raise RuntimeError("an in-process request has no connection to upgrade")
         if self.request.trail is not None:
             self.request.trail.started(101)
         return await self.request.connection.take()

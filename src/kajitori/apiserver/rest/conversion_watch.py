@@ -113,8 +113,8 @@ class ConvertingWatch(Sink):
             await self._pump(sink, self._inner)
         except Exception as error:
             if not isinstance(error, StatusError):
-                log.exception("a watch of %s could not be converted and is ended", self._resource.qualified_name)
-                error = InternalError("the change could not be shown: list again")
+                log.exception("closing a watch of %s, because conversion failed", self._resource.qualified_name)
+                error = InternalError("the event could not be encoded: list again")
             sink.write(event_line("ERROR", orjson.dumps(error.status())))
             self._inner.stop()
         sink.end()

@@ -161,7 +161,7 @@ def parse_int64(text: str) -> int:
     digits of other scripts."""
     number = int(text) if _INT64.fullmatch(text) else None
     if number is None or not -(2**63) <= number < 2**63:
-        raise ValueError(f"no integer of 64 bits: {text[:40]!r}")
+        raise ValueError(f"not a 64-bit integer: {text[:40]!r}")
     return number
 
 

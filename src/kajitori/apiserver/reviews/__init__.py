@@ -1,1 +1,1 @@
-"""Reviews, which are answered but never stored: who owns a token, and whether a user may do something."""
+"""TokenReviews and access reviews, which are evaluated but never stored."""

@@ -185,7 +185,7 @@ class ServiceClaims:
                 try:
                     await self._settle()
                 except (StatusError, StorageError) as error:
-                    log.warning("cluster IPs and node ports could not be checked; trying again later: %s", error)
+                    log.warning("cannot check cluster IPs and node ports; retrying later: %s", error)
                     self._changed.set()
                 await self._clock.sleep(SETTLED_S)
         finally:
@@ -226,7 +226,8 @@ class ServiceClaims:
             return
         except Lost:
             log.warning(
-                "%s is held by Service %s/%s and claimed for another: change one of them", *_words(claim, service)
+                "%s is used by Service %s/%s and reserved for another Service: change one of them",
+                *_words(claim, service),
             )
 
 

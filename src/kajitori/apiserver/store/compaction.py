@@ -36,4 +36,4 @@ class Compactor:
                 if await self._storage.take_turn("compaction", before):
                     await self._storage.compact(before)
             except StorageError as error:
-                log.warning("old revisions could not be compacted; trying again later: %s", error)
+                log.warning("cannot compact old revisions; retrying later: %s", error)

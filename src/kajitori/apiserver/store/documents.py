@@ -62,8 +62,8 @@ def encode(resource: Resource, obj: Object) -> bytes:
         if metadata.pop("managedFields", None):
             return encode(resource, obj)
         raise RequestEntityTooLarge(
-            f'{resource.plural} "{metadata.get("name", "")}" is too large to be stored: {len(value)} bytes, of which '
-            f"{STORED_BYTES_MAX} are possible; spread it over several objects"
+            f'{resource.plural} "{metadata.get("name", "")}" is too large to be stored: {len(value)} bytes, but '
+            f"the limit is {STORED_BYTES_MAX}; split it into several objects"
         )
     return value
 
@@ -88,8 +88,9 @@ def with_revision(value: bytes, revision: int) -> bytes:
     except ValueError:
         if value.startswith(SEALED):
             raise Unavailable(
-                "the store holds encrypted objects that no configuration covers: give --encryption-provider-config "
-                "with their key and resources (`identity: {}` first decrypts what is written again)"
+                "the datastore contains encrypted objects that no configuration covers: specify "
+                "--encryption-provider-config with their key and resources (with `identity: {}` first, objects "
+                "are decrypted when they are rewritten)"
             ) from None
         raise
     return b'%b"resourceVersion":"%d",%b' % (value[:at], revision, value[at:])

@@ -92,7 +92,7 @@ class MeasuredStorage:
         yield Family(
             "etcd_request_duration_seconds",
             "histogram",
-            "How long the store took.",
+            "Latency of datastore requests.",
             partial(self._samples, lambda figures: Distribution(BUCKETS_S, figures.buckets, figures.sum_s)),
         )
 

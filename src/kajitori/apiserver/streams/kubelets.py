@@ -48,7 +48,7 @@ class Kubelets:
         if found is None:
             raise NotFound.of("", "nodes", node)
         if SIMULATED in labels_of(found):
-            raise BadRequest(f"{node} is a simulated node, whose pods have no containers: this takes a real node")
+            raise BadRequest(f"{node} is a simulated node, whose pods have no containers: this requires a real node")
         status = found.get("status") or {}
         port = ((status.get("daemonEndpoints") or {}).get("kubeletEndpoint") or {}).get("Port") or KUBELET_PORT
         return Address(node_host(found), port, self._tls.current())

@@ -82,7 +82,7 @@ class RemoteCommand:
             for piece in self._spdy.receive(data):
                 channel = self._channels.get(piece.stream)
                 if channel == _ERROR and piece.reset and not self._end_known:
-                    self._fail("the kubelet broke off before the command's end was known")
+                    self._fail("the kubelet disconnected before it reported the command's exit status")
                 elif channel in self._running:
                     assert channel is not None
                     self._end_known = self._end_known or channel == _ERROR
@@ -93,7 +93,7 @@ class RemoteCommand:
                 elif channel is not None and piece.ended:
                     self._writable.discard(channel)
         except SpdyError as error:
-            self._fail(f"the kubelet's answer cannot be read: {error}")
+            self._fail(f"cannot read the kubelet's response: {error}")
         self.to_backend += self._spdy.replies
         self._spdy.replies.clear()
         if not self._running:
@@ -101,7 +101,7 @@ class RemoteCommand:
 
     def backend_ended(self) -> None:
         if _ERROR in self._running and not self._end_known:
-            self._fail("the kubelet ended the connection before the command's end was known")
+            self._fail("the kubelet closed the connection before it reported the command's exit status")
         self._end(NORMAL)
 
     def refuse(self, why: str) -> None:

@@ -99,5 +99,5 @@ async def fetch(address: Address, target: str) -> bytes:
     response = await relay(address, "GET", target, {"accept": "application/json"})
     body = await read_all(response.stream) if response.stream is not None else b""
     if response.status != 200:
-        raise InternalError(f"{address}{target} answered {response.status}")
+        raise InternalError(f"{address}{target} responded with {response.status}")
     return body

@@ -115,7 +115,7 @@ class ResourceMetrics:
             return answer(context, {**head, "items": ordered})
         if not items:
             if resource is NODE_METRICS:
-                raise ServiceUnavailable(f"the kubelet of node {context.name} does not answer")
+                raise ServiceUnavailable(f"the kubelet of node {context.name} does not respond")
             raise NotFound.of(GROUP, resource.plural, context.name)
         return answer(context, items[0])
 

@@ -61,7 +61,7 @@ async def send_result(context: RequestContext, asked: Collection[str], result: R
 def _agree_on_websocket(context: RequestContext) -> tuple[str, bytes]:
     protocol = next((name for name in offered_protocols(context.headers) or [""] if name in _WEBSOCKET), None)
     if protocol is None:
-        raise BadRequest(f"none of the offered WebSocket protocols is supported: ask for {V5} or {V4}")
+        raise BadRequest(f"none of the offered WebSocket protocols is supported: use {V5} or {V4}")
     try:
         return protocol, handshake(context.headers, protocol)
     except WebSocketError as error:
@@ -70,7 +70,7 @@ def _agree_on_websocket(context: RequestContext) -> tuple[str, bytes]:
 
 def _agree_on_spdy(context: RequestContext) -> tuple[str, bytes]:
     if V4 not in context.headers.get("x-stream-protocol-version", ""):
-        raise BadRequest(f"none of the offered stream protocols is supported: ask for {V4}")
+        raise BadRequest(f"none of the offered stream protocols is supported: use {V4}")
     head = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: SPDY/3.1\r\n"
     return V4, f"{head}X-Stream-Protocol-Version: {V4}\r\n\r\n".encode()
 

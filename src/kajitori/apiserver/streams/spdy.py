@@ -114,7 +114,7 @@ class SpdySession:
                     yield Data(first, b"", True)
                 continue
             if length > CONTROL_BYTES_MAX:
-                raise SpdyError(f"a control frame of {length} bytes: at most {CONTROL_BYTES_MAX} are read")
+                raise SpdyError(f"a control frame of {length} bytes exceeds the limit of {CONTROL_BYTES_MAX}")
             if len(self._pending) < 8 + length:
                 return
             body = bytes(self._pending[8 : 8 + length])

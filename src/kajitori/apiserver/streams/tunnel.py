@@ -126,7 +126,7 @@ async def _read_head(reader: asyncio.StreamReader, address: Address) -> bytes:
     try:
         return await reader.readuntil(b"\r\n\r\n")
     except (asyncio.IncompleteReadError, asyncio.LimitOverrunError) as error:
-        raise Disconnected(f"{address}: no answer to the upgrade: {error}") from error
+        raise Disconnected(f"{address}: no response to the upgrade request: {error}") from error
 
 
 def _status(head: bytes) -> int:
@@ -145,7 +145,7 @@ async def _refusal(head: bytes, reader: asyncio.StreamReader) -> Response:
     try:
         body = await _refusal_body(_status(head), headers, reader)
     except ValueError as error:
-        raise Disconnected(f"the answer to the upgrade cannot be read: {error}") from error
+        raise Disconnected(f"cannot read the response to the upgrade request: {error}") from error
     return Response(_status(head), body, headers.get("content-type", "text/plain"), handed_on(headers))
 
 

@@ -177,7 +177,7 @@ async def _read(connection: Connection) -> bytes:
         pieces.append(piece)
         size += len(piece)
         if size > ANSWER_BYTES_MAX:
-            raise ValueError(f"the answer is longer than {ANSWER_BYTES_MAX} bytes")
+            raise ValueError(f"the response is longer than {ANSWER_BYTES_MAX} bytes")
     return b"".join(pieces)
 
 
@@ -189,9 +189,9 @@ def _unpacked(body: bytes, encoding: str) -> bytes:
     try:
         whole = unpacker.decompress(body, ANSWER_BYTES_MAX)
     except zlib.error as error:
-        raise ValueError(f"the answer cannot be unpacked: {error}") from None
+        raise ValueError(f"cannot decompress the response: {error}") from None
     if unpacker.unconsumed_tail:
-        raise ValueError(f"the answer is longer than {ANSWER_BYTES_MAX} bytes")
+        raise ValueError(f"the response is longer than {ANSWER_BYTES_MAX} bytes")
     return whole
 
 

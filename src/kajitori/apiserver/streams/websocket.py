@@ -67,7 +67,7 @@ class WebSocket:
                 self._control(opcode, final, payload)
                 continue
             if (opcode == _CONTINUATION) != self._within:
-                raise WebSocketError(PROTOCOL_ERROR, "a fragment out of place")
+                raise WebSocketError(PROTOCOL_ERROR, "unexpected message fragment")
             if len(self._message) + len(payload) > MESSAGE_BYTES_MAX:
                 raise WebSocketError(TOO_BIG, f"a message is longer than {MESSAGE_BYTES_MAX} bytes")
             self._message += payload
@@ -78,12 +78,12 @@ class WebSocket:
 
     def _control(self, opcode: int, final: bool, payload: bytes) -> None:
         if not final or len(payload) > 125:
-            raise WebSocketError(PROTOCOL_ERROR, "a control frame that is split or too long")
+            raise WebSocketError(PROTOCOL_ERROR, "a control frame is fragmented or too long")
         if opcode == _PING:
             self.replies += _framed(_PONG, payload)
         elif opcode == _CLOSE:
             if payload and not _may_be_said(payload):
-                raise WebSocketError(PROTOCOL_ERROR, "a closing frame without a proper code")
+                raise WebSocketError(PROTOCOL_ERROR, "a close frame has an invalid code")
             self.closed = True
             self.replies += _framed(_CLOSE, payload[:2])
         elif opcode != _PONG:
@@ -95,7 +95,7 @@ class WebSocket:
             return None
         opcode, length, at = pending[0] & 0x0F, pending[1] & 0x7F, 2
         if pending[0] & 0x70 or not pending[1] & 0x80 or opcode not in (0, 1, 2, 8, 9, 10):
-            raise WebSocketError(PROTOCOL_ERROR, "a frame that is not masked, or with bits that mean nothing here")
+            raise WebSocketError(PROTOCOL_ERROR, "a frame is not masked, or has reserved bits set")
         if length >= 126:
             size = 2 if length == 126 else 8
             if len(pending) < 2 + size:

@@ -53,7 +53,7 @@ def agree(context: RequestContext) -> Agreement | None:
     protocol = next((name for name in offered if name in _LOG), None)
     if protocol is None:
         known = ", ".join(_BYTES)
-        raise BadRequest(f"none of the WebSocket protocols {', '.join(offered)} is supported: ask for {known}")
+        raise BadRequest(f"none of the WebSocket protocols {', '.join(offered)} is supported: use {known}")
     return _agreement(context, protocol, _LOG[protocol])
 
 

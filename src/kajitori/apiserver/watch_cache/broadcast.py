@@ -136,7 +136,7 @@ class Audience:
                 break
             kept += 1
         for member in [member for member in self._members if member.at < self.end - kept]:
-            member.expire(f"the watch fell {kept} events behind and was ended: list again")
+            member.expire(f"the watch fell {kept} events behind and was closed: list again")
         self._forget_told()
 
     # Called by the outbox
@@ -167,7 +167,7 @@ class Audience:
         try:
             member.catch_up()
         except Exception:
-            log.exception("a watch is ended, because a change could not be sent")
+            log.exception("closing a watch, because an event could not be sent")
             member.close()
 
     def _end_round(self) -> None:

@@ -139,16 +139,16 @@ class WatchCache:
                 behind = True
             except StorageError as error:
                 failures += 1
-                log.warning("the store's watch failed and is restarted: %s", error)
+                log.warning("the datastore watch failed; restarting it: %s", error)
             except asyncio.CancelledError:
                 if (task := asyncio.current_task()) is None or task.cancelling():
                     raise
                 failures += 1
-                log.warning("the store's watch was cancelled and is restarted")
+                log.warning("the datastore watch was cancelled; restarting it")
             except Exception:
                 failures += 1
                 behind = True
-                log.exception("the watch cache could not take in an event and is rebuilt")
+                log.exception("the watch cache failed to process an event; rebuilding it")
             if failures:
                 await self._clock.sleep(backoff.delay_s(failures))
 

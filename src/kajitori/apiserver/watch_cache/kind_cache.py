@@ -208,8 +208,8 @@ class KindCache:
             try:
                 watcher.push(event, type)
             except Exception:
-                log.exception("a watch is ended, because a change could not be sent")
-                watcher.expire("the change could not be shown: list again")
+                log.exception("closing a watch, because an event could not be sent")
+                watcher.expire("the event could not be encoded: list again")
 
     def _remember(self, event: CachedEvent, now_s: float) -> None:
         self._history.append(event)
@@ -237,7 +237,7 @@ class KindCache:
             try:
                 subscriber(event.type, document)
             except Exception:
-                log.exception("a part of the server failed on a change of %s", self.prefix)
+                log.exception("an event handler failed on a change of %s", self.prefix)
 
     def forget_history(self, revision: int) -> None:
         """Drops the history and ends all watches: the store's watch broke, and events up to `revision` are missing."""

@@ -139,7 +139,7 @@ class HorizontalPodAutoscalerController(Controller):
             if best is None or measured.proposal.replicas > best.proposal.replicas:
                 best = measured
         if not metrics:
-            raise _GivenUp("FailedComputeMetricsReplicas", "the autoscaler names no metric")
+            raise _GivenUp("FailedComputeMetricsReplicas", "the autoscaler specifies no metric")
         if best is None or (failures and best.proposal.replicas < asked.scene.current):
             first = failures[0]
             message = f"the HPA was unable to compute the replica count: {first.why}"

@@ -30,6 +30,6 @@ class AutoscalerFigures:
         yield Family(
             f"{_PREFIX}_desired_replicas",
             "gauge",
-            "The size that each autoscaler wants.",
+            "Desired replicas of each autoscaler.",
             lambda: [({"namespace": k.namespace, "hpa_name": k.name}, size) for k, size in self._desired.items()],
         )

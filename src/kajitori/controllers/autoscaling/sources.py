@@ -20,7 +20,7 @@ CUSTOM, EXTERNAL = "custom.metrics.k8s.io", "external.metrics.k8s.io"
 _CUSTOM_VERSIONS = ("v1beta2", "v1beta1")
 _VERSION_LIFE_S = 30.0
 _REASONS = {
-    403: "it may not be read by the controllers",
+    403: "the controllers are not permitted to read it",
     404: "the server could not find the requested resource",
     503: "the server is currently unable to handle the request",
 }

@@ -1,1 +1,1 @@
-"""CronJob: creates Jobs on a schedule. `schedule` computes the moments, `plan` decides, `controller` acts."""
+"""CronJob: creates Jobs on a schedule. `schedule` computes the run times, `plan` decides, `controller` acts."""

@@ -150,7 +150,7 @@ class GarbageCollector(Loop[Uid]):
         if resource is None:
             # The kind's group may be unavailable, or its definition deleted: that is no reason to delete dependents.
             raise NotFound(
-                f"no kind {owner.kind} in {owner.api_version} is served: cannot tell whether an owner exists"
+                f"no kind {owner.kind} in {owner.api_version} is served: cannot determine whether the owner exists"
             )
         if resource.namespaced and not node.key.namespace:
             self._report_impossible_owner(node, owner)

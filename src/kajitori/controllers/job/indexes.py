@@ -16,7 +16,7 @@ def parse(text: str, completions: int) -> set[int]:
         first, _, last = part.partition("-")
         named = range(int(first), min(int(last or first) + 1, completions))
         if len(found) + len(named) > NAMED_MAX:
-            raise TooMany(f"The status names more than {NAMED_MAX:,} indexes. Divide the work among several Jobs.")
+            raise TooMany(f"The status lists more than {NAMED_MAX:,} indexes. Split the work into several Jobs.")
         found.update(named)
     return found
 

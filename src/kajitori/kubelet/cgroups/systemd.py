@@ -75,4 +75,4 @@ async def _call(method: str, signature: str, *arguments: str) -> tuple[int, str]
     try:
         return await run("busctl", f"--timeout={ANSWER_S}", "call", *MANAGER, method, signature, *arguments)
     except OSError as error:
-        raise SliceFailure(f"busctl, a part of systemd, cannot be run: {error}") from error
+        raise SliceFailure(f"cannot run systemd's busctl: {error}") from error

@@ -1,1 +1,1 @@
-"""Images on a node: pulled in turn, used only with credentials, and removed when room is needed."""
+"""Images on a node: pulls, credential checks and garbage collection."""

@@ -26,7 +26,7 @@ def pass_on(archive: IO[bytes], image: str, to: IO[bytes]) -> None:
         ):
             for number, part in enumerate(old):
                 if number == _PARTS_MAX:
-                    raise ValueError(f"the archive has more than {_PARTS_MAX} parts")
+                    raise ValueError(f"the archive has more than {_PARTS_MAX} entries")
                 content = old.extractfile(part) if part.isreg() else None
                 if content is None:
                     continue

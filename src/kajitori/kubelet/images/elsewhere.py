@@ -140,7 +140,7 @@ class ImagesElsewhere:
                 raise
             said = taking.stderr.read().decode(errors="replace").strip()
         if taking.returncode:
-            raise OSError(said or f"ctr ended with {taking.returncode}")
+            raise OSError(said or f"ctr exited with code {taking.returncode}")
 
 
 def _cut(connection: socket.socket) -> None:

@@ -52,16 +52,16 @@ class ImageCollector:
         gone: set[str] = set()
         if limits.max_age_s:
             old = [image for image in self._unused(images) if now_s - self._idle_since_s(image) > limits.max_age_s]
-            gone = await self._remove(old, None, "nobody has used it for long")
+            gone = await self._remove(old, None, "it exceeded the maximum unused age")
         if disk_capacity and limits.high_percent < 100 and disk_used * 100 >= limits.high_percent * disk_capacity:
             needed = disk_used - disk_capacity * limits.low_percent // 100
             unused = [image for image in self._unused(images) if image.id not in gone]
-            gone |= await self._remove(unused, needed, "the disk gets full")
+            gone |= await self._remove(unused, needed, "disk usage is above the threshold")
         return [image.id for image in images if image.id not in gone]
 
     async def remove_unused(self) -> None:
         """Remove every unused image, because the disk is full. Raises RuntimeFailure."""
-        await self._remove(self._unused(await self._noted()), None, "the disk is full and nothing uses it")
+        await self._remove(self._unused(await self._noted()), None, "the disk is full and the image is unused")
 
     async def _noted(self) -> Sequence[ImageRecord]:
         images, used, now_s = await self._runtime.images(), self._in_use(), self._clock.monotonic()

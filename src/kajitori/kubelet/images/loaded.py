@@ -53,7 +53,7 @@ async def exported(socket: Path, name: str) -> AsyncGenerator[bytes]:
         while piece := await process.stdout.read(PIECE_BYTES):
             yield piece
         if await process.wait():
-            raise CtrFailed(f"the export of {name} ended with {process.returncode}")
+            raise CtrFailed(f"the export of {name} exited with code {process.returncode}")
     finally:
         with contextlib.suppress(ProcessLookupError):
             process.kill()

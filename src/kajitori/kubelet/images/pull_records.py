@@ -36,7 +36,7 @@ class PullRecords:
         except FileNotFoundError:
             pass
         except (OSError, ValueError) as error:
-            logger.warning("the records of image pulls cannot be read, and begin anew: %s: %s", file, error)
+            logger.warning("cannot read the image pull records; resetting them: %s: %s", file, error)
 
     def pulled(self, image_id: str, repository: str, credential: Credential | None) -> None:
         marks = [OPEN] if credential is None or credential.origin is None else _marks(credential)

@@ -1,1 +1,1 @@
-"""The node itself: its Node object, its resources, and the order in which pods are evicted when these run out."""
+"""The node: its Node object, its resources, and node-pressure eviction."""

@@ -171,7 +171,7 @@ class Housekeeping:
         totals = {uid: sum(parts.values()) for uid, parts in used.items()}
         chosen = victim([state.pod for state in states], totals, mark.signal)
         if chosen is None:
-            logger.warning("the node is short of %s, and no pod may be evicted", mark.resource)
+            logger.warning("the node is low on %s, and no pod can be evicted", mark.resource)
             return
         uid = chosen["metadata"]["uid"]
         containers = {name: amount for name, amount in used.get(uid, {}).items() if name != VOLUMES}

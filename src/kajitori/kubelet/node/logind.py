@@ -36,7 +36,7 @@ class Logind:
         # `cat` ends, and with it the lock, when this process closes the pipe or dies.
         self._lock = await asyncio.create_subprocess_exec(
             "systemd-inhibit", "--what=shutdown", "--mode=delay", "--who=kajitori",
-            "--why=pods are ended first", "cat",
+            "--why=pods are stopped first", "cat",
             stdin=asyncio.subprocess.PIPE, stdout=asyncio.subprocess.DEVNULL, stderr=asyncio.subprocess.DEVNULL,
         )  # fmt: skip
 
@@ -89,7 +89,7 @@ class Logind:
         finally:
             if process.returncode is None:
                 process.terminate()
-        raise OSError(f"busctl monitor ended ({await process.wait()}): does systemd run here?")
+        raise OSError(f"busctl monitor exited ({await process.wait()}): is systemd running?")
 
 
 def announced(line: bytes) -> bool | None:

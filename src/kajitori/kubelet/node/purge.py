@@ -163,7 +163,7 @@ async def _remove_cgroups(config: ContainerdConfig, cgroup: str, clock: Clock) -
         if all(gone) or not _processes(config, cgroup):
             return
         await clock.sleep(REMOVE_TRY_S)
-    logger.warning("cgroup %s could not be removed: it still holds processes", cgroup)
+    logger.warning("cannot remove cgroup %s: it still contains processes", cgroup)
 
 
 async def unmount_below(directory: Path, clock: Clock) -> None:

@@ -103,7 +103,7 @@ class NodeRegistration:
             self._seen = await self._look()
             self._seen_at_s, self._answers = self._clock.monotonic(), True
         except RuntimeFailure as error:
-            logger.info("the runtime does not answer: %s", error)
+            logger.info("the runtime does not respond: %s", error)
         away_s = self._clock.monotonic() - self._seen_at_s
         seen = self._seen if away_s < RUNTIME_AWAY_MAX_S else replace(self._seen, health=None)
         status = node_status(
@@ -210,7 +210,7 @@ class NodeRegistration:
                 if await self._housekeeping.beat():
                     self.changed()
             except Exception:
-                logger.exception("housekeeping failed; it is tried again at the next beat")
+                logger.exception("housekeeping failed; retrying at the next heartbeat")
             await self._clock.sleep(HOUSEKEEPING_S)
 
     async def _renew(self) -> None:

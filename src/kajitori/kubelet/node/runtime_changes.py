@@ -70,7 +70,7 @@ class RuntimeChanges:
                 async for event in self._runtime.events():
                     self._take(event)
             except (RuntimeUnavailable, RuntimeDeadline) as error:
-                logger.info("the runtime's events: %s", error)
+                logger.info("cannot watch runtime events: %s", error)
                 self._check_node()
             await self._clock.sleep(RECONNECT_S)
 
@@ -86,7 +86,7 @@ class RuntimeChanges:
                 for runtime_id, pod_uid in (await self._runtime.alive()).items():
                     found.setdefault(pod_uid, set()).add(runtime_id)
             except RuntimeFailure as error:
-                logger.info("cannot compare with the runtime: %s", error)
+                logger.info("cannot relist containers: %s", error)
                 continue
             self._figures.relist.add(self._clock.monotonic() - began_s)
             self._figures.relist_interval.add(self._clock.monotonic() - self._compared_s)
@@ -101,7 +101,7 @@ class RuntimeChanges:
                 try:
                     await self._orphans.end()
                 except RuntimeFailure as error:
-                    logger.info("cannot look for the remains of pods: %s", error)
+                    logger.info("cannot check for orphaned pods: %s", error)
             unknown = strange
 
     def sync_problem(self) -> str:

@@ -65,7 +65,7 @@ class Shutdown:
                     failures = 0
                     await self._take(begins)
             except OSError as error:
-                logger.warning("shutdowns of this machine will not wait for pods: %s", error)
+                logger.warning("graceful node shutdown is unavailable: %s", error)
             failures += 1
             await self._clock.sleep(RETRY.delay_s(failures))
 
@@ -75,7 +75,7 @@ class Shutdown:
         if not begins:
             await self._announcer.delay(self._grace_s)
             return
-        logger.info("the machine shuts down; ending pods first")
+        logger.info("the machine is shutting down; stopping pods first")
         try:
             for stage, (_, grace_s) in enumerate(self._stages):
                 await self._end([w for w in self._workers() if self._stage_of(w.state.pod) == stage], grace_s)

@@ -369,7 +369,7 @@ class PodActions:
         try:
             await within(self._context.clock, action.limit_s, hook)
         except TimeoutError:
-            logger.info("preStop hook of %s took its whole grace period", action.name)
+            logger.info("preStop hook of %s used the entire grace period", action.name)
         except HookFailed as error:
             logger.info("pod %s: %s", self._state.full_name, error)
             self._tell("Warning", "FailedPreStopHook", "PreStopHook failed", action.name)
@@ -390,7 +390,7 @@ class PodActions:
             self._report(problem)
             raise ActionFailed from None
         except OSError as error:
-            logger.warning("pod %s keeps its volumes: %s", state.full_name, error)
+            logger.warning("cannot remove the volumes of pod %s: %s", state.full_name, error)
             raise ActionFailed from None
         if remove:
             for records in state.containers.values():

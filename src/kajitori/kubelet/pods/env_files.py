@@ -36,7 +36,7 @@ def value_in(text: str, key: str) -> str:
                 value += f"\n{more}"
             after = after.strip(" \t")
             if after and not after.startswith("#"):
-                raise WrongEnvFile(f"line {number}: something follows the closing quote")
+                raise WrongEnvFile(f"line {number}: unexpected text after the closing quote")
         if name == key:
             return value
     return ""

@@ -129,7 +129,7 @@ def _from_origin(
     for key, kind in (("configMapKeyRef", "ConfigMap"), ("secretKeyRef", "Secret")):
         if reference := origin.get(key):
             return _key_of(lookup(kind, reference["name"]), reference, kind, namespace)
-    raise ConfigProblem(f"an environment variable has a source that this node does not know: {', '.join(origin)}")
+    raise ConfigProblem(f"an environment variable has an unsupported source: {', '.join(origin)}")
 
 
 def _from_file(reference: Object, file: Callable[[Object], str]) -> str | None:

@@ -33,7 +33,7 @@ def completed(pod: Object, place: str, source: str, node: str) -> Object:
         raise BadManifest("not a Pod of v1")
     metadata, spec = pod.get("metadata"), pod.get("spec")
     if not isinstance(metadata, dict) or not isinstance(spec, dict) or not metadata.get("name"):
-        raise BadManifest("a name and a spec are needed")
+        raise BadManifest("a name and a spec are required")
     digest = sha256(json.dumps(pod, sort_keys=True).encode() + f"host:{node}{place}".encode()).hexdigest()[:32]
     uid = metadata.get("uid") or digest
     metadata["name"] = f"{metadata['name']}-{node.lower()}"

@@ -69,7 +69,7 @@ class StaticPods:
             try:
                 await self._mirror()
             except (StatusError, Disconnected) as error:
-                logger.info("mirrors of static pods: %s", error)
+                logger.info("cannot sync mirror pods: %s", error)
             if self._directory is None and self._page is None and not self._mirrors:
                 await self._changed.wait()
             else:

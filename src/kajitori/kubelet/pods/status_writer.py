@@ -63,7 +63,7 @@ class StatusWriter:
                 )
             except Invalid as error:
                 # Another try would not help; the next event in the pod's life makes another status.
-                logger.warning("status of pod %s/%s: %s", namespace_of(pod), name_of(pod), error)
+                logger.warning("cannot update the status of pod %s/%s: %s", namespace_of(pod), name_of(pod), error)
                 if self._wanted[1] is status:
                     self._wanted = None
                 continue
@@ -74,7 +74,7 @@ class StatusWriter:
                 # Whatever the reason is, a pod whose status never arrives looks as if it never started.
                 failures += 1
                 if failures == 3:
-                    logger.warning("status of pod %s/%s: %s", namespace_of(pod), name_of(pod), error)
+                    logger.warning("cannot update the status of pod %s/%s: %s", namespace_of(pod), name_of(pod), error)
                 await self._clock.sleep(RETRY.delay_s(failures))
                 continue
             failures = 0

@@ -268,7 +268,7 @@ class PodWorker:
         try:
             sandboxes, containers = await asyncio.gather(runtime.sandboxes(uid), runtime.containers(uid))
         except RuntimeFailure as error:
-            logger.info("pod %s: %s; looking again", self.state.full_name, error)
+            logger.info("pod %s: %s; retrying", self.state.full_name, error)
             self._blind_looks += 1
             self._look_again_after(LOOK_AGAIN.delay_s(self._blind_looks))
             return False
@@ -307,7 +307,11 @@ class PodWorker:
         looks = min(self._doubts.values(), default=DOUBTS_MAX + 1)
         if looks > DOUBTS_MAX:
             return False
-        logger.warning("pod %s: the runtime does not list %d that ran; looking again", state.full_name, len(missing))
+        logger.warning(
+            "pod %s: %d running containers are missing from the runtime's list; checking again",
+            state.full_name,
+            len(missing),
+        )
         self._context.clock.call_later(DOUBT.delay_s(looks), self.runtime_changed)
         return True
 

@@ -220,7 +220,7 @@ async def _answer(reader: asyncio.StreamReader, progress: _Progress | None) -> H
             headers[name.strip().lower()] = value.strip()
             size += len(line)
             if size > HEADER_BYTES_MAX:
-                raise ValueError("the head is too long")
+                raise ValueError("the response headers are too long")
         if status == 101 or status >= 200:
             length = min(BODY_BYTES_MAX, int(headers.get("content-length") or 0)) if 300 <= status < 400 else 0
             body = await reader.read(length) if length else b""

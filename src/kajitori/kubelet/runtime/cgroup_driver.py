@@ -26,6 +26,6 @@ def with_cgroup_driver(config: ContainerdConfig, said: str, booted: Path = BOOTE
         return by_systemd if cgroup_setting(by_systemd) in config.config_file.read_text().splitlines() else config
     if not booted.is_dir():
         if said == SYSTEMD:
-            logger.warning("cgroupDriver: systemd has no effect, because systemd is not process 1 of this machine")
+            logger.warning("cgroupDriver: systemd has no effect, because systemd is not PID 1 on this machine")
         return replace(config, systemd_cgroups=False)
     return replace(config, systemd_cgroups=(said == SYSTEMD) if said else uses_systemd_cgroups(config.host_config))

@@ -77,7 +77,7 @@ class Containerd:
             self._reap()
             failures = 1 if self._clock.monotonic() - began_s > LONG_ENOUGH_S else failures + 1
             delay_s = RESTART.delay_s(failures)
-            logger.warning("containerd (pid %d) ended; starting it again in %.1f s", identity.pid, delay_s)
+            logger.warning("containerd (pid %d) exited; restarting it in %.1f s", identity.pid, delay_s)
             await self._clock.sleep(delay_s)
 
     def _protect_state(self) -> None:
@@ -121,7 +121,7 @@ class Containerd:
     def _ended_at_once(self) -> ContainerdError:
         log_file = self._config.log_file
         last = log_file.read_text(errors="replace").strip().rpartition("\n")[2]
-        return ContainerdError(f"containerd ended at once: {last or 'it said nothing'}; see {log_file}")
+        return ContainerdError(f"containerd exited at startup: {last or 'it said nothing'}; see {log_file}")
 
     def _reap(self) -> None:
         if self._child is not None:
@@ -133,8 +133,8 @@ class Containerd:
             await within(self._clock, READY_TIMEOUT_S, self._answers(runtime))
         except TimeoutError:
             raise ContainerdError(
-                f"containerd did not answer on {self._config.socket} within {READY_TIMEOUT_S:g} s; "
-                f"see {self._config.log_file}"
+                f"containerd did not respond on {self._config.socket} within {READY_TIMEOUT_S:g} s; see "
+                f"{self._config.log_file}"
             ) from None
         if await runtime.image(PAUSE_IMAGE) is None:
             await self._import_pause(runtime)

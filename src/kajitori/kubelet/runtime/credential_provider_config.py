@@ -48,12 +48,12 @@ def read_providers(file: Path, programs: Path) -> tuple[Provider, ...]:
     for section in top.sections("providers"):
         provider = _provider(section)
         if provider.name in found:
-            raise section.error("name", f"{provider.name!r}: there is another provider of this name")
+            raise section.error("name", f"{provider.name!r}: duplicate provider name")
         if not (programs / provider.name).is_file():
-            raise section.error("name", f"there is no program {programs / provider.name}: put it there")
+            raise section.error("name", f"the binary {programs / provider.name} does not exist: install it there")
         found[provider.name] = provider
     if not found:
-        raise top.error("providers", "required: name at least one, or remove the file")
+        raise top.error("providers", "required: specify at least one, or remove the file")
     return tuple(found.values())
 
 
@@ -66,7 +66,7 @@ def _provider(section: Section) -> Provider:
         raise section.error("name", f"{name!r}: must be the name of a program, without a slash or a space")
     images = section.texts("matchImages")
     if not images:
-        raise section.error("matchImages", "required: name a registry, such as *.registry.example")
+        raise section.error("matchImages", "required: specify a registry, such as *.registry.example")
     if not section.has("defaultCacheDuration"):
         raise section.error("defaultCacheDuration", "required: a duration like 12h, or 0s")
     version = section.text("apiVersion", required=True, one_of=SPOKEN)
@@ -102,7 +102,7 @@ def _token(section: Section) -> AccountToken:
         section.text("cacheType", required=True, one_of=(PER_ACCOUNT, PER_TOKEN)),
     )
     if found.needed_annotations and not found.required:
-        raise section.error(needed, "requireServiceAccount cannot be false beside it")
+        raise section.error(needed, "requires requireServiceAccount to be true")
     if both := set(found.needed_annotations) & set(found.further_annotations):
         raise section.error(further, f"{', '.join(sorted(both))}: cannot be both required and optional")
     return found

@@ -135,10 +135,10 @@ class CredentialProviders:
         found = places(json.dumps(auth), account.origin if account else None, old=True)
         is_shared = provider.token is None or provider.token.cached_per != PER_TOKEN
         if account and is_shared and any(credential.password == account.token for _, credential in found):
-            raise ProviderFailed("it gives the service account's token as a password, which needs cacheType Token")
+            raise ProviderFailed("it returned the service account token as a password, which requires cacheType Token")
         kinds = {"Image": repository, "Registry": _registry(repository), "Global": EVERYTHING}
         if (what := kinds.get(str(answer.get("cacheKeyType")))) is None:
-            raise ProviderFailed(f"its cacheKeyType is none of {', '.join(kinds)}")
+            raise ProviderFailed(f"its cacheKeyType is not one of {', '.join(kinds)}")
         holds_s = duration_s(str(answer["cacheDuration"])) if answer.get("cacheDuration") else provider.cached_s
         if holds_s:
             self._keep((provider.name, what, *who), _Kept(self._clock.monotonic() + holds_s, found))
@@ -159,7 +159,7 @@ class CredentialProviders:
         finally:
             self._figures.providers.add(self._clock.monotonic() - began_s, provider.name)
         if answer.get("apiVersion") != provider.version:
-            raise ProviderFailed(f"it answers in {answer.get('apiVersion')!r} instead of {provider.version}")
+            raise ProviderFailed(f"it responded with {answer.get('apiVersion')!r} instead of {provider.version}")
         return answer
 
 
@@ -175,7 +175,7 @@ async def _answer(program: Path, provider: Provider, request: Object, clock: Clo
     try:
         output, errors = await within(clock, LIMIT_S, process.communicate(json.dumps(request).encode()))
     except TimeoutError:
-        raise ProviderFailed(f"no answer within {LIMIT_S:g} s") from None
+        raise ProviderFailed(f"no response within {LIMIT_S:g} s") from None
     finally:
         if process.returncode is None:
             with suppress(ProcessLookupError):
@@ -187,7 +187,7 @@ async def _answer(program: Path, provider: Provider, request: Object, clock: Clo
     except ValueError:
         answer = None
     if not isinstance(answer, dict) or not isinstance(answer.get("auth") or {}, dict):
-        raise ProviderFailed("its answer is no CredentialProviderResponse in JSON")
+        raise ProviderFailed("its output is not a CredentialProviderResponse in JSON")
     return answer
 
 

@@ -61,7 +61,7 @@ def secret_places(secret: Object) -> Places:
     try:
         text = base64.b64decode(data).decode()
     except ValueError:
-        raise BadCredentials(f"{key} is not text") from None
+        raise BadCredentials(f"{key} is not a string") from None
     return places(text, Origin(uid_of(secret), namespace_of(secret), name_of(secret)), old=key == ".dockercfg")
 
 

@@ -245,7 +245,9 @@ def _process_user(user: pb.LinuxContainerUser) -> ProcessUser:
 
 def runtime_health(answer: pb.StatusResponse) -> RuntimeHealth:
     problems = {c.type: "" if c.status else c.message or c.reason or "unknown" for c in answer.status.conditions}
-    runtime, network = (problems.get(name, f"{name} is not told") for name in ("RuntimeReady", "NetworkReady"))
+    runtime, network = (
+        problems.get(name, f"the runtime does not report {name}") for name in ("RuntimeReady", "NetworkReady")
+    )
     handlers = {
         handler.name: HandlerFeatures(handler.features.recursive_read_only_mounts, handler.features.user_namespaces)
         for handler in answer.runtime_handlers

@@ -263,7 +263,7 @@ class CriRuntime:
     async def image_disk(self) -> ImageDisk:
         found = (await self._call("ImageFsInfo", pb.ImageFsInfoRequest())).image_filesystems
         if not found:
-            raise RuntimeFailure("the runtime does not say where it keeps images")
+            raise RuntimeFailure("the runtime does not report its image file system")
         return ImageDisk(found[0].fs_id.mountpoint, found[0].used_bytes.value, found[0].inodes_used.value)
 
     async def image(self, name: str) -> ImageRecord | None:
@@ -297,4 +297,4 @@ class CriRuntime:
                 if getattr(body, "id", "") in ("", body.container_id):
                     yield RuntimeEvent(kind, body.container_id)
         except grpc.aio.AioRpcError as error:
-            raise RuntimeUnavailable(error.details() or "the event stream broke") from None
+            raise RuntimeUnavailable(error.details() or "the event stream was interrupted") from None

@@ -58,7 +58,7 @@ def _read(path: Path) -> HostContainerd:
         try:
             found = _joined(found, document.get("plugins") or {})
         except (AttributeError, TypeError) as error:
-            logger.warning("%s is left out: it is no configuration of containerd (%s)", file, error)
+            logger.warning("%s is ignored: it is not a containerd configuration (%s)", file, error)
     return found
 
 
@@ -81,7 +81,7 @@ def _documents(path: Path, seen: set[Path]) -> Iterator[tuple[Path, Table]]:
     except FileNotFoundError:
         return
     except (OSError, ValueError) as error:
-        logger.warning("%s is left out: %s", path, error)
+        logger.warning("%s is ignored: %s", path, error)
         return
     yield path, document
     for pattern in document.get("imports") or ():

@@ -80,7 +80,9 @@ class Access:
                 if caller.is_master or await self._allowed(caller, verb, subresource):
                     return
         except (StatusError, Disconnected) as error:
-            raise Failure(HTTPStatus.INTERNAL_SERVER_ERROR, f"cannot ask the API server who this is: {error}") from None
+            raise Failure(
+                HTTPStatus.INTERNAL_SERVER_ERROR, f"cannot authenticate the request with the API server: {error}"
+            ) from None
         asked = f"user={caller.name}, verb={verb}, resource=nodes, subresource(s)=[{' '.join(subresources)}]"
         raise Failure(HTTPStatus.FORBIDDEN, f"Forbidden ({asked})")
 

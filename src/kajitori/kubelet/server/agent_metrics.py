@@ -48,7 +48,7 @@ def agent_families(
     static = sum(annotations_of(pod.pod).get(SOURCE, "api") != "api" for pod in pods)
     origins: tuple[Sample, ...] = ({"static": "false"}, len(pods) - static), ({"static": "true"}, static)
     yield gauge("kubelet_active_pods", bound, *origins)
-    yield gauge("kubelet_desired_pods", "Pods that this node is told to run", *origins)
+    yield gauge("kubelet_desired_pods", "Pods assigned to this node", *origins)
     claims = list(claims_of(volumes))
     for key, (name, help) in _VOLUMES.items():
         samples = [
@@ -56,7 +56,7 @@ def agent_families(
         ]
         yield gauge(f"kubelet_volume_stats_{name}", help, *samples)
     if config.serving_certificate is not None:
-        left = "Seconds until the certificate of the node's API ends"
+        left = "Seconds until the kubelet's serving certificate expires"
         left_s = certificate_end_s(config.serving_certificate) - now_s
         yield gauge("kubelet_certificate_manager_server_ttl_seconds", left, ({}, left_s))
     yield from process_metrics.families()

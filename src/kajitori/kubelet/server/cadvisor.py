@@ -177,7 +177,7 @@ def _machine(machine: Machine, config: KubeletConfig) -> Iterator[Family]:
         "osVersion": machine.os_image,
     }
     figures: tuple[tuple[str, str, Labels, float], ...] = (
-        ("cadvisor_version_info", "Always 1; the labels say what is told by what.", version, 1),
+        ("cadvisor_version_info", "Always 1; the labels contain version information.", version, 1),
         ("container_scrape_error", "1 if there was an error while getting container metrics, 0 otherwise", {}, 0),
         ("machine_cpu_cores", "Number of logical CPU cores.", own, machine.cpus),
         ("machine_memory_bytes", "Amount of memory installed on the machine.", own, machine.memory_bytes),

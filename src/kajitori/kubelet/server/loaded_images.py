@@ -30,7 +30,8 @@ class LoadedImages:
         name = (request.query.get("name") or [""])[0]
         if self._given >= AT_ONCE:
             raise Failure(
-                HTTPStatus.SERVICE_UNAVAILABLE, f"{AT_ONCE} images are being copied from here: try again later"
+                HTTPStatus.SERVICE_UNAVAILABLE,
+                f"{AT_ONCE} images are already being copied from this node: try again later",
             )
         self._given += 1
         try:
@@ -40,7 +41,7 @@ class LoadedImages:
         except CtrFailed as error:
             raise Failure(HTTPStatus.INTERNAL_SERVER_ERROR, str(error)) from None
         except TimeoutError:
-            raise ConnectionError(f"{name} was not taken within {LIMIT_S:g} s") from None
+            raise ConnectionError(f"the transfer of {name} did not finish within {LIMIT_S:g} s") from None
         finally:
             self._given -= 1
 

@@ -47,7 +47,7 @@ class Lookup:
         try:
             await within(self._clock, LOOK_MAX_S, waiting)
         except TimeoutError:
-            logger.info("a request is answered before the agent knows all of its pods")
+            logger.info("serving a request before the kubelet has synced all pods")
 
     def _named(self, namespace: str, name: str, uid: str) -> PodWorker | None:
         """The API has one pod of a name at a time; the node may still be ending others that had it before."""
@@ -120,4 +120,4 @@ def _reason(state: PodState, name: str) -> str:
     record = state.latest(name)
     if record is None or record.state is not ContainerState.EXITED:
         return ": it has not started yet"
-    return f": it ended with exit code {record.exit_code}"
+    return f": it exited with code {record.exit_code}"

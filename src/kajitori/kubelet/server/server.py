@@ -136,7 +136,7 @@ class NodeServer:
         except (ConnectionError, ssl.SSLError, asyncio.IncompleteReadError):
             pass
         except Exception:
-            logger.exception("a request of the node's API failed")
+            logger.exception("a kubelet API request failed")
         finally:
             with contextlib.suppress(ConnectionError, ssl.SSLError, RuntimeError):
                 writer.close()
@@ -319,7 +319,7 @@ def forwarded_ports(request: Request) -> list[int]:
     if not ports:
         raise Failure(HTTPStatus.BAD_REQUEST, 'query parameter "port" is required')
     if not all(ports):
-        raise Failure(HTTPStatus.BAD_REQUEST, f'unable to parse "{",".join(texts)}" as ports: each is 1 to 65535')
+        raise Failure(HTTPStatus.BAD_REQUEST, f'unable to parse "{",".join(texts)}" as ports: each must be 1 to 65535')
     return ports
 
 

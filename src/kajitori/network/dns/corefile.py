@@ -35,7 +35,7 @@ def parse(text: str) -> tuple[Directive, ...]:
     tokens = _tokens(re.sub(r"\r\n?", "\n", text.removeprefix("\ufeff")))
     found = _block(tokens, 0)
     if tokens:
-        raise SyntaxMistake(f"line {tokens[0].line}: this }} closes nothing")
+        raise SyntaxMistake(f"line {tokens[0].line}: this }} has no matching opening brace")
     return found
 
 

@@ -80,7 +80,10 @@ class _Reading:
             elif key.endswith(".server"):
                 self._server_blocks(key)
             elif not any(key in other for name, other in self._data.items() if name != key):
-                self._report(f"{key} is ignored: keys end with .override or .server, or are files that those name")
+                self._report(
+                    f"{key} is ignored: a key must end with .override or .server, or be a file that such a key "
+                    "references"
+                )
 
     def kube_dns(self) -> None:
         """stubDomains {"corp.example.com": ["10.0.0.53"]}, upstreamNameservers ["1.1.1.1"]"""
@@ -111,7 +114,7 @@ class _Reading:
     def _unreadable(self, key: str, mistake: ValueError) -> None:
         if restricts(self._data[key]):
             self._zones[ROOT] = replace(self._zones[ROOT], is_closed=True)
-            effect = "it asks for encryption or access control, so names outside the cluster get SERVFAIL"
+            effect = "it requests encryption or access control, so names outside the cluster get SERVFAIL"
             self._report(f"{key} is rejected: {mistake}; {effect}", closes=True)
         else:
             self._report(f"{key} is ignored: {mistake}")

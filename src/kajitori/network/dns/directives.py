@@ -94,7 +94,7 @@ def _closed(plugin: str, rules: ZoneRules, line: Line) -> tuple[ZoneRules, str] 
     entry = PLUGINS.get(plugin)
     if plugin == "acl":
         zones = _zones_or_block(line, line.words)
-        return replace(rules, acl=(*rules.acl, Policy(zones, Action.BLOCK))), f"queries for {_list(zones)} are refused"
+        return replace(rules, acl=(*rules.acl, Policy(zones, Action.BLOCK))), f"queries for {_list(zones)} get REFUSED"
     if plugin in ("forward", "grpc") or (entry is None and any(map(_ENCRYPTED.match, line.words))):
         zones = _zones_or_block(line, line.words[:1] if entry and len(line.words) > 1 else [])
         closed = tuple(Forward(zone, is_closed=True) for zone in zones)

@@ -19,15 +19,15 @@ _BOUNDS_S = tuple(0.00025 * 2**step for step in range(16))
 class DnsFigures:
     def __init__(self) -> None:
         self.requests = Counter("coredns_dns_requests_total", "Questions asked.", "server zone view proto family type")
-        self.responses = Counter("coredns_dns_responses_total", "Answers given.", "server zone view rcode plugin")
+        self.responses = Counter("coredns_dns_responses_total", "Responses sent.", "server zone view rcode plugin")
         self.durations = Histogram(
-            "coredns_dns_request_duration_seconds", "Time until an answer was there.", "server zone view", _BOUNDS_S
+            "coredns_dns_request_duration_seconds", "Query latency.", "server zone view", _BOUNDS_S
         )
-        self.hits = Counter("coredns_cache_hits_total", "Answers that were ready.", "server type zones view")
-        self.misses = Counter("coredns_cache_misses_total", "Answers that had to be worked out.", "server zones view")
+        self.hits = Counter("coredns_cache_hits_total", "Cache hits.", "server type zones view")
+        self.misses = Counter("coredns_cache_misses_total", "Cache misses.", "server zones view")
         self.forwarded = Histogram(
             "coredns_proxy_request_duration_seconds",
-            "Time that other resolvers took.",
+            "Latency of upstream resolvers.",
             "proxy_name to rcode",
             _BOUNDS_S,
         )
@@ -51,7 +51,7 @@ class DnsFigures:
         figures.register(*(series.family for series in (self.requests, self.responses, self.durations)))
         figures.register(*(series.family for series in (self.hits, self.misses, self.forwarded)))
         labels = {"server": _SERVER[0], "type": "success", "zones": _SERVER[1], "view": ""}
-        figures.gauge("coredns_cache_entries", "Answers that are kept.", lambda: [(labels, entries())])
+        figures.gauge("coredns_cache_entries", "Cached responses.", lambda: [(labels, entries())])
 
 
 def kind_name(kind: int) -> str:

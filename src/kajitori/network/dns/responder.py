@@ -101,7 +101,7 @@ class Responder:
             plugin, answer = "forward", refusal(query, dns.rcode.SERVFAIL)
         except Exception:
             # An object or a question that we cannot handle must not leave other clients without an answer.
-            logger.exception("no answer for %s", message.question[0])
+            logger.exception("failed to respond to a query for %s", message.question[0])
             plugin, answer = "", refusal(query, dns.rcode.SERVFAIL)
         if answer is None:
             return None

@@ -90,7 +90,7 @@ class DnsServer:
             async with contextlib.AsyncExitStack() as stack:
                 await self._listen_somewhere(stack)
                 self.ready.set()
-                logger.info("cluster DNS answers on %s:%d", ", ".join(self._config.addresses), self.port)
+                logger.info("cluster DNS is listening on %s:%d", ", ".join(self._config.addresses), self.port)
                 await asyncio.get_running_loop().create_future()
         finally:
             self.ready.clear()

@@ -104,7 +104,7 @@ class Announcer:
                 self.announced.set()
                 return
             except (StatusError, Disconnected) as error:
-                logger.warning("DNS of %s is not announced yet: %s", self._key.name, error)
+                logger.warning("cannot publish the DNS endpoint of %s yet: %s", self._key.name, error)
                 failures += 1
                 await self._clock.sleep(RETRY.delay_s(failures))
 

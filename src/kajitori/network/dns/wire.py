@@ -70,10 +70,10 @@ def _records(answer: bytes) -> Iterator[_Record]:
             length = int.from_bytes(answer[fixed + 8 : fixed + 10], "big")
             place = fixed + 10 + length
             if place > len(answer):
-                raise Malformed("a record goes on after the end")
+                raise Malformed("a record extends past the end of the message")
             yield _Record(int.from_bytes(answer[fixed : fixed + 2], "big"), fixed + 4, fixed + 10, place)
     except IndexError:
-        raise Malformed("the message ends early") from None
+        raise Malformed("the message is truncated") from None
 
 
 def _after_name(data: bytes, place: int) -> int:

@@ -60,7 +60,7 @@ def action_of(rule: Object, find: Find, place: Place, prefix: str) -> Action:
     filters = rule.get("filters") or ()
     kinds = {each["type"]: each for each in filters}
     if unknown := _unknown_filter(filters):
-        said = f"there is no filter of kind {unknown}"
+        said = f"unsupported filter of kind {unknown}"
         return Action(answer(500, said), ("False", "InvalidKind", said), [f"filter {unknown}"])
     _change_headers(found.resource, filters)
     if "CORS" in kinds:
@@ -121,7 +121,7 @@ def _forward(found: Action, rule: Object, find: Find) -> None:
         if not isinstance(target, Upstream):
             found.problem = found.problem or target
         elif unknown := _unknown_filter(filters):
-            found.problem = found.problem or ("False", "InvalidKind", f"there is no filter of kind {unknown}")
+            found.problem = found.problem or ("False", "InvalidKind", f"unsupported filter of kind {unknown}")
         else:
             name = target.name
         share: Resource = {"name": name, "weight": reference.get("weight", 1)}
@@ -129,7 +129,7 @@ def _forward(found: Action, rule: Object, find: Find) -> None:
         shares.append(share)
     shares = [share for share in shares if share["weight"]]
     if not shares or all(share["name"] == NOWHERE for share in shares):
-        said = found.problem[2] if found.problem else "the rule of this path has no backend"
+        said = found.problem[2] if found.problem else "the matching rule has no backend"
         found.resource |= answer(500, said)
     elif len(shares) == 1 and len(shares[0]) == 2:
         found.resource["route"] = {"cluster": shares[0]["name"]}

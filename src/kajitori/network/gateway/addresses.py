@@ -47,7 +47,7 @@ def give(
         addresses = tuple(address for one in each for address in one.addresses)
         reasons = [one.why for one in each if one.why]
         if not addresses and not reasons:
-            said = "the cluster has no addresses of the wanted family"
+            said = "the cluster has no addresses of the requested IP family"
             reasons = [("Programmed", ("False", "AddressNotUsable", said))]
         is_refused = reasons and (_wanted(gateway) or not addresses)
         found[key_of(gateway)] = Given(why=reasons[0]) if is_refused else Given(addresses)
@@ -89,7 +89,7 @@ def _give(gateways: Sequence[Object], pool: Pool, before: Mapping[ObjectKey, Giv
             found[key] = Given((address,))
         else:
             count = len(pool.addresses())
-            said = f"all {count} addresses of Gateways are in use; delete one, or listen at one with a ListenerSet"
+            said = f"all {count} Gateway addresses are in use; delete a Gateway, or share one with a ListenerSet"
             found[key] = Given(why=("Programmed", ("False", "AddressNotAssigned", said)))
     return found
 
@@ -106,7 +106,7 @@ def _as_asked(gateway: Object, pool: Pool, free: Collection[str], holders: Mappi
     values = FAMILIES[pool.network.version].of(wanted)
     if bad := [value for value in values if value not in free or holders.get(value, key) != key]:
         every = pool.addresses()
-        said = f"{', '.join(bad)} cannot be used: a free address from {every[-1]} to {every[0]} can"
+        said = f"{', '.join(bad)} cannot be used: choose a free address from {every[-1]} to {every[0]}"
         return Given(why=("Programmed", ("False", "AddressNotUsable", said)))
     return Given(tuple(values[:1]))
 

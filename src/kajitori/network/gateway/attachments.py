@@ -58,12 +58,12 @@ def _attach(
     namespace = namespace_of(route)
     open_to_us = [each for each in named if kind in each.kinds and _admits(each, home, namespace, world)]
     if not open_to_us:
-        said = f"no listener there admits a {kind} of namespace {namespace} (allowedRoutes)"
+        said = f"no listener of the parent allows a {kind} from namespace {namespace} (allowedRoutes)"
         return ("False", "NotAllowedByListeners", said), ()
     hosts = route["spec"].get("hostnames") or ()
     attached = tuple(Attached(each, found) for each in open_to_us if (found := common_hosts(each.host, hosts)))
     if not attached:
-        said = f"no listener there is for {', '.join(hosts)}"
+        said = f"no listener of the parent matches {', '.join(hosts)}"
         return ("False", "NoMatchingListenerHostname", said), ()
     return _ACCEPTED, attached
 

@@ -43,7 +43,8 @@ class Backends:
         self.services.add(key)
         if ((self._world.service(key) or {}).get("spec") or {}).get("type") == "ExternalName":
             said = (
-                f"Service {key} is an ExternalName, which could lead past ReferenceGrants: name the Service behind it"
+                f"Service {key} is an ExternalName, which could bypass ReferenceGrants: reference the target Service "
+                "instead"
             )
             return "False", "InvalidKind", said
         settings = Settings(protocol=PROTOCOLS.get(kind, ""))
@@ -69,7 +70,11 @@ class Backends:
             policy = self.policies.find(service, upstream.port_name)
         if policy is not None:
             if not policy.is_usable:
-                return "False", "BackendNotFound", f"Service {service} has a BackendTLSPolicy without an authority"
+                return (
+                    "False",
+                    "BackendNotFound",
+                    f"Service {service} has a BackendTLSPolicy without a valid CA certificate",
+                )
             upstream = replace(upstream, name=f"{upstream.name}/{policy.document['metadata']['name']}.tls")
             if shown is not None:
                 upstream = replace(upstream, name=f"{upstream.name}/{shown.resource['name']}")

@@ -21,7 +21,7 @@ def read_validation(listener: Listener, gateway: Object, world: World, grants: G
         key = ObjectKey(reference.get("namespace") or namespace, reference["name"])
         problem: Condition | None = None
         if reference["group"] or reference["kind"] != "ConfigMap":
-            said = f"authorities are read from ConfigMaps, not from a {reference['kind']}"
+            said = f"CA certificates must be in a ConfigMap, not in a {reference['kind']}"
             problem = "False", "InvalidCACertificateKind", said
         elif refused := grants.refusal(_GATEWAY, namespace, "ConfigMap", key):
             problem = refused
@@ -35,7 +35,7 @@ def read_validation(listener: Listener, gateway: Object, world: World, grants: G
         listener.authorities = "\n".join(found)
         listener.takes_strangers = validation.get("mode") == "AllowInsecureFallback"
     else:
-        said = "clients must show a certificate, and no authority is left that could have signed one"
+        said = "client certificates are required, but no valid CA certificate is configured"
         listener.conditions["Accepted"] = "False", "NoValidCACertificate", said
 
 
@@ -60,5 +60,5 @@ def read_own(gateway: Object, world: World, grants: Grants) -> tuple[Certificate
         return None, refused
     found = read_certificate(world.secret(key))
     if isinstance(found, str):
-        return None, ("False", bad, f"Secret {key} cannot be shown as a certificate: {found}")
+        return None, ("False", bad, f"Secret {key} cannot be used as a client certificate: {found}")
     return found, RESOLVED

@@ -173,7 +173,7 @@ class Gateways:
             except (StatusError, Disconnected) as error:
                 failures += 1
                 level = logging.WARNING if failures == 8 else logging.DEBUG
-                logger.log(level, "GatewayClass %s: %s; trying again", kinds.CLASS, error)
+                logger.log(level, "GatewayClass %s: %s; retrying", kinds.CLASS, error)
                 await self._clock.sleep(_RETRY.delay_s(failures))
 
     def added_to(self, resources: EnvoyResources) -> EnvoyResources:
@@ -194,7 +194,7 @@ class Gateways:
             try:
                 self._compiled = self._served = self._compile()
             except Exception:  # Ingresses go on
-                logger.exception("changes of Gateways wait for the next one")
+                logger.exception("failed to apply Gateway changes; retrying with the next change")
 
     def _compile(self) -> Compiled:
         self._world = self._observe()
@@ -225,7 +225,7 @@ class Gateways:
 
         blamed = await find_refused(list(by_name), ask)
         for name, reason in blamed.items():
-            logger.warning("%s %s is not served: Envoy refuses it: %s", *name, reason)
+            logger.warning("%s %s is not served: Envoy rejects it: %s", *name, reason)
             self._refused[name] = by_name[name]["metadata"].get("generation"), reason
             self.note()
         return bool(blamed)
@@ -308,4 +308,4 @@ def _merged(resources: EnvoyResources, found: Compiled) -> EnvoyResources:
 
 
 def _failed(error: Exception) -> None:
-    logger.warning("the state of Gateways: %s; trying again", error)
+    logger.warning("cannot update the status of Gateways: %s; retrying", error)

@@ -11,6 +11,7 @@ class Grants(ReferenceGrants):
         if self.allow(kind, namespace, target_kind, target):
             return None
         said = (
-            f"no ReferenceGrant in namespace {target.namespace} allows a {kind} of {namespace} {target_kind} {target}"
+            f"no ReferenceGrant in namespace {target.namespace} allows a {kind} in {namespace} to reference "
+            f"{target_kind} {target}"
         )
         return "False", "RefNotPermitted", said

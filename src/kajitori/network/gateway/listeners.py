@@ -89,7 +89,7 @@ def _read(document: Object, owner: tuple[str, ObjectKey], gateway: Object, world
         good = [k["kind"] for k in wanted if k.get("group", kinds.GROUP) == kinds.GROUP and k["kind"] in known]
         listener.kinds = tuple(dict.fromkeys(good))
         if len(good) < len(wanted):
-            said = f"a listener for {listener.protocol} can have {', '.join(known)}"
+            said = f"a listener for {listener.protocol} supports only {', '.join(known)}"
             problems.append(("False", "InvalidRouteKinds", said))
     if listener.terminates:
         problems += _read_certificates(listener, world, grants)
@@ -130,7 +130,9 @@ def _find_conflicts(entrance: Entrance) -> None:
         place = listener.transport, listener.port, listener.host
         other = taken.get(listener.port) if listener.transport != UDP else None
         if other is not None and other.transport != listener.transport:
-            _refuse(listener, (_PORT_TAKEN, f"port {listener.port} is for {other.protocol}, by listener {other.name}"))
+            _refuse(
+                listener, (_PORT_TAKEN, f"port {listener.port} is used for {other.protocol} by listener {other.name}")
+            )
         elif place in hosts:
             _refuse(listener, (_HOST_TAKEN, f"another listener of port {listener.port} has the same hostname"))
         else:
@@ -160,7 +162,7 @@ def _refuse(listener: Listener, why: tuple[str, str]) -> None:
 def _conclude(listener: Listener) -> None:
     """Fill in the conditions that nothing speaks against."""
     conditions = listener.conditions
-    conditions.setdefault("Conflicted", ("False", "NoConflicts", "no other listener is in the way"))
+    conditions.setdefault("Conflicted", ("False", "NoConflicts", "the listener has no conflicts"))
     conditions.setdefault("Accepted", ("True", "Accepted", "the listener can be served"))
     conditions.setdefault("ResolvedRefs", RESOLVED)
     if "Programmed" in conditions:

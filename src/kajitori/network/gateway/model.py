@@ -13,7 +13,7 @@ Conditions = dict[str, Condition]
 Named = tuple[str, ObjectKey]
 """The kind of an object, and its key."""
 
-RESOLVED: Condition = ("True", "ResolvedRefs", "all references lead to something")
+RESOLVED: Condition = ("True", "ResolvedRefs", "all references are resolved")
 
 HTTP, HTTPS, TLS, TCP, UDP = "HTTP", "HTTPS", "TLS", "TCP", "UDP"
 KINDS_OF = {

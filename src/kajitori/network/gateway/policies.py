@@ -14,7 +14,7 @@ from kajitori.network.gateway.model import RESOLVED, Condition, Conditions, Worl
 Resource = dict[str, Any]
 
 _SYSTEM_AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt"
-_GOOD: Condition = ("True", "Accepted", "connections to the Service use it")
+_GOOD: Condition = ("True", "Accepted", "the policy applies to connections to the Service")
 
 
 @dataclass
@@ -29,7 +29,7 @@ class Policy:
         for reference in self._validation.get("caCertificateRefs") or ():
             key = ObjectKey(key_of(self.document).namespace, reference["name"])
             if reference["group"] or reference["kind"] != "ConfigMap":
-                said = f"authorities are read from ConfigMaps, not from a {reference['kind']}"
+                said = f"CA certificates must be in a ConfigMap, not in a {reference['kind']}"
                 problem = "False", "InvalidKind", said
             elif isinstance(text := read_authorities(self.world.config_map(key)), ValueError):
                 problem = "False", "InvalidCACertificateRef", f"ConfigMap {key}: {text}"
@@ -48,9 +48,9 @@ class Policy:
     def conditions(self, *, is_first: bool) -> Conditions:
         accepted = _GOOD
         if not is_first:
-            accepted = "False", "Conflicted", "an older BackendTLSPolicy is for the same Service port"
+            accepted = "False", "Conflicted", "an older BackendTLSPolicy targets the same Service port"
         elif not self.is_usable:
-            accepted = "False", "NoValidCACertificate", "no authority is left whom Envoy could trust"
+            accepted = "False", "NoValidCACertificate", "no valid CA certificate is configured"
         return {"Accepted": accepted, "ResolvedRefs": self.authorities[1]}
 
     def context(self, *, http2: bool) -> Resource:

@@ -24,7 +24,7 @@ Share = tuple[str, int]
 Find = Callable[[Object], Upstream | Condition]
 
 _HTTP_KINDS = {kinds.HTTP_ROUTE.kind: http_match, kinds.GRPC_ROUTE.kind: grpc_match}
-_FAULT = "it meets a fault of Kajitori's; the node agent's log has more"
+_FAULT = "internal error in Kajitori; see the node agent's log"
 
 
 @dataclass(slots=True)
@@ -43,7 +43,7 @@ class Outcome:
 def compile_route(route: Object, kind: str, parents: list[Parent], backends: Backends, refused: str) -> Outcome:
     """`refused` is Envoy's reason against the route; "" when it takes it."""
     if refused:
-        return _left_out(parents, f"Envoy refuses it: {refused}")
+        return _left_out(parents, f"Envoy rejects it: {refused}")
     found = Outcome(())
     try:
         compile_kind = _compile_http if kind in _HTTP_KINDS else _compile_stream
@@ -115,7 +115,7 @@ class _Problems:
     def conditions(self) -> Conditions:
         found = {"ResolvedRefs": self.reference or RESOLVED}
         if self.unsupported:
-            said = f"a part of the route is left out: {'; '.join(dict.fromkeys(self.unsupported))}"
+            said = f"some rules of the route are ignored: {'; '.join(dict.fromkeys(self.unsupported))}"
             found["PartiallyInvalid"] = "True", "UnsupportedValue", said
         return found
 

@@ -112,7 +112,7 @@ def _of_classes(world: World, now: str) -> Iterator[Wanted]:
             parameters = found["spec"].get("parametersRef")
             accepted = "True", "Accepted", "its Gateways are served"
             if parameters:
-                accepted = "False", "InvalidParameters", f"there are no parameters of kind {parameters['kind']}"
+                accepted = "False", "InvalidParameters", f"parameters of kind {parameters['kind']} are not supported"
             status = _set(found.get("status") or {}, {"Accepted": accepted}, found, now)
             status["supportedFeatures"] = [{"name": name} for name in FEATURES]
             yield Wanted(kinds.GATEWAY_CLASS, found, status)
@@ -125,7 +125,7 @@ def _of_gateway(entrance: Entrance, places: Places, now: str) -> Wanted:
         # A listener that only lacks its certificate counts as accepted.
         conditions["Accepted"] = "True", *conditions["Accepted"][1:]
     if any(one.takes_strangers for one in own):
-        said = "clients without a valid certificate are let in (AllowInsecureFallback)"
+        said = "clients without a valid certificate are allowed (AllowInsecureFallback)"
         conditions["InsecureFrontendValidationMode"] = "True", "ConfigurationChanged", said
     if given.why:
         name, condition = given.why
@@ -133,7 +133,7 @@ def _of_gateway(entrance: Entrance, places: Places, now: str) -> Wanted:
         if name == "Accepted":
             conditions["Programmed"] = "False", "Invalid", condition[2]
     if parameters := (gateway["spec"].get("infrastructure") or {}).get("parametersRef"):
-        said = f"there are no parameters of kind {parameters['kind']}"
+        said = f"parameters of kind {parameters['kind']} are not supported"
         conditions["Accepted"] = "False", "InvalidParameters", said
     before = gateway.get("status") or {}
     present = [c for c in before.get("conditions") or () if c["type"] in conditions or c["type"] not in _PASSING]
@@ -158,7 +158,10 @@ def _summary(listeners: Iterable[Listener], reason: str) -> Conditions:
         }
     said = "; ".join(f"listener {one.name}: {one.conditions['Programmed'][2]}" for one in bad)[:1024]
     if any(one.is_served for one in listeners):
-        return {"Accepted": ("True", reason, said), "Programmed": ("True", "Programmed", "the others are served")}
+        return {
+            "Accepted": ("True", reason, said),
+            "Programmed": ("True", "Programmed", "the other listeners are served"),
+        }
     return {"Accepted": ("False", reason, said), "Programmed": ("False", reason, said)}
 
 
@@ -186,7 +189,7 @@ def _of_listener_sets(world: World, compiled: Compiled, now: str) -> Iterator[Wa
             status = _set(status, _summary(listeners, "ListenersNotValid"), found, now)
             status["listeners"] = _listeners(listeners, found, now)
         else:
-            said = f"Gateway {entrance.key} does not admit ListenerSets of this namespace (allowedListeners)"
+            said = f"Gateway {entrance.key} does not allow ListenerSets from this namespace (allowedListeners)"
             refused = "False", "NotAllowed", said
             status = _set(status, {"Accepted": refused, "Programmed": refused}, found, now)
             status["listeners"] = []

@@ -16,10 +16,12 @@ def class_notices(ingresses: Iterable[Object], classes: Collection[Object]) -> I
         wanted = (ingress.get("spec") or {}).get("ingressClassName")
         if wanted and wanted not in known:
             served = ", ".join(sorted(ours)) or "none"
-            said = f"there is no IngressClass {wanted}, so nobody serves this; served here: {served}"
+            said = (
+                f"there is no IngressClass {wanted}, so no controller serves this Ingress; available classes: {served}"
+            )
             yield Notice(key_of(ingress), NO_CLASS, said)
     for found in classes:
         if key_of(found).name in ours and (parameters := (found.get("spec") or {}).get("parameters")):
             place = f"{parameters['kind']} {parameters['name']}"
-            said = f"{place} has no effect: settings are annotations of the Ingresses"
+            said = f"{place} has no effect: use annotations on the Ingresses instead"
             yield Notice(key_of(found), PARAMETERS, said, INGRESS_CLASS.kind)

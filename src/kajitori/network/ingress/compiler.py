@@ -49,7 +49,7 @@ logger = logging.getLogger(__name__)
 Resource = dict[str, Any]
 T = TypeVar("T")
 _LONELY = "is not served: this is a canary, and no other Ingress of its namespace has a rule for the same host and path"
-_FAULT = "it meets a fault of Kajitori's; the node agent's log has more"
+_FAULT = "internal error in Kajitori; see the node agent's log"
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,7 +100,7 @@ class Compiler:
         chosen = choose_certificates(routing.tls, lambda key: _read_certificate(key, lookup), others)
         default = _read_certificate(DEFAULT_CERTIFICATE, lookup) if lookup.secret(DEFAULT_CERTIFICATE) else None
         if isinstance(default, str):
-            said = f"it is not served to hosts without a certificate: {default}"
+            said = f"it cannot be used as the default certificate: {default}"
             notices.append(Notice(DEFAULT_CERTIFICATE, BAD_CERTIFICATE, said, SECRET.kind))
         chosen_default = [default.resource] if isinstance(default, Certificate) else []
         secure_hosts = others.union(*(certificate.hosts for certificate in chosen.served))
@@ -190,7 +190,7 @@ def _alone(compute: Callable[[Any], T], subject: Any, instead: Callable[[Any], T
     try:
         return compute(subject)
     except Exception:
-        logger.exception("a part of an Ingress cannot be compiled")
+        logger.exception("failed to compile an Ingress rule")
         return instead(subject)
 
 
@@ -205,7 +205,7 @@ def _missing(served: Iterable[Rule], lookup: Lookup) -> Iterable[Notice]:
         if isinstance(why, Upstream):
             why = why.external and why_unreachable(why, lookup.slices(why.key))
         if why and not rule.settings.redirects and not rule.settings.closed:
-            outcome = "gets no requests as a canary" if rule.settings.canary else "is answered with 503"
+            outcome = "gets no requests as a canary" if rule.settings.canary else "responds with 503"
             yield Notice(rule.owner, NO_BACKEND, f"{rule.host}{rule.path} {outcome}: {why}")
 
 
@@ -218,7 +218,7 @@ def _locked(owner: ObjectKey, auth: BasicAuth, lookup: Lookup) -> str:
         reason = "it has no users" if secret else lookup.why_missing(ObjectKey(owner.namespace, auth.secret))
     except ValueError as wrong:
         reason = str(wrong)
-    return f"access is denied to everyone: Secret {auth.secret} with the passwords: {reason}"
+    return f"access is denied to everyone: password Secret {auth.secret}: {reason}"
 
 
 def _read_certificate(key: ObjectKey, lookup: Lookup) -> Certificate | str:

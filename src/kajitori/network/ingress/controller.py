@@ -179,7 +179,7 @@ class IngressController:
         await self.envoy.start()
         remove_old_files(self._config.directory)
         listen = self._config.listen
-        logger.info("Ingress answers on ports %d and %d", listen.http_port, listen.https_port)
+        logger.info("Ingress is listening on ports %d and %d", listen.http_port, listen.https_port)
 
     async def _know_references(self) -> None:
         """Wait for the objects that are watched one by one, and for the addresses of external names. Without them,
@@ -289,7 +289,7 @@ class IngressController:
             self._note()
             if not found:
                 said = "; ".join(f"{short(kind)}: {reason}" for kind, reason in self._feed.refused.items())
-                raise NetworkError(f"Envoy refuses resources, though no Ingress is at fault: {said}")
+                raise NetworkError(f"Envoy rejects resources that belong to no Ingress: {said}")
         for key in self._refusals.due(now_s):
             again = [ingress for ingress in ours if key_of(ingress) not in left_out - {key}]
             reason = await self._acceptance.refusal(self._compile(again))
@@ -305,7 +305,7 @@ class IngressController:
         return our_ingresses(self._ingresses.list(), self._classes.list())
 
     def _refused(self) -> list[Notice]:
-        said = "it is not served: Envoy refuses it: "
+        said = "it is not served: Envoy rejects it: "
         return [Notice(owner, REFUSED, f"{said}{reason}") for owner, reason in self._refusals.reasons()]
 
     def _compile(
@@ -328,4 +328,4 @@ class IngressController:
 
 
 def _failed(what: str) -> Callable[[Exception], None]:
-    return lambda error: logger.warning("%s: %s; trying again", what, error)
+    return lambda error: logger.warning("%s: %s; retrying", what, error)

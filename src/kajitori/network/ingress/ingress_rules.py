@@ -55,7 +55,7 @@ def read_ingress(ingress: Object, complete: Callable[[Settings], Settings] = lam
             said = f"paths that begin with {rules[-1].path} get 503, because {rule.path} is protected and {reason}"
             notices.append(Notice(owner, BAD_PATH, said))
         else:
-            notices.append(Notice(owner, BAD_PATH, f"path {rule.path} is left out: {reason}"))
+            notices.append(Notice(owner, BAD_PATH, f"path {rule.path} is ignored: {reason}"))
     default = None
     if spec.get("defaultBackend"):
         backend = backend_of(spec["defaultBackend"], owner.namespace)

@@ -35,7 +35,7 @@ def _decoded(value: str) -> str:
     try:
         return base64.b64decode(value, validate=True).decode()
     except (binascii.Error, UnicodeDecodeError):
-        raise ValueError("its data is no text") from None
+        raise ValueError("its data is not text") from None
 
 
 def is_password(password: bytes, hashed: str) -> bool:

@@ -34,6 +34,6 @@ async def write_status(client: Client, ingress: Object, wanted: list[Object]) ->
     except NotFound:
         return True
     except (StatusError, Disconnected) as error:
-        logger.info("status of Ingress %s: %s; trying again", key_of(ingress), error)
+        logger.info("cannot update the status of Ingress %s: %s; retrying", key_of(ingress), error)
         return False
     return True

@@ -64,7 +64,7 @@ class StatusKeeper:
             await self._changes.follow(self._sync, _RETRY, self._failed)
 
     def _failed(self, error: Exception) -> None:
-        logger.warning("addresses of Ingresses: %s; trying again", error)
+        logger.warning("cannot update the addresses of Ingresses: %s; retrying", error)
 
     async def _sync(self) -> None:
         own = self._own

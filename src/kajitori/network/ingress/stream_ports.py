@@ -81,7 +81,7 @@ class StreamPorts:
         """Take in which listeners Envoy has. Returns whether it could not open one."""
         missing = self.opened - frozenset(present)
         until_s = self._clock.monotonic() + LOOK_AGAIN_S
-        self._refused |= dict.fromkeys(missing, ("Envoy cannot listen there; the node's envoy.log says why", until_s))
+        self._refused |= dict.fromkeys(missing, ("Envoy cannot listen on it; see the node's envoy.log", until_s))
         self.opened -= missing
         return bool(missing)
 
@@ -115,6 +115,6 @@ def reason_against(stream: Stream, addresses: Iterable[str]) -> str:
     except OSError as error:
         if error.errno == errno.EADDRINUSE:
             which = "u" if stream.protocol == UDP else "t"
-            return f"another program of the node uses it; `ss -Hln{which}p 'sport = :{stream.port}'` names it"
+            return f"another program on the node uses it; find it with `ss -Hln{which}p 'sport = :{stream.port}'`"
         return error.strerror or str(error)
     return ""

@@ -79,7 +79,7 @@ def read_stream(protocol: str, port: str, target: str) -> Stream | str:
     """The entry, or a sentence that says what is wrong with it."""
     number = unsigned(port, 65_535)
     if not number:
-        return "a port is a number from 1 to 65535"
+        return "a port must be a number from 1 to 65535"
     place, _, rest = target.strip().partition(":")
     namespace, _, service = place.partition("/")
     wanted, *proxies = rest.split(":")
@@ -126,7 +126,7 @@ def compile_streams(
                 tell(f"port {port} is not open: {why}")
                 continue
             if why := why_unreachable(upstream, slices(upstream.key)):
-                tell(f"port {port} leads nowhere: {why}")
+                tell(f"port {port} has no backend: {why}")
             found.listeners[stream.name] = _listener(stream, upstream, addresses)
             found.upstreams[upstream.name] = upstream
             found.endpoints[upstream.name] = assignment(upstream, slices(upstream.key))

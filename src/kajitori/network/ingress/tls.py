@@ -53,7 +53,7 @@ def choose_certificates(
         claims += [(claim, age, host, certificate, entry) for host, claim in hosts.items() if host not in others]
         if not hosts:
             names = ", ".join(sorted(certificate.names)) or "no host"
-            said = f"the certificate in Secret {entry.secret} is for {names}, and no rule of this Ingress is for that"
+            said = f"the certificate in Secret {entry.secret} is for {names}, which matches no rule of this Ingress"
             notices.append(Notice(entry.owner, BAD_CERTIFICATE, said))
     served: dict[str, tuple[str, TlsEntry]] = {}
     resources: dict[str, Resource] = {}

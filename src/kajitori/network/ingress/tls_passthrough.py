@@ -24,7 +24,7 @@ def passed_hosts(
     for reading in readings:
         for host, rule in _shortest(reading.rules).items():
             if rule.settings.passthrough and (not host or host in taken):
-                why = "an older Ingress has rules for it" if host else "clients must name one"
+                why = "an older Ingress has rules for it" if host else "passthrough requires a host (SNI)"
                 said = f"annotation {PREFIX}ssl-passthrough is ignored for {host or 'rules without a host'}: {why}"
                 notices.append(Notice(rule.owner, ANNOTATION, said))
             elif rule.settings.passthrough and not rule.settings.closed and rule.backend:

@@ -26,7 +26,7 @@ def enter_netns(name: str) -> None:
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     except FileNotFoundError:
-        raise NetworkError(f"network namespace {name} does not exist; `kajitori up` makes it") from None
+        raise NetworkError(f"network namespace {name} does not exist; `kajitori up` creates it") from None
     try:
         libc = ctypes.CDLL(None, use_errno=True)
         if libc.setns(descriptor, _CLONE_NEWNET):
@@ -42,7 +42,7 @@ def take_hostname(name: str) -> None:
     libc = ctypes.CDLL(None, use_errno=True)
     if libc.unshare(_CLONE_NEWUTS):
         reason = os.strerror(ctypes.get_errno())
-        raise NetworkError(f"cannot take the host name {name}: {reason}; run as root")
+        raise NetworkError(f"cannot set the hostname {name}: {reason}; run as root")
     socket.sethostname(name)
 
 

@@ -111,7 +111,7 @@ def _tidy() -> tuple[str, ...]:
         if found.hidden:
             _uncover(found)
     except OSError as error:
-        raise NetworkError(f"{NETNS_DIRECTORY} cannot be mounted as pods need it: {error}; run as root") from error
+        raise NetworkError(f"cannot mount {NETNS_DIRECTORY} for pods: {error}; run as root") from error
     return found.hidden
 
 

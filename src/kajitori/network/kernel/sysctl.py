@@ -182,7 +182,7 @@ async def apply_sysctls(
     """
     if 6 in families and not (_ROOT / "net/ipv6").is_dir():
         raise NetworkError(
-            "the kernel has no IPv6, which this cluster needs; boot without ipv6.disable=1, or make a cluster of IPv4"
+            "the kernel has no IPv6, which this cluster needs; boot without ipv6.disable=1, or create an IPv4 cluster"
         )
     links = _learning_links() if 6 in families else ()
     needed = plan_sysctls(_read, families, links)

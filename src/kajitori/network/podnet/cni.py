@@ -143,7 +143,7 @@ class PodNetwork:
             await self._changes.follow(self._sync, _RETRY, self._failed)
 
     def _failed(self, error: Exception) -> None:
-        logger.warning("the pod network is not ready: %s; trying again", error)
+        logger.warning("the pod network is not ready: %s; retrying", error)
 
     def _note(self, kind: str, node: Object, old: Object | None) -> None:
         """React only when the node's pod range or a machine's address changes, not to every heartbeat."""
@@ -153,7 +153,7 @@ class PodNetwork:
 
     async def _keep_host(self, machines: Collection[str] | None = None) -> None:
         if await self._masquerade.keep():
-            logger.info("pods reach the world under this machine's address")
+            logger.info("enabled masquerading (SNAT) for outbound pod traffic")
             await close_ipv6(self._config.network)
         await open_firewall(self._config.network, machines)
         # Last: the settings of connection tracking exist only once the kernel tracks connections.
@@ -183,7 +183,7 @@ class PodNetwork:
             self._changes.mark_in(SETTLE_S)
         shapes = (self._config.plugins / BANDWIDTH).exists()
         if write_conflist(self._config.conf_dir, conflist(pod_cidrs, self._config.ipam_dir, mtu, shapes=shapes)):
-            logger.info("pods of this node get addresses of %s", " and ".join(pod_cidrs))
+            logger.info("the pod CIDR of this node is %s", " and ".join(pod_cidrs))
 
 
 def plan_ports(links: Mapping[str, Link], uplinks: Iterable[str]) -> list[str]:

@@ -101,7 +101,7 @@ async def open_firewall(network: ClusterNetwork, machines: Collection[str] | Non
         try:
             changed = await (_open_iptables if chain.is_iptables else _open_native)(chain, network, hook, machines)
             if changed:
-                logger.info("the host's firewall drops traffic (%s): let the cluster's own pass", where)
+                logger.info("the host's firewall drops traffic (%s): added rules to allow cluster traffic", where)
         except (CommandFailed, CommandMissing) as error:
             values = ", ".join(dict.fromkeys(rule[1] for rule in wanted(hook, network, machines or (), families)))
             logger.warning(

@@ -66,8 +66,8 @@ def _in_the_way(links: Links, network: ClusterNetwork, ranges: Iterable[tuple[st
         for whose, cidr, option in ranges:
             if link not in (network.bridge, POD_BRIDGE, VXLAN_DEVICE) and _overlap(address, cidr):
                 yield (
-                    f"the network of {whose}, {cidr}, overlaps with {address} of {link}; remove that address, or make "
-                    f"the cluster with another {option}"
+                    f"the network of {whose}, {cidr}, overlaps with {address} of {link}; remove that address, or "
+                    f"create the cluster with another {option}"
                 )
 
 

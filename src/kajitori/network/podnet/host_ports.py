@@ -67,7 +67,9 @@ class HostPorts:
         if not pod.noted_in.exists():
             await self._plugin("DEL", pod)
             return
-        logger.warning("somebody removed the host ports of sandbox %s; they are back", pod.container_id[:12])
+        logger.warning(
+            "restored the host ports of sandbox %s, which another program had removed", pod.container_id[:12]
+        )
 
     async def _plugin(self, command: str, pod: PodResult) -> None:
         """Call the plugin as the runtime calls it."""

@@ -73,25 +73,25 @@ class LinkKeeper:
             unsubscribe()
 
     def _failed(self, error: Exception) -> None:
-        logger.warning("the cluster's links: %s; trying again", error)
+        logger.warning("cannot restore the cluster's links: %s; retrying", error)
 
     async def _sync(self) -> None:
         links, destinations = await observe_links(), await observe_destinations(self._network.families)
         if self._number == 1:
             if hidden := tidy_netns_mounts():
-                logger.warning("somebody mounted %s anew; found again: %s", NETNS_DIRECTORY, ", ".join(hidden))
+                logger.warning("another program remounted %s; restored: %s", NETNS_DIRECTORY, ", ".join(hidden))
             nodes = self._nodes()
             if missing := missing_on_host(links, destinations, self._network, nodes):
                 vacant = set(range(1, max(nodes))) - set(nodes)
                 await prepare_host(self._network, max(nodes), vacant)
-                logger.warning("restored missing parts of the network: %s", ", ".join(missing))
+                logger.warning("restored missing network configuration: %s", ", ".join(missing))
             if others := pairs_of_nodes(nodes):
                 await fit(links, others, await machine_mtu(links, self._network))
             return
         await self._keep_name()
         if missing := missing_in_namespace(links, destinations, self._network, self._number):
             await ip_batch(plan_namespace(self._network, self._number))
-            logger.warning("restored missing parts of the network: %s", ", ".join(missing))
+            logger.warning("restored missing network configuration: %s", ", ".join(missing))
 
     async def _keep_name(self) -> None:
         """Restore the name of this node's namespace, without which the node could not be started again."""

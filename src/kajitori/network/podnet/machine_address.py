@@ -57,7 +57,7 @@ class MachineAddress:
             await self._changes.follow(self._sync, _RETRY, self._failed)
 
     def _failed(self, error: Exception) -> None:
-        logger.info("the address of this machine is not announced: %s; trying again", error)
+        logger.info("cannot publish the address of this machine: %s; retrying", error)
 
     def _note(self, _kind: str, node: Object, old: Object | None) -> None:
         if old is None or place_of(node, self._network) != place_of(old, self._network):

@@ -37,4 +37,4 @@ async def close_ipv6(network: ClusterNetwork) -> None:
     try:
         await nft(RULES)
     except CommandFailed as error:
-        logger.warning("pods can reach their neighbours by IPv6 in spite of NetworkPolicies: %s", error)
+        logger.warning("pods can bypass NetworkPolicies over IPv6 link-local addresses: %s", error)

@@ -164,7 +164,7 @@ class RouteKeeper:
             await self._changes.follow(self._sync, _RETRY, self._failed)
 
     def _failed(self, error: Exception) -> None:
-        logger.warning("routes to other nodes' pods and to Services: %s; trying again", error)
+        logger.warning("cannot update the routes to pods and Services: %s; retrying", error)
 
     def _note(self, kind: str, node: Object, old: Object | None) -> None:
         """React only when a node's addresses or pod range have changed, not to every heartbeat."""
@@ -199,7 +199,7 @@ class RouteKeeper:
             return {}
         ways = await observe_ways(machines.keys(), links)
         for machine in machines.keys() - ways.keys():
-            logger.warning("no route leads to the machine %s, so its pods cannot be reached", machine)
+            logger.warning("no route to the machine %s, so its pods are unreachable", machine)
         ways = chosen_ways(ways, self._config.tunnel)
         routes = machine_routes(machines, ways)
         far = {machine for machine, way in ways.items() if not way.is_direct}

@@ -81,14 +81,14 @@ class Reachability:
         machine = machine_of(node, self._network)
         gateway = str(ip_network(pod_cidr_of(node, self._family), strict=False)[1])
         if not machine:
-            return "its Node does not tell the address of its machine; give that machine an address outside the cluster"
+            return "its Node has no machine address; give that machine an address outside the cluster's ranges"
         if not await self._hears(gateway):
             return (
-                f"its pods do not answer by way of {machine}: allow UDP {VXLAN_PORT} and packets with pod addresses "
-                "between the machines, in clouds by security groups and without the source/destination check"
+                f"its pods are unreachable via {machine}: allow UDP {VXLAN_PORT} and packets with pod addresses "
+                "between the machines; in a cloud, open the security groups and disable the source/destination check"
             )
         if not await self._hears(internal_ip_of(node, self._family)):
-            return f"its kubelet does not answer, so logs and exec may fail: allow TCP {KUBELET_PORT} to {machine}"
+            return f"its kubelet does not respond, so logs and exec may fail: allow TCP {KUBELET_PORT} to {machine}"
         return ""
 
     async def _hears(self, address: str) -> bool:

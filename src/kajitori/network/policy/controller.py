@@ -101,7 +101,7 @@ class PolicyKeeper:
         try:
             await within(self._clock, PATIENCE_S, self._up_to_date(namespace_of(pod)))
         except TimeoutError:
-            return "the NetworkPolicies of its namespace are not known yet"
+            return "the NetworkPolicies of its namespace are not synced yet"
         if not self._policies.list():
             return ""
         selecting = self._selecting(pod)
@@ -109,7 +109,7 @@ class PolicyKeeper:
             await within(self._clock, PATIENCE_S if selecting else COURTESY_S, self._enforced(pod, ips))
         except TimeoutError:
             if selecting:
-                return f"its NetworkPolicies are not in force yet: {', '.join(selecting)}"
+                return f"its NetworkPolicies are not enforced yet: {', '.join(selecting)}"
         return ""
 
     async def _up_to_date(self, namespace: str) -> None:

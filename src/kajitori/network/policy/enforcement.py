@@ -123,7 +123,7 @@ class Enforcement:
         return {family: found for family in self._families if (found := pod_of(pod, ips, family))}
 
     def _failed(self, error: Exception) -> None:
-        logger.warning("rules of NetworkPolicies: %s; building the table anew", error)
+        logger.warning("cannot apply NetworkPolicy rules: %s; rebuilding the table", error)
         for table in self._tables.values():
             table.distrust()
         self._grants.suspect_all()
@@ -253,7 +253,7 @@ class Enforcement:
         try:
             await table.apply(rules.rules, rules.touched)
         except CommandFailed as error:
-            logger.info("rules of NetworkPolicies: %s; looking for the culprit", error)
+            logger.info("cannot apply NetworkPolicy rules: %s; isolating the invalid policy", error)
             if await table.refusal(Ruleset()):
                 raise
             refused = await self._grants.blame(self._refused, now_s)

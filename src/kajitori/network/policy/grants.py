@@ -83,9 +83,9 @@ class Grants:
         suspects = sorted(key for key in self._suspects if not self._refusals.holds(key, self.wishes.get(key)))
         refused = await find_refused([key for key in suspects if key in self.wishes])
         for key, reason in refused.items():
-            logger.warning("NetworkPolicy %s allows nothing: the kernel refuses its rules: %s", key, reason)
+            logger.warning("NetworkPolicy %s allows nothing: the kernel rejects its rules: %s", key, reason)
             self._refusals.blame(key, self.wishes[key], reason, now_s)
-            self._untold[key] = "PolicyRefused", f"it allows nothing, because the kernel refuses its rules: {reason}"
+            self._untold[key] = "PolicyRefused", f"it allows nothing, because the kernel rejects its rules: {reason}"
         return refused.keys()
 
     async def reconsider(self, find_refused: FindRefused, now_s: float) -> Collection[ObjectKey]:

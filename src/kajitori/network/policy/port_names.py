@@ -19,8 +19,8 @@ _Use = tuple[Direction, int, str, str]
 """A rule by its number, with the protocol and the name of a port."""
 
 _MESSAGES = {
-    Direction.INGRESS: "it lets nobody in there: none of the pods that it selects has a port with the name {}",
-    Direction.EGRESS: "it lets nobody out there: none of the pods that it allows has a port with the name {}",
+    Direction.INGRESS: "an ingress rule allows no traffic: no selected pod has a port named {}",
+    Direction.EGRESS: "an egress rule allows no traffic: no destination pod has a port named {}",
 }
 
 
@@ -80,4 +80,4 @@ class PortNames:
 def _message(uses: list[_Use]) -> str:
     names = {way: sorted({name for each, _, _, name in uses if each is way}) for way in Direction}
     reasons = (_MESSAGES[way].format(" or ".join(found)) for way, found in names.items() if found)
-    return f"{'; '.join(reasons)}. Use a name that their containers give a port, or its number"
+    return f"{'; '.join(reasons)}. Use the name of a container port, or a port number"

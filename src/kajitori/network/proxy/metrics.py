@@ -25,9 +25,9 @@ class FamilyFigures:
 class ProxyFigures:
     def __init__(self, clock: Clock, families: Collection[IPFamily] = (IPV4,)) -> None:
         self._clock = clock
-        self._syncs = Histogram(f"{_SYNC}_duration_seconds", "How long an update took.", "ip_family", _BOUNDS_S)
-        self.healthz = Counter("kubeproxy_proxy_healthz_total", "Answers of /healthz by status.", "code")
-        self.livez = Counter("kubeproxy_proxy_livez_total", "Answers of /livez by status.", "code")
+        self._syncs = Histogram(f"{_SYNC}_duration_seconds", "Latency of rule syncs.", "ip_family", _BOUNDS_S)
+        self.healthz = Counter("kubeproxy_proxy_healthz_total", "Responses of /healthz by status.", "code")
+        self.livez = Counter("kubeproxy_proxy_livez_total", "Responses of /livez by status.", "code")
         self.service_changes = 0
         self.endpoint_changes = 0
         self.of = {family: FamilyFigures() for family in families}
@@ -45,8 +45,8 @@ class ProxyFigures:
 
         figures.register(self._syncs.family, self.healthz.family, self.livez.family)
         last, queued = f"{_SYNC}_last_timestamp_seconds", f"{_SYNC}_last_queued_timestamp_seconds"
-        figures.gauge(last, "When the rules were last brought up to date.", by_family(lambda n: n.synced_at_s))
-        figures.gauge(queued, "When an update was last asked for.", by_family(lambda n: n.queued_at_s))
+        figures.gauge(last, "Time of the last rule sync.", by_family(lambda n: n.synced_at_s))
+        figures.gauge(queued, "Time when a rule sync was last queued.", by_family(lambda n: n.queued_at_s))
         changes = {"service": lambda: self.service_changes, "endpoint": lambda: self.endpoint_changes}
         for kind, read in changes.items():
             name = f"{_SYNC}_{kind}_changes_total"
@@ -55,5 +55,5 @@ class ProxyFigures:
             f"{_SYNC}_nftables_sync_failures_total",
             "kubeproxy_conntrack_reconciler_deleted_entries_total",
         )
-        figures.counter(failures, "Updates that the kernel refused.", by_family(lambda n: n.failures))
-        figures.counter(flows, "Flows to endpoints that are gone.", by_family(lambda n: n.forgotten_flows))
+        figures.counter(failures, "Rule syncs that the kernel rejected.", by_family(lambda n: n.failures))
+        figures.counter(flows, "Conntrack flows to deleted endpoints.", by_family(lambda n: n.forgotten_flows))

@@ -17,7 +17,7 @@ def node_port_ranges(wanted: Sequence[str], node_ip: str, family: IPFamily = IPV
     """
     if PRIMARY in wanted:
         if len(wanted) > 1:
-            raise ValueError(f"{', '.join(wanted)}: `{PRIMARY}` and ranges cannot stand together; give one of the two")
+            raise ValueError(f"{', '.join(wanted)}: `{PRIMARY}` and ranges cannot be combined; specify one of the two")
         return (f"{node_ip}/{family.bits}",) if node_ip else ()
     ranges = [found for text in wanted if (found := _range(text)).version == family.number]
     if any(not found.prefixlen for found in ranges):

@@ -122,7 +122,7 @@ class Proxy:
                 end()
 
     def _failed(self, error: Exception) -> None:
-        logger.warning("rules of Services: %s; building the table anew", error)
+        logger.warning("cannot apply Service rules: %s; rebuilding the table", error)
         self._numbers.failures += 1
         self._table.distrust()
         self._suspects.update(self._compiled.rules)
@@ -216,7 +216,7 @@ class Proxy:
         try:
             await self._table.apply(self._granted.rules, self._granted.touched)
         except CommandFailed as error:
-            logger.info("rules of Services: %s; looking for the culprit", error)
+            logger.info("cannot apply Service rules: %s; isolating the invalid Service", error)
             if await self._table.refusal(Ruleset()):
                 raise
             if not await self._blame(now_s):
@@ -237,7 +237,7 @@ class Proxy:
         refused = await self._refused([key for key in self._suspects if self._granted.has(key)])
         for key, reason in refused.items():
             self._refusals.blame(key, self._compiled.rules[key], reason, now_s)
-            logger.warning("Service %s has no rules: the kernel refuses them: %s", key, reason)
+            logger.warning("Service %s has no rules: the kernel rejects them: %s", key, reason)
             if self._events and (service := self._compiled.services.get(key)):
                 document = {"apiVersion": "v1", "kind": "Service", **service}
                 self._events.event(

@@ -66,7 +66,7 @@ class Changes:
             except Exception as error:
                 failures += 1
                 if not isinstance(error, NetworkError | OSError):
-                    logger.exception("a fault in the network's own code")
+                    logger.exception("internal error in the network component")
                 failed(error)
                 await self._clock.sleep(retry.delay_s(failures))
                 self.mark()

@@ -30,4 +30,4 @@ def test_the_owner_of_a_certificate_too_many_is_told_so(monkeypatch: pytest.Monk
 
     missing, left_out = asyncio.run(main())
     assert missing == "Secret shop/a cannot be served as a certificate: it does not exist"
-    assert "this node follows only" in left_out
+    assert "this node watches at most" in left_out

@@ -92,7 +92,7 @@ def test_an_envoy_goes_on_when_its_successor_cannot_start(tmp_path: Path, monkey
     async def scenario(first: Envoy, second: Envoy, port: int) -> None:
         monkeypatch.setattr("kajitori.network.envoy.process.envoy.find_envoy", lambda: Path("/bin/false"))
         for _ in range(2):
-            with pytest.raises(NetworkError, match="Envoy ended"):
+            with pytest.raises(NetworkError, match="Envoy exited"):
                 await second.start()
             assert port in (await second.opened()).values()
         assert [process.pid for process in read_record(tmp_path)[0]] == [first.pid]

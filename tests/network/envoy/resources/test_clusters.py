@@ -53,7 +53,7 @@ def test_pods_of_a_headless_service_are_asked_at_the_port_that_is_named() -> Non
     ("target", "reason"),
     [
         ("gone.other.svc.cluster.local", "points to Service other/gone, which does not exist"),
-        ("circle.other.svc.cluster.local", "lead in a circle"),
+        ("circle.other.svc.cluster.local", "a cycle of ExternalName Services"),
         ("localhost", "the node itself"),
         ("127.0.0.1", "the node itself"),
         ("169.254.169.254", "the node itself"),

@@ -87,7 +87,7 @@ def test_a_missing_service_or_port_is_said_in_the_answer_and_reported() -> None:
     route = virtual_host(resources, "shop.test")["routes"][0]
     assert route["direct_response"]["status"] == 503
     assert route["direct_response"]["body"]["inline_string"] == "503: Service shop/web has no TCP port 81\n"
-    assert messages(resources) == ["shop.test/api is answered with 503: Service shop/web has no TCP port 81"]
+    assert messages(resources) == ["shop.test/api responds with 503: Service shop/web has no TCP port 81"]
 
 
 def test_a_wildcard_host_covers_one_label() -> None:
@@ -112,9 +112,7 @@ def test_an_unusable_secret_is_reported_and_the_fallback_serves() -> None:
     other_key = self_signed(1_800_000_000.0)[1]
     resources = compiled(tls=[{"hosts": ["shop.test"], "secretName": "cert"}], secret=tls_secret(key=other_key))
     assert resources.listeners[1]["filter_chains"] == []
-    assert messages(resources) == [
-        "Secret shop/cert cannot be served as a certificate: tls.key is not the key of tls.crt"
-    ]
+    assert messages(resources) == ["Secret shop/cert cannot be served as a certificate: tls.key does not match tls.crt"]
     missing = compiled(tls=[{"hosts": ["shop.test"], "secretName": "gone"}])
     assert "does not exist" in messages(missing)[0]
 
@@ -124,8 +122,8 @@ def test_an_unusable_secret_is_reported_and_the_fallback_serves() -> None:
     [
         (ec.generate_private_key(ec.SECP256R1()), b"x", "tls.key is encrypted; store it without a passphrase"),
         (ec.generate_private_key(ec.SECP224R1()), None, "the curve secp224r1 is not supported; use P-256"),
-        (rsa.generate_private_key(65537, 1024), None, "an RSA key needs 2048 bits or more, this has 1024"),
-        (ed448.Ed448PrivateKey.generate(), None, "its kind of key is not supported; use RSA or ECDSA"),
+        (rsa.generate_private_key(65537, 1024), None, "an RSA key needs at least 2048 bits, but this one has 1024"),
+        (ed448.Ed448PrivateKey.generate(), None, "its key type is not supported; use RSA or ECDSA"),
     ],
 )
 def test_a_key_that_cannot_be_served_is_a_problem_of_its_secret_alone(

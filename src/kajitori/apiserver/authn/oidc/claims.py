@@ -55,7 +55,7 @@ def user_of(claims: Object, mappings: Mappings) -> User:
         extra[CREDENTIAL_ID] = (f"JTI={jti}",)
     user = User(_username(mappings.username, claims), _groups(mappings.groups, claims), _uid(mappings, claims), extra)
     for rule in mappings.user_rules:
-        assert rule.expression is not None, "a rule about users is an expression"
+        assert rule.expression is not None, "a user validation rule must have an expression"
         if _value("user validation rule", rule.expression, {"user": _shown(user)}) is not True:
             raise ClaimRefused(rule.message or "a user validation rule is not met")
     return user

@@ -41,7 +41,7 @@ def https_fetch(authority: bytes, clock: Clock) -> Fetch:
             if transport is not None:
                 await transport.close()
         if answer.status != 200:
-            raise Unanswered(f"{url} answered {answer.status}")
+            raise Unanswered(f"{url} responded with {answer.status}")
         return answer.body
 
     return fetch

@@ -59,7 +59,7 @@ class IdTokens:
             self._check(claims)
             user = user_of(claims, self._issuer.mappings)
         except (ClaimRefused, Unanswered) as error:
-            log.info("a token of %s is refused: %s", self._issuer.url, error)
+            log.info("rejected a token from %s: %s", self._issuer.url, error)
             raise Unauthorized() from error
         shared = tuple(a for a in audiences if a in self._audiences) if audiences else self._audiences
         if not shared:
@@ -76,7 +76,7 @@ class IdTokens:
                 return claims
             except (jwt.PyJWTError, TypeError, ValueError):
                 continue
-        raise ClaimRefused("no key of the issuer signed it")
+        raise ClaimRefused("it is not signed by any key of the issuer")
 
     def _check(self, claims: Object) -> None:
         now_s = self._clock.now()
@@ -89,4 +89,4 @@ class IdTokens:
         named = claims.get("aud")
         told = [named] if isinstance(named, str) else named if isinstance(named, list) else []
         if not any(audience in self._issuer.audiences for audience in told):
-            raise ClaimRefused("for another audience")
+            raise ClaimRefused("the audience does not match")

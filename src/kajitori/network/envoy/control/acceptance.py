@@ -30,7 +30,7 @@ class Acceptance:
         deadline_s = self._clock.monotonic() + _PATIENCE_S
         while not (refused := self._feed.refused) and (pending := self._feed.pending):
             if self._clock.monotonic() > deadline_s:
-                raise NetworkError(f"Envoy does not take its {', '.join(map(short, pending))}")
+                raise NetworkError(f"Envoy has not acknowledged its {', '.join(map(short, pending))}")
             await self._clock.sleep(_POLL_S)
         return sorted(refused)
 

@@ -28,7 +28,7 @@ class Secrets:
         """The reason why `get` finds no such Secret, and the remedy."""
         if key not in self._single.left_out:
             return MISSING
-        return f"this node follows only {OBJECTS_MAX} Secrets; name fewer, as one certificate can cover many hosts"
+        return f"this node watches at most {OBJECTS_MAX} Secrets; use fewer certificates, each for several hosts"
 
     def _certificate(self, key: ObjectKey) -> Object | None:
         return next((informer.get(key) for informer in self.common), None)
@@ -37,7 +37,9 @@ class Secrets:
         """Watch those of these Secrets that the common watch does not show, and stop watching all others."""
         wanted = [key for key in keys if self._certificate(key) is None]
         if (count := len(wanted)) > OBJECTS_MAX:
-            logger.warning("%d Secrets are missing or no certificates; %d of them are watched", count, OBJECTS_MAX)
+            logger.warning(
+                "%d Secrets are missing or contain no certificate; %d of them are watched", count, OBJECTS_MAX
+            )
         self._single.want(wanted)
 
     async def synced(self) -> None:

@@ -57,7 +57,7 @@ class Admin:
     async def _text(self, path: str, method: str = "GET") -> str:
         status, body = await self._ask(path, method)
         if status != 200:
-            raise NetworkError(f"Envoy answers {path} with {status}")
+            raise NetworkError(f"Envoy responded to {path} with {status}")
         return body.decode(errors="replace")
 
     async def _ask(self, path: str, method: str = "GET") -> tuple[int, bytes]:
@@ -75,7 +75,7 @@ class Admin:
             head = await reader.readuntil(b"\r\n\r\n")
             return int(head.split()[1]), await _body(reader, head)
         except (asyncio.IncompleteReadError, ValueError, IndexError) as error:
-            raise NetworkError(f"Envoy's answer to {path} makes no sense: {error}") from None
+            raise NetworkError(f"Envoy's response to {path} is invalid: {error}") from None
         finally:
             writer.close()
 
@@ -88,5 +88,5 @@ async def _body(reader: asyncio.StreamReader, head: bytes) -> bytes:
     while size := int(await reader.readline(), 16):
         body += (await reader.readexactly(size + 2))[:-2]
         if len(body) > _ANSWER_BYTES_MAX:
-            raise NetworkError("Envoy's answer does not end")
+            raise NetworkError("Envoy's response is too long")
     return bytes(body)

@@ -32,7 +32,7 @@ def fallback_certificate(directory: Path, make: Callable[[], tuple[bytes, bytes]
         try:
             replace_file(file, json.dumps([chain, key]).encode())
         except OSError as error:
-            logger.warning("the certificate for names without one lasts until the next start: %s", error)
+            logger.warning("cannot save the fallback certificate, so it changes at the next start: %s", error)
     return certificate_resource(FALLBACK_CERTIFICATE, chain.encode(), key.encode())
 
 

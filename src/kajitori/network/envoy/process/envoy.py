@@ -189,7 +189,7 @@ class Envoy:
         try:
             return await self.admin.listeners()
         except (OSError, NetworkError) as error:
-            logger.warning("the Envoy that runs does not answer, and is ended: %s", error)
+            logger.warning("stopping the running Envoy, because it does not respond: %s", error)
             await self._terminate(read_record(self._config.directory)[0])
             return {}
 
@@ -202,7 +202,7 @@ class Envoy:
             while await old.requests() and self._clock.monotonic() < until_s:
                 await self._clock.sleep(_POLL_S)
         except (OSError, NetworkError) as error:
-            logger.warning("the Envoy before ends at once, and with it the requests that it has: %s", error)
+            logger.warning("stopping the previous Envoy without draining its requests: %s", error)
 
     async def ended(self) -> None:
         """Wait until the process is gone. Costs nothing while it lives."""
@@ -257,7 +257,7 @@ class Envoy:
             )
         self._process = identify(self._child.pid)
         if self._process is None:
-            raise NetworkError(f"Envoy ended at once: {self.log_tail()}")
+            raise NetworkError(f"Envoy exited immediately: {self.log_tail()}")
         try:
             write_record(directory, self._process, self._settings(), before)
         except OSError:
@@ -281,7 +281,7 @@ class Envoy:
         while not await self.admin.is_ready():
             if self._process is None or not self._process.is_alive():
                 self._reap()
-                raise NetworkError(f"Envoy ended while it started: {self.log_tail()}")
+                raise NetworkError(f"Envoy exited during startup: {self.log_tail()}")
             if self._clock.monotonic() > deadline_s:
                 raise NetworkError(f"Envoy was not ready within {_READY_TIMEOUT_S:g} s: {self.log_tail()}")
             await self._clock.sleep(_POLL_S)
@@ -296,7 +296,7 @@ class Envoy:
                 await self._clock.sleep(_POLL_S)
             self._reap()
             if sign == signal.SIGKILL and process.is_alive():
-                raise NetworkError(f"Envoy, process {process.pid}, does not end")
+                raise NetworkError(f"Envoy, process {process.pid}, does not exit")
 
     def _reap(self) -> None:
         if self._child is not None and self._child.poll() is not None:

@@ -23,4 +23,4 @@ async def keep_log_small(directory: Path, admin: Admin, clock: Clock) -> None:
                 log.replace(directory / f"{LOG_FILE}.1")
                 await admin.reopen_logs()
         except (OSError, NetworkError) as error:
-            logger.warning("the access log of the Ingress stays as it is: %s", error)
+            logger.warning("cannot rotate the Ingress access log: %s", error)

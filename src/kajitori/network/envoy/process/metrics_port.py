@@ -26,4 +26,4 @@ class EnvoyFigures(StatusPort):
         try:
             return Answer((await self._admin.metrics()).encode(), TEXT)
         except (OSError, NetworkError) as error:
-            return Answer(f"Envoy does not answer: {error}\n".encode(), status=HTTPStatus.SERVICE_UNAVAILABLE)
+            return Answer(f"Envoy does not respond: {error}\n".encode(), status=HTTPStatus.SERVICE_UNAVAILABLE)

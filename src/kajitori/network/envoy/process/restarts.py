@@ -23,7 +23,7 @@ async def keep_alive(envoy: Envoy, clock: Clock, ready: asyncio.Event, started: 
         await envoy.ended()
         ready.clear()
         failures = 0 if clock.monotonic() - began_s >= _STABLE_AFTER_S else failures + 1
-        logger.warning("Envoy ended; starting it again: %s", envoy.log_tail(2))
+        logger.warning("Envoy exited; restarting it: %s", envoy.log_tail(2))
         if failures:
             await clock.sleep(_RETRY.delay_s(failures))
         await envoy.start()

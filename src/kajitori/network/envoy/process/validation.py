@@ -65,7 +65,7 @@ async def refusal(envoy: Path, bootstrap: Resource, directory: Path) -> str:
             return ""
         except CommandFailed as failed:
             lines = [line.rpartition(f"{name}': ")[2] for line in failed.stderr.splitlines() if line.strip()]
-            return lines[0][:500] if lines else f"it ended with {failed.code}"
+            return lines[0][:500] if lines else f"it exited with code {failed.code}"
 
 
 @contextmanager

@@ -87,7 +87,7 @@ def read_pair(secret: Object) -> tuple[bytes, bytes, frozenset[str]]:
     except (ValueError, UnsupportedAlgorithm) as error:
         raise ValueError(f"tls.key cannot be read: {error}") from None
     if private.public_key() != public:
-        raise ValueError("tls.key is not the key of tls.crt")
+        raise ValueError("tls.key does not match tls.crt")
     if reason := _unservable(public):
         raise ValueError(reason)
     return chain, key, _names(certificates[0])
@@ -138,12 +138,16 @@ def _unservable(public: object) -> str:
     from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
     if isinstance(public, rsa.RSAPublicKey):
-        return "" if public.key_size >= 2048 else f"an RSA key needs 2048 bits or more, this has {public.key_size}"
+        return (
+            ""
+            if public.key_size >= 2048
+            else f"an RSA key needs at least 2048 bits, but this one has {public.key_size}"
+        )
     if isinstance(public, ec.EllipticCurvePublicKey):
         known = isinstance(public.curve, ec.SECP256R1 | ec.SECP384R1 | ec.SECP521R1)
         return "" if known else f"the curve {public.curve.name} is not supported; use P-256"
     known = isinstance(public, ed25519.Ed25519PublicKey)
-    return "" if known else "its kind of key is not supported; use RSA or ECDSA"
+    return "" if known else "its key type is not supported; use RSA or ECDSA"
 
 
 def self_signed(now_s: float) -> tuple[bytes, bytes]:

@@ -173,7 +173,7 @@ def _follow(
         if port := _port_of(spec, str(number), transport):
             return "", inside, port, 0
         return f"Service {inside}, to which {key} points, has no {transport} port {number}"
-    return f"Service {key} points to names that lead in a circle"
+    return f"Service {key} points to a cycle of ExternalName Services"
 
 
 def service_named(name: str, domain: str = "cluster.local") -> ObjectKey | None:

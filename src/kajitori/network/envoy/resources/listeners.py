@@ -34,7 +34,7 @@ _TRUST = "x-kajitori-trust"
 """Tells `lua/location.lua` against which CA the connection's client certificate was verified."""
 _OFFERS_OF_TLS = {"prefix": "TLS/", "ignore_case": True}
 """Some clients offer this upgrade with ordinary requests (RFC 2817)."""
-_UNAVAILABLE = "503: no pod of the Service behind this path answers (%RESPONSE_CODE_DETAILS%)\n"
+_UNAVAILABLE = "503: no pod of the backend Service responds (%RESPONSE_CODE_DETAILS%)\n"
 
 
 @dataclass(frozen=True, slots=True)

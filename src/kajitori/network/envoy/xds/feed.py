@@ -110,7 +110,7 @@ class Feed:
             try:
                 body = self._encoded(name, resource)
             except KeyError as missing:
-                logger.error("%s stays as it was (a defect): types.json lacks %s", name, missing)
+                logger.error("%s is not updated (internal error): types.json lacks %s", name, missing)
                 continue
             version = hashlib.blake2b(body, digest_size=8).hexdigest()
             present[name] = Item(resource, body, version)
@@ -141,6 +141,6 @@ def _host(host: Resource) -> bytes:
     try:
         body = encode("envoy.config.route.v3.VirtualHost", host)
     except KeyError as missing:
-        logger.error("%s is not served (a defect): types.json lacks %s", host["name"], missing)
+        logger.error("%s is not served (internal error): types.json lacks %s", host["name"], missing)
         return b""
     return field(ROUTES.removeprefix(TYPE_PREFIX), "virtual_hosts", body)

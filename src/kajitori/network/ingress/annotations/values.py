@@ -19,7 +19,7 @@ _HOST = re.compile(r"(\*\.)?[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[
 
 def one_of(*words: str) -> Callable[[str], str]:
     *others, last = words
-    fault = f"is none of {', '.join(others)} and {last}"
+    fault = f"is not one of {', '.join(others)} or {last}"
     if len(words) < 3:
         fault = f"is neither {others[0]} nor {last}" if others else f"is not {last}"
 
@@ -81,7 +81,7 @@ def seconds(text: str) -> int:
 
 def number(text: str) -> int:
     if not text.isdecimal() or len(text) > 9:
-        raise ValueError("is not a whole number of at most nine digits")
+        raise ValueError("is not an integer of at most nine digits")
     return int(text)
 
 
@@ -102,7 +102,7 @@ def size(text: str) -> int:
 
 def header(text: str) -> str:
     if not text.isprintable() or not text.isascii():
-        raise ValueError("cannot stand in a header")
+        raise ValueError("is not a valid header value")
     return text
 
 
@@ -146,7 +146,7 @@ def replacement(value: str) -> tuple[str, ...]:
 
 def token(text: str) -> str:
     if not all(c.isascii() and (c.isalnum() or c in "-_.!#$&'*+^`|~") for c in text):
-        raise ValueError("has characters that a cookie's name cannot have")
+        raise ValueError("is not a valid cookie name")
     return text
 
 

@@ -122,7 +122,7 @@ class KernelTable:
         else:
             is_same = await self._is_alive()
         if not is_same:
-            logger.warning("somebody changed the rules of %s; making them anew", self._form.subject)
+            logger.warning("another program changed the rules of %s; restoring them", self._form.subject)
             self.distrust()
         return is_same
 

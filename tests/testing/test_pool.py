@@ -17,7 +17,7 @@ from kajitori.api.errors import BadRequest
 from kajitori.app.host.kubectl import kubectl_path
 from kajitori.app.test_cluster.fault_rules import ERRORS, FIELDS, read_rule
 from kajitori.client.blocking import ApiFailure, BlockingClient
-from kajitori.testing.nursery import Cluster, Nursery
+from kajitori.testing.pool import Cluster, ClusterPool
 from kajitori.testing.waiting import holds
 
 MANUAL = Path(__file__).parents[2] / "docs" / "testing-operators.md"
@@ -40,13 +40,13 @@ data: {a: b}
 
 
 @pytest.fixture(scope="module")
-def nursery():
-    with Nursery() as found:
+def cluster_pool():
+    with ClusterPool() as found:
         yield found
 
 
-def test_a_cluster_runs_an_application(nursery):
-    with nursery.cluster(nodes=2) as cluster:
+def test_a_cluster_runs_an_application(cluster_pool):
+    with cluster_pool.cluster(nodes=2) as cluster:
         assert [node["metadata"]["name"] for node in cluster.all("nodes")] == ["simulated-1", "simulated-2"]
         assert len(cluster.apply(WEB)) == 2
         assert cluster.until("deployment", "web", "Available")["status"]["readyReplicas"] == 2
@@ -56,18 +56,18 @@ def test_a_cluster_runs_an_application(nursery):
         assert "Scaled up replica set" in "\n".join(cluster.events("web"))
 
 
-def test_clusters_know_nothing_of_each_other(nursery):
-    with nursery.cluster() as one, nursery.cluster() as other:
+def test_clusters_know_nothing_of_each_other(cluster_pool):
+    with cluster_pool.cluster() as one, cluster_pool.cluster() as other:
         one.apply(WEB)
         assert other.all("deployments") == []
         ours, theirs = (cluster.get("serviceaccount", "default")["metadata"]["uid"] for cluster in (one, other))
-        assert ours == theirs  # both began with the objects of the nursery's own cluster
+        assert ours == theirs  # both began with the objects of the pool's own cluster
         created = [cluster.apply(WEB)[0]["metadata"]["uid"] for cluster in (one, other)]
         assert len(set(created)) == 2
 
 
-def test_a_wait_without_success_says_what_was_awaited_and_what_is(nursery):
-    with nursery.cluster() as cluster:
+def test_a_wait_without_success_says_what_was_awaited_and_what_is(cluster_pool):
+    with cluster_pool.cluster() as cluster:
         cluster.apply(WEB)
         cluster.until("deployment", "web", "Available")
         with pytest.raises(AssertionError, match=r"default/web is not Broken after 0 s: its status is .*readyReplicas"):
@@ -86,9 +86,9 @@ def test_a_condition_of_an_earlier_generation_does_not_count(of_condition, of_st
     assert not holds("Ready=False", found)
 
 
-def test_a_wait_for_a_deletion_names_what_holds_it_up(nursery):
+def test_a_wait_for_a_deletion_names_what_holds_it_up(cluster_pool):
     held = {"name": "held", "finalizers": ["example.com/backup"]}
-    with nursery.cluster() as cluster:
+    with cluster_pool.cluster() as cluster:
         cluster.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": held})
         cluster.delete("configmap", "held")
         with pytest.raises(
@@ -97,37 +97,37 @@ def test_a_wait_for_a_deletion_names_what_holds_it_up(nursery):
             cluster.until("configmap", "held", "deleted", within_s=0)
 
 
-def test_a_wait_in_an_event_loop_says_that_the_loop_stood_still(nursery):
+def test_a_wait_in_an_event_loop_says_that_the_loop_stood_still(cluster_pool):
     async def scenario(cluster):
         cluster.until("pod", "none", "Ready", within_s=0)
 
-    with nursery.cluster() as cluster, pytest.raises(AssertionError, match=r"await asyncio\.to_thread"):
+    with cluster_pool.cluster() as cluster, pytest.raises(AssertionError, match=r"await asyncio\.to_thread"):
         asyncio.run(scenario(cluster))
 
 
-def test_a_file_is_applied_and_what_is_no_manifest_is_named(nursery, tmp_path):
+def test_a_file_is_applied_and_what_is_no_manifest_is_named(cluster_pool, tmp_path):
     (tmp_path / "web.yaml").write_text(WEB)
-    with nursery.cluster() as cluster:
+    with cluster_pool.cluster() as cluster:
         assert len(cluster.apply(tmp_path / "web.yaml")) == 2
         one = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "one"}}
         assert len(cluster.apply([tmp_path, str(tmp_path / "web.yaml"), one, WEB])) == 7
-        with pytest.raises(ValueError, match=r"needs apiVersion and kind, which this lacks: web\.yaml"):
+        with pytest.raises(ValueError, match="needs apiVersion and kind, but got: web\\.yaml"):
             cluster.apply("web.yaml")
 
 
-def test_an_answer_that_nobody_awaits_any_more_is_not_the_next_cluster(nursery, monkeypatch):
+def test_an_answer_that_nobody_awaits_any_more_is_not_the_next_cluster(cluster_pool, monkeypatch):
     def interrupted():
         raise TimeoutError
 
     with monkeypatch.context() as patch, pytest.raises(TimeoutError):
-        patch.setattr(nursery, "_answer", interrupted)
-        with nursery.cluster(nodes=2):
+        patch.setattr(cluster_pool, "_answer", interrupted)
+        with cluster_pool.cluster(nodes=2):
             pass
-    with nursery.cluster(nodes=1) as cluster:
+    with cluster_pool.cluster(nodes=1) as cluster:
         assert len(cluster.all("nodes")) == 1
 
 
-def test_a_custom_kind_can_be_used_at_once(nursery):
+def test_a_custom_kind_can_be_used_at_once(cluster_pool):
     definition = """
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -142,12 +142,12 @@ apiVersion: example.com/v1
 kind: Boat
 metadata: {name: maru}
 """
-    with nursery.cluster() as cluster:
+    with cluster_pool.cluster() as cluster:
         cluster.apply(definition)
         assert cluster.get("boat.example.com", "maru")["apiVersion"] == "example.com/v1"
 
 
-def test_pods_log_and_use_what_their_rule_says(nursery, monkeypatch):
+def test_pods_log_and_use_what_their_rule_says(cluster_pool, monkeypatch):
     rules = """
 apiVersion: v1
 kind: ConfigMap
@@ -158,7 +158,7 @@ data:
     - {labels: {app: web}, logs: "one\\ntwo\\n", cpu: 250m, memory: 64Mi,
        exec: [{command: pg_isready, stdout: "up\\n"}, {command: psql, stderr: "no table", exitCode: 3}]}
 """
-    with nursery.cluster() as cluster:
+    with cluster_pool.cluster() as cluster:
         cluster.apply(rules)
         cluster.apply(WEB)
         cluster.until("deployment", "web", "Available")
@@ -170,7 +170,7 @@ data:
         for websockets in ("true", "false"):
             monkeypatch.setenv("KUBECTL_REMOTE_COMMAND_WEBSOCKETS", websockets)
             assert cluster.kubectl("exec", "-i", "deploy/web", "--", "pg_isready", "-q", stdin="unread") == "up\n"
-            with pytest.raises(AssertionError, match="ended with 3: no table"):
+            with pytest.raises(AssertionError, match="exited with code 3: no table"):
                 cluster.kubectl("exec", "deploy/web", "--", "sh", "-c", "psql -l")
         with pytest.raises(AssertionError, match=r"previous terminated container .* not found"):
             cluster.kubectl("logs", "deploy/web", "--previous")
@@ -179,11 +179,13 @@ data:
         assert cluster.kubectl("top", "nodes", "--no-headers").split()[1:3] == ["500m", "12%"]
 
 
-def test_faults_by_rule(nursery):
+def test_faults_by_rule(cluster_pool):
     obj = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", "namespace": "default"}}
-    with nursery.cluster() as cluster:
+    with cluster_pool.cluster() as cluster:
         client = BlockingClient(cluster.client.access)
-        cluster.disturb({"on": "^POST .*/configmaps", "answer": 429, "times": 2}, {"on": "^DELETE", "cut": "after"})
+        cluster.inject_faults(
+            {"on": "^POST .*/configmaps", "answer": 429, "times": 2}, {"on": "^DELETE", "cut": "after"}
+        )
         for _ in range(2):
             with pytest.raises(ApiFailure) as refused:
                 client.create(obj)
@@ -192,21 +194,21 @@ def test_faults_by_rule(nursery):
         with pytest.raises(OSError, match=r"reset|closed|EOF"):
             client.delete("configmap", "a")
         assert [each["metadata"]["name"] for each in cluster.all("configmap", "default")] == ["kube-root-ca.crt"]
-        cluster.disturb()
+        cluster.inject_faults()
         cluster.client.create(obj)
         cluster.delete("configmap", "a")
         with pytest.raises(ApiFailure, match="answer 418: choose from 400"):
-            cluster.disturb({"answer": 418})
+            cluster.inject_faults({"answer": 418})
 
 
 def config_map(name):
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
 
 
-def test_a_test_sees_its_faults_and_the_requests_of_others_but_meets_neither(nursery):
-    with nursery.cluster() as cluster, closing(BlockingClient(cluster.client.access)) as operator:
+def test_a_test_sees_its_faults_and_the_requests_of_others_but_meets_neither(cluster_pool):
+    with cluster_pool.cluster() as cluster, closing(BlockingClient(cluster.client.access)) as operator:
         unused = {"on": "^LIST", "answer": 500}
-        fault = cluster.disturb(*({"on": "^POST", "answer": code, "times": 1} for code in ERRORS), unused)
+        fault = cluster.inject_faults(*({"on": "^POST", "answer": code, "times": 1} for code in ERRORS), unused)
         cluster.kubectl("create", "configmap", "own")
         assert (fault.fired, cluster.requests()) == (0, [])
         with pytest.raises(AssertionError, match="fired 0 of 1 times"):
@@ -214,7 +216,7 @@ def test_a_test_sees_its_faults_and_the_requests_of_others_but_meets_neither(nur
         for _ in range(len(ERRORS) + 1):
             with suppress(ApiFailure):
                 operator.create(config_map("theirs"))
-        cluster.disturb()
+        cluster.inject_faults()
         assert (fault.fired, fault.unused()) == (len(ERRORS), [unused])
         seen = [(each.code, each.faulted) for each in cluster.requests("^POST .*/configmaps$")]
         assert seen == [*((code, True) for code in ERRORS), (201, False)]
@@ -226,18 +228,18 @@ def test_a_test_sees_its_faults_and_the_requests_of_others_but_meets_neither(nur
                 cluster.restart_server(down_s=0)
 
 
-def test_faults_reach_a_watch_that_is_open(nursery):
+def test_faults_reach_a_watch_that_is_open(cluster_pool):
     path = "/api/v1/namespaces/default/configmaps?watch=true"
-    with nursery.cluster() as cluster:
+    with cluster_pool.cluster() as cluster:
         command = [kubectl_path(), "get", "--raw", path]
         with subprocess.Popen(command, env=cluster.environment, stdout=subprocess.PIPE, text=True) as watch:
             assert "kube-root-ca.crt" in watch.stdout.readline()
-            late = cluster.disturb({"answer": 503}, {"on": "^WATCH", "late_s": 1e6})
+            late = cluster.inject_faults({"answer": 503}, {"on": "^WATCH", "late_s": 1e6})
             assert late.counts == [0, 0]
             cluster.apply([config_map("first"), config_map("second")])
             late.wait()
             assert not select.select([watch.stdout], [], [], 0)[0]
-            expired = cluster.disturb({"on": "^WATCH", "answer": 410})
+            expired = cluster.inject_faults({"on": "^WATCH", "answer": 410})
             events = [json.loads(line)["object"] for line in watch.stdout]
         assert [each.get("code") or each["metadata"]["name"] for each in events] == ["first", "second", 410]
         assert (late.counts, expired.fired) == ([0, 1], 1)
@@ -251,8 +253,8 @@ def test_every_field_of_a_fault_rule_is_checked_and_documented(name):
     assert (f"`{name}`" in MANUAL.read_text()) == (name in FIELDS)
 
 
-def test_an_operator_gets_the_permissions_of_its_service_account(nursery):
-    with nursery.cluster() as cluster:
+def test_an_operator_gets_the_permissions_of_its_service_account(cluster_pool):
+    with cluster_pool.cluster() as cluster:
         cluster.kubectl("create", "serviceaccount", "operator")
         with pytest.raises(ApiFailure, match='"system:serviceaccount:default:operator" cannot list'):
             cluster.client_of("system:serviceaccount:default:operator").all("pods")
@@ -261,10 +263,10 @@ def test_an_operator_gets_the_permissions_of_its_service_account(nursery):
             assert "kubernetes-admin" in cluster.kubectl("auth", "whoami")
 
 
-def test_a_cluster_takes_flags_of_the_api_server(nursery):
+def test_a_cluster_takes_flags_of_the_api_server(cluster_pool):
     pod = "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {containers: [{name: c, image: 'a:1'}]}}"
     flags = ["--enable-admission-plugins=AlwaysPullImages", "runtime-config=api/beta=true"]
-    with nursery.cluster(apiserver=flags) as cluster:
+    with cluster_pool.cluster(apiserver=flags) as cluster:
         assert cluster.apply(pod)[0]["spec"]["containers"][0]["imagePullPolicy"] == "Always"
         beta = "{apiVersion: resource.k8s.io/v1beta2, kind: DeviceClass, metadata: {name: gpu}, spec: {}}"
         cluster.kubectl("apply", "-f-", stdin=beta)
@@ -277,14 +279,14 @@ def test_a_cluster_takes_flags_of_the_api_server(nursery):
         "--enable-admission-plugins=Typo": "Typo",
         "--runtime-config=batch/v1=false": "need all default API versions",
     }.items():
-        with pytest.raises((ValueError, RuntimeError), match=message), nursery.cluster(apiserver=[flag]):
+        with pytest.raises((ValueError, RuntimeError), match=message), cluster_pool.cluster(apiserver=[flag]):
             pass
 
 
 @pytest.mark.parametrize("size", [1, 20_000, 300_000])
-def test_compact_json_ends_with_one_newline_as_upstreams(nursery, size):
+def test_compact_json_ends_with_one_newline_as_upstreams(cluster_pool, size):
     maps, table = "/api/v1/namespaces/default/configmaps", "application/json;as=Table;g=meta.k8s.io;v=v1"
-    with nursery.cluster() as cluster:
+    with cluster_pool.cluster() as cluster:
 
         def body(method, path, data=None, **headers):
             response, text = cluster.client._exchange(method, path, data, headers)
@@ -300,8 +302,8 @@ def test_compact_json_ends_with_one_newline_as_upstreams(nursery, size):
         assert {text[-2:] for text in (*texts, body("DELETE", f"{maps}/a"))} == {b"}\n"}
 
 
-def test_an_outage_ends(nursery):
-    with nursery.cluster() as cluster:
+def test_an_outage_ends(cluster_pool):
+    with cluster_pool.cluster() as cluster:
         cluster.restart_server(down_s=0.5)
         with pytest.raises(OSError):
             BlockingClient(cluster.client.access).all("pods")
@@ -309,11 +311,11 @@ def test_an_outage_ends(nursery):
         assert "condition met" in watched
 
 
-def test_the_same_seed_makes_the_same_choices(nursery):
+def test_the_same_seed_makes_the_same_choices(cluster_pool):
     def codes(seed):
         found = []
-        with nursery.cluster() as cluster:
-            cluster.disturb({"on": "^GET .*/pods", "share": 0.5, "answer": 500}, seed=seed)
+        with cluster_pool.cluster() as cluster:
+            cluster.inject_faults({"on": "^GET .*/pods", "share": 0.5, "answer": 500}, seed=seed)
             client = BlockingClient(cluster.client.access)
             for _ in range(12):
                 try:
@@ -327,9 +329,9 @@ def test_the_same_seed_makes_the_same_choices(nursery):
     assert codes(1) != codes(2)
 
 
-def test_clusters_end_with_their_nursery():
-    with Nursery() as nursery:
-        context = nursery.cluster()
+def test_clusters_end_with_their_pool():
+    with ClusterPool() as cluster_pool:
+        context = cluster_pool.cluster()
         cluster = context.__enter__()
         assert _answers(cluster)
     assert not _answers(cluster)
@@ -355,8 +357,8 @@ def test_a_command_gets_a_cluster_and_its_exit_code_counts():
     assert (done.returncode, done.stderr) == (7, "")
 
 
-def test_a_command_reaches_no_other_cluster(nursery, monkeypatch: pytest.MonkeyPatch):
-    with nursery.cluster() as other:
+def test_a_command_reaches_no_other_cluster(cluster_pool, monkeypatch: pytest.MonkeyPatch):
+    with cluster_pool.cluster() as other:
         monkeypatch.setenv("KAJITORI_DATA_DIR", str(other.kubeconfig.parent))
         monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1")
         script = 'test -z "$KUBERNETES_SERVICE_HOST" && $0 kubectl create configmap mine && $0 down --purge'
@@ -392,8 +394,11 @@ def test_a_closed_terminal_ends_the_command_and_its_cluster(monkeypatch: pytest.
     assert (done.returncode, done.stderr, list(tmp_path.iterdir())) == (129, "", [])
 
 
-def test_a_cluster_has_the_node_groups_that_a_test_asks_for(nursery):
-    with nursery.cluster(nodes=[{"name": "gpu", "gpus": 8}]) as cluster:
+def test_a_cluster_has_the_node_groups_that_a_test_asks_for(cluster_pool):
+    with cluster_pool.cluster(nodes=[{"name": "gpu", "gpus": 8}]) as cluster:
         assert cluster.get("node", "simulated-gpu-1")["status"]["allocatable"]["nvidia.com/gpu"] == "8"
-    with pytest.raises(ValueError, match=r"nodes\[0\].cpu: 'x': must be a quantity"), nursery.cluster([{"cpu": "x"}]):
+    with (
+        pytest.raises(ValueError, match=r"nodes\[0\].cpu: 'x': must be a quantity"),
+        cluster_pool.cluster([{"cpu": "x"}]),
+    ):
         pass

@@ -1,0 +1,121 @@
+"""Temporary clusters for tests that need an API server. Each is forked from a prepared process.
+
+with ClusterPool() as pool:
+    with pool.cluster(nodes=2) as cluster:
+        cluster.apply(Path("app.yaml"))
+        cluster.until("deployment", "web", "Available")
+
+`fixtures.py` provides this as pytest fixtures.
+"""
+
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager, suppress
+from pathlib import Path
+from typing import Any, Self
+
+from kajitori.app.test_cluster.environment import CACHE
+from kajitori.app.test_cluster.server_flags import for_test_cluster
+from kajitori.cli.interface import CommandError
+from kajitori.configuration.section import BadConfiguration
+from kajitori.sim.groups import Nodes, checked_nodes
+from kajitori.testing.handle import CHAOS_RULES, Cluster
+from kajitori.testing.waiting import Condition
+
+__all__ = ["CHAOS_RULES", "Cluster", "ClusterPool", "Condition"]
+
+_ENDS_WITHIN_S = 30.0
+
+
+class ClusterPool:
+    """Creates clusters by forking one process. Only the first cluster waits for that process to start."""
+
+    def __init__(self) -> None:
+        self._folder = Path(tempfile.mkdtemp(prefix="kajitori-"))
+        with (self._folder / "fork-server.err").open("wb") as errors:
+            self._process = subprocess.Popen(
+                [sys.executable, "-m", "kajitori.app.test_cluster", str(self._folder)],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=errors,
+            )
+        self._turn = threading.Lock()
+        self._count = 0
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Stop all clusters."""
+        process = self._process
+        assert process.stdin is not None and process.stdout is not None
+        with suppress(BrokenPipeError, ValueError), process.stdin:
+            process.stdin.write(b"\n")  # closing is not enough: a forked child of the test may hold the pipe open
+        try:
+            process.wait(_ENDS_WITHIN_S)
+        except subprocess.TimeoutExpired:
+            process.kill()
+            process.wait()
+        process.stdout.close()
+        shutil.rmtree(self._folder, ignore_errors=True)
+
+    @contextmanager
+    def cluster(self, nodes: Nodes = 1, apiserver: Sequence[str] = ()) -> Iterator[Cluster]:
+        """A new cluster, removed afterwards. `nodes` is a number, a list of node groups, or the path of a file with
+        them. `apiserver` has flags such as `--enable-admission-plugins=NAME`."""
+        if not isinstance(nodes, int | str | Path | list | tuple) or (isinstance(nodes, int) and nodes < 0):
+            raise ValueError(f"nodes={nodes!r}: must be a whole number, 0 or more, or node groups")
+        try:
+            nodes = checked_nodes(nodes)
+            flags = for_test_cluster([apiserver] if isinstance(apiserver, str) else apiserver)
+        except (BadConfiguration, CommandError) as error:
+            raise ValueError(str(error)) from None
+        answer = self._ask(nodes=nodes, apiserver=flags)
+        kubeconfig = Path(answer["kubeconfig"])
+        try:
+            with closing(Cluster(kubeconfig, answer["pid"])) as found:
+                yield found
+        finally:
+            _end(answer["pid"])
+            # The kubeconfig stays until the pool ends: without it, a client that outlives its test would fall back
+            # to a mounted service account.
+            shutil.rmtree(kubeconfig.parent / CACHE, ignore_errors=True)
+
+    def _ask(self, **request: Any) -> dict[str, Any]:
+        process = self._process
+        assert process.stdin is not None
+        with self._turn:
+            self._count += 1
+            process.stdin.write(json.dumps({"id": self._count, **request}).encode() + b"\n")
+            process.stdin.flush()
+            answer = self._answer()
+            while answer.get("id", self._count) != self._count:  # nobody waits any more: a timeout ended that test
+                _end(answer.get("pid"))
+                answer = self._answer()
+        if why := answer.get("error"):
+            errors = (self._folder / "fork-server.err").read_text().strip().splitlines()
+            raise RuntimeError(f"cannot create a cluster: {'; '.join([why, *errors[-1:]])}")
+        return answer
+
+    def _answer(self) -> dict[str, Any]:
+        assert self._process.stdout is not None
+        line = self._process.stdout.readline()
+        found: dict[str, Any] = json.loads(line) if line else {"error": "its process exited"}
+        return found
+
+
+def _end(pid: int | None) -> None:
+    """End a cluster, unless it has ended with its pool."""
+    if pid is not None:
+        with suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGTERM)
