@@ -144,7 +144,7 @@ def test_no_client_reaches_another_cluster_in_any_scope(pytester: pytest.Pyteste
             assert unaware == str(cluster.kubeconfig)
             with cluster_pool.cluster():
                 check(cluster)
-            with pytest.raises(Exception, match="the API server of another cluster than the test's"):
+            with pytest.raises(Exception, match="the API server of another cluster, not the test's"):
                 EARLY.list_namespace()
             kajitori = Path(sys.executable).parent / "kajitori"
             assert cluster.client.access.server in subprocess.getoutput(f"{kajitori} kubectl config view")
