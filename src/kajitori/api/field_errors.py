@@ -95,7 +95,7 @@ _STEP = re.compile(r"[^.\[\]]+")
 
 
 def as_sent(errors: list[FieldError], document: Any) -> list[FieldError]:
-    """Put empty lists and maps back into the errors: decoding drops them, but a refusal shows them as they were
+    """Put empty lists and maps back into the errors: decoding drops them, but a rejection shows them as they were
     sent."""
     return [
         replace(error, value=sent)

@@ -1,4 +1,4 @@
-"""Formats of strings: each function returns what is wrong with a text, in upstream's words, or nothing."""
+"""Formats of strings: each function returns what is wrong with a text, in upstream's wording, or nothing."""
 
 import ipaddress
 import re

@@ -8,7 +8,7 @@ _NUMBER = re.compile(r"[+-]?[0-9]+")
 
 
 def index_ranges(text: str, completions: int) -> list[range]:
-    """The ranges in rising order. Raises ValueError, in upstream's words, also for an index that the Job does not
+    """The ranges in rising order. Raises ValueError, in upstream's wording, also for an index that the Job does not
     have."""
     found: list[range] = []
     for part in text.split(",") if text else ():

@@ -13,7 +13,7 @@ from kajitori.kit.text_cache import text_cache
 _NANO = 10**9
 _INT64_MAX = 2**63 - 1
 _EXPONENT_MAX = 300
-"""Larger exponents are refused: no real quantity needs them, and they would cost memory."""
+"""Larger exponents are rejected: no real quantity needs them, and they would cost memory."""
 
 _BINARY = {"Ki": 10, "Mi": 20, "Gi": 30, "Ti": 40, "Pi": 50, "Ei": 60}
 _DECIMAL = {"n": -9, "u": -6, "m": -3, "": 0, "k": 3, "M": 6, "G": 9, "T": 12, "P": 15, "E": 18}
@@ -125,7 +125,7 @@ def _parsed(text: str | int | float) -> _Parsed:
 
 
 def parse(text: str | int | float) -> Quantity:
-    """Read a quantity (a JSON number is one too); raises ValueError in upstream's words."""
+    """Read a quantity (a JSON number is one too); raises ValueError in upstream's wording."""
     return _parsed(text).quantity
 
 

@@ -1,4 +1,4 @@
-"""URLs as Go's net/url reads them. A text that Go refuses is no URL here, and the messages are Go's.
+"""URLs as Go's net/url reads them. A text that Go rejects is no URL here, and the messages are Go's.
 
 Source: RFC 3986, and the documentation of `net/url` (Parse, ParseRequestURI). Pure.
 """

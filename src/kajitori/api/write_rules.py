@@ -25,13 +25,13 @@ class Writes:
     resets: tuple[str, ...] = ()
     """Fields that an update puts back, in dots, so that no manager comes to own them; the status is always one."""
     changes_first: bool = False
-    """A refused update names forbidden changes before the errors of the object itself."""
+    """A rejected update names forbidden changes before the errors of the object itself."""
     checks_as_change: int = 1
     checks_as_new: int = 0
     """How often the kind's own rules check an update's metadata, beside the rules that all kinds share: as a change,
-    and as if the object were new. A refusal repeats its causes as often, as upstream's does."""
+    and as if the object were new. A rejection repeats its causes as often, as upstream's does."""
     upstream_key: str = ""
-    """The part of upstream's storage key between root and namespace, which some refusals show. Empty: the plural."""
+    """The part of upstream's storage key between root and namespace, which some rejections show. Empty: the plural."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,7 +39,7 @@ class Deletes:
     """Deletions. A kind that never goes at once has `Resource.begin_deletion` too."""
 
     shows_object: bool = False
-    """The answer is the object that was deleted; otherwise a Status."""
+    """The response is the object that was deleted; otherwise a Status."""
     documented_as_status: bool = False
     """The OpenAPI documents promise a Status all the same."""
     grace_period_s: Callable[[Object, int | None], int] | None = None
@@ -56,7 +56,7 @@ class Deletes:
     pins_uid: bool = False
     """Admission sees the object's uid as a precondition, and a failed precondition is worded as the store words it."""
     permanent: Mapping[str, str] = field(default_factory=dict)
-    """Names of objects that nobody may delete, each with the reason that a refusal gives."""
+    """Names of objects that nobody may delete, each with the reason that a rejection gives."""
 
 
 ORDINARY_WRITES, ORDINARY_DELETES = Writes(), Deletes()

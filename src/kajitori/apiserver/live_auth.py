@@ -1,7 +1,7 @@
 """Authentication and authorization as configured now: built once, and changed while serving when a file changes.
 
-A file that cannot be used changes nothing: known users and their rights stay. A replaced authenticator or authorizer
-finishes the requests that it has, and is closed afterwards.
+A file that cannot be used changes nothing: known users and their permissions stay. A replaced authenticator or
+authorizer finishes the requests that it has, and is closed afterwards.
 """
 
 import asyncio
@@ -20,7 +20,7 @@ from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import Clock
 
 _LAST_ANSWER_S = 60.0
-"""After this nobody waits for an answer of a webhook that has been replaced."""
+"""After this nobody waits for a response of a webhook that has been replaced."""
 
 
 class Access:
@@ -75,7 +75,7 @@ class Access:
             task.add_done_callback(self._retiring.discard)
 
     def reload_trust(self) -> None:
-        """Take up other authorities of clients and proxies. Raises BadConfiguration."""
+        """Take up other CAs of clients and proxies. Raises BadConfiguration."""
         self.trust.reload()
         self._certificates.trust(self.trust.clients)
         self._proxies.trust(self.trust.proxies)

@@ -320,7 +320,7 @@ class ApiServer:
         return Response(health.status, health.body, health.content_type, tuple(health.headers.items()))
 
     def _no_route(self, path: str) -> Response:
-        """The refusal. A group that is served says itself that it has no such path."""
+        """The rejection. A group that is served says itself that it has no such path."""
         parts = [*path.split("/"), ""]
         if parts[1] == "api" or (parts[1] == "apis" and parts[2] in BUILT_IN_GROUPS):
             raise no_such_resource()

@@ -1,4 +1,4 @@
-"""Requests as a service account: each control loop writes under its own name, with its own rights.
+"""Requests as a service account: each controller writes under its own name, with its own permissions.
 
 The code that starts a loop sets ACTING once in the loop's task; everything that the loop starts inherits it
 (`contextvars`). Watches belong to all loops, and keep the client's own identity.

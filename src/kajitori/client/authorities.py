@@ -4,14 +4,14 @@ import ssl
 
 
 def trusting(authorities: bytes) -> ssl.SSLContext:
-    """Verifies a server by these authorities (PEM), by the host's when there are none. Raises ValueError, ssl.SSLError.
+    """Verifies a server by these CAs (PEM), by the host's when there are none. Raises ValueError, ssl.SSLError.
 
-    Certificates are checked as Go checks them, because people make theirs for Go: an authority may be any certificate
+    Certificates are checked as Go checks them, because people make theirs for Go: a CA may be any certificate
     of a chain, and extensions that only RFC 5280 asks for may be missing. Python's defaults differ by version: from
-    3.13 on they refuse what `openssl req -x509` has made for years.
+    3.13 on they reject what `openssl req -x509` has made for years.
     """
     # Between the certificates there may be names in any language. A file with nothing else must not come to mean "no
-    # authorities".
+    # CAs".
     context = ssl.create_default_context(cadata=authorities.decode("ascii", "backslashreplace") or None)
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT

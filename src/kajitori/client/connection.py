@@ -1,4 +1,4 @@
-"""One HTTP/1.1 connection over TCP or TLS: a request at a time, its answer as headers and then pieces of body."""
+"""One HTTP/1.1 connection over TCP or TLS: a request at a time, its response as headers and then pieces of body."""
 
 import asyncio
 import socket
@@ -37,7 +37,7 @@ class Address:
 
 
 class Connection(asyncio.Protocol):
-    """`request` sends a request and returns the head of the answer; `pieces` yields its body as it arrives."""
+    """`request` sends a request and returns the head of the response; `pieces` yields its body as it arrives."""
 
     def __init__(self, address: Address) -> None:
         self._address = address
@@ -52,7 +52,7 @@ class Connection(asyncio.Protocol):
         self._reset()
         self.requests = 0
         self.answered = False
-        """Whether any byte of the answer to the current request has come."""
+        """Whether any byte of the response to the current request has come."""
         self.idle_since_s = 0.0
 
     @classmethod
@@ -75,8 +75,8 @@ class Connection(asyncio.Protocol):
         return connection
 
     async def request(self, head: bytes, body: bytes) -> tuple[int, dict[str, str]]:
-        """Send, and wait for the answer's status and lower-case headers. The values of a repeated header are joined by
-        ", ", those of cookies, which may contain a comma, by a newline. Raises Disconnected."""
+        """Send, and wait for the response's status and lower-case headers. The values of a repeated header are joined
+        by ", ", those of cookies, which may contain a comma, by a newline. Raises Disconnected."""
         self._reset()
         self.requests += 1
         if self._transport is None or self._transport.is_closing():

@@ -21,10 +21,10 @@ class IdleConnections:
     async def request(
         self, address: Address, head: bytes, body: bytes, *, again: bool
     ) -> tuple[Connection, int, dict[str, str]]:
-        """Send over a kept connection or a new one. Returns the connection, and the answer's status and headers. Raises
-        Disconnected.
+        """Send over a kept connection or a new one. Returns the connection, and the response's status and headers.
+        Raises Disconnected.
 
-        `again` says whether the request may be repeated (RFC 9110, 9.2.2). Then it is sent anew when a kept connection
+        `again` says whether the request may be repeated (RFC 9110, 9.2.2). Then it is sent again when a kept connection
         proves to be dead, and once more when the server went away before it answered. After reading the whole body,
         give the connection to `keep`; in every other case close it.
         """

@@ -178,7 +178,7 @@ class Informer:
     def _put(self, key: ObjectKey, obj: Object) -> None:
         old = self._store.get(key)
         if old is not None and old["metadata"].get("uid") != obj["metadata"].get("uid"):
-            # The object was deleted and made anew between two watches: report both changes.
+            # The object was deleted and made again between two watches: report both changes.
             self._remove(key, None)
             old = None
         if old is not None and old["metadata"].get("resourceVersion") == obj["metadata"].get("resourceVersion"):

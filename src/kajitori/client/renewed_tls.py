@@ -10,7 +10,7 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.reread import Reread
 
 LOOK_S = 2.0
-"""How often a client in use looks whether its kubeconfig has changed. A new authority waits for this at each step."""
+"""How often a client in use looks whether its kubeconfig has changed. A new CA waits for this at each step."""
 
 
 class RenewedAddress:

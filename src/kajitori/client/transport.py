@@ -23,7 +23,7 @@ T = TypeVar("T")
 # Methods of requests that may be sent again when a kept connection turns out to be dead (RFC 9110, 9.2.2).
 SAFE_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})
 _HEADS_MAX = 128
-"""Each control loop has a token of its own, and sends a few types of bodies."""
+"""Each controller has a token of its own, and sends a few types of bodies."""
 
 
 @dataclass(frozen=True, slots=True)

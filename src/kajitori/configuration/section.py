@@ -1,6 +1,6 @@
 """Reading the configuration files that an administrator writes: every mistake names the file, the place and the remedy.
 
-Unknown fields and repeated keys are refused, as upstream's strict decoding does: a mistyped `resorces` must not switch
+Unknown fields and repeated keys are rejected, as upstream's strict decoding does: a mistyped `resorces` must not switch
 off encryption. Kinds that upstream reads leniently are read leniently here too: such mistakes are only logged.
 """
 
@@ -99,7 +99,7 @@ class Section:
         log.warning("warning: %s (tolerated, because the cluster already uses this file)", self.error(field, text))
 
     def of_kind(self, kind: str, group: str, versions: Sequence[str]) -> "Section":
-        """Refuse a document of another kind."""
+        """Reject a document of another kind."""
         accepted = [f"{group}/{version}" for version in versions]
         if self.fields.get("kind") != kind:
             raise self.error("kind", f"{self.fields.get('kind')!r}: must be {kind}")
@@ -114,7 +114,7 @@ class Section:
         return f"{self.place}.{field}" if self.place and field else self.place or field
 
     def only(self, *names: str) -> "Section":
-        """Refuse fields with other names than these."""
+        """Reject fields with other names than these."""
         for name in self.fields:
             if name not in names:
                 self._strictly(self.error(name, f"unknown field; known fields are {', '.join(names)}"))

@@ -1,4 +1,4 @@
-"""Runs many writes at once, without flooding a server that refuses them."""
+"""Runs many writes at once, without flooding a server that rejects them."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
@@ -8,7 +8,7 @@ from typing import Any
 async def in_growing_batches(count: int, act: Callable[[int], Awaitable[Any]]) -> tuple[int, Exception | None]:
     """Act on 0..count-1 in batches of 1, 2, 4 ...; a batch with a failure is the last.
 
-    So a quota that refuses everything is asked once, not `count` times. Returns the number of successes and the first
+    So a quota that rejects everything is asked once, not `count` times. Returns the number of successes and the first
     error.
     """
     done, size = 0, 1

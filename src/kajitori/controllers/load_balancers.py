@@ -297,7 +297,7 @@ def _is_local(service: Object) -> bool:
 def _near_pods(candidates: list[Machine], nodes: set[str], given: list[str]) -> list[Machine]:
     """The machines with ready pods of a Service. A Service without any keeps its addresses, or gets those of all.
 
-    Users may wait for an address before they start the pods, and the only pod may be starting anew.
+    Users may wait for an address before they start the pods, and the only pod may be starting again.
     """
     if nodes:
         return [machine for machine in candidates if not nodes.isdisjoint(machine.nodes)]

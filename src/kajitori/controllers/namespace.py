@@ -53,7 +53,7 @@ class Leftovers:
 
 
 def conditions_of(left: Leftovers) -> list[Object]:
-    """The five conditions of a terminating namespace, in upstream's words."""
+    """The five conditions of a terminating namespace, in upstream's wording."""
 
     def condition(kind: str, bad: str, good: tuple[str, str], reason: str) -> Object:
         if bad:

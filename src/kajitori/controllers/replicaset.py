@@ -39,7 +39,7 @@ def plan(owner: Object, pods: list[Object], neighbours: Iterable[Object], now_s:
 def status_of(
     owner: Object, pods: list[Object], failure: Object | None, now_s: float, *, terminating: int | None
 ) -> Object:
-    """The status for these active `pods`; `failure` has the reason and message of refused writes."""
+    """The status for these active `pods`; `failure` has the reason and message of rejected writes."""
     template_labels = from_label_set((owner["spec"]["template"].get("metadata") or {}).get("labels"))
     min_ready_s = owner["spec"].get("minReadySeconds") or 0
     old = owner.get("status") or {}

@@ -1,4 +1,4 @@
-"""Settings of the control loops for their cluster. The defaults are upstream's."""
+"""Settings of the controllers for their cluster. The defaults are upstream's."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field

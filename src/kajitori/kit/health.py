@@ -1,6 +1,7 @@
 """/healthz, /livez, /readyz: named checks, alone or all together; `?verbose` lists them, `?exclude=` leaves some out.
 
-Anybody may ask, so the list does not say why a check fails. The answer to a single check says it, and so does the log.
+Anybody may ask, so the list does not say why a check fails. The response to a single check says it, and so does the
+log.
 """
 
 import logging

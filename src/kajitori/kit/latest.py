@@ -9,7 +9,7 @@ T = TypeVar("T")
 
 
 class Latest(Generic[T]):
-    """Everybody gets an answer that is not older than their question: a request is shared by those who asked before it
+    """Everybody gets a response that is not older than their question: a request is shared by those who asked before it
     was sent. While one is under way, the next waits for it, but no longer than `patience_s`."""
 
     def __init__(self, ask: Callable[[], Awaitable[T]], patience_s: float) -> None:
@@ -32,6 +32,6 @@ class Latest(Generic[T]):
 
 
 def _look_at(task: "asyncio.Task[T]") -> None:
-    """All who wanted the answer may have gone; an error is then nobody's."""
+    """All who wanted the response may have gone; an error is then nobody's."""
     with suppress(asyncio.CancelledError):
         task.exception()

@@ -1,6 +1,6 @@
 """Explains why a body is not valid JSON, in the words of Go's scanners, which clients and their tests look for.
 
-Used only for refusals: a faster parser has already rejected the body.
+Used only for rejections: a faster parser has already rejected the body.
 """
 
 import re
@@ -9,7 +9,7 @@ from typing import Any
 VALUE, FIRST_VALUE, KEY, FIRST_KEY, COLON, AFTER = range(6)
 _END = "unexpected end of JSON input"
 _TOKENS_MAX = 100_000
-"""Longer bodies are refused without Go's words, which cost half a microsecond per token."""
+"""Longer bodies are rejected without Go's wording, which cost half a microsecond per token."""
 _DEPTH_MAX = 10_000
 _SPACE = re.compile(rb"[ \t\r\n]*")
 _PLAIN = re.compile(rb'[^"\\\x00-\x1f]*')

@@ -8,7 +8,7 @@ T = TypeVar("T")
 
 
 def text_cache(entries_max: int, length_max: int) -> Callable[[Callable[[str], T]], Callable[[str], T]]:
-    """Keep the results for the most recently used texts. Longer texts are computed anew each time: anybody can send
+    """Keep the results for the most recently used texts. Longer texts are computed again each time: anybody can send
     them, and they must not fill the memory. Errors are not kept."""
 
     def decorate(function: Callable[[str], T]) -> Callable[[str], T]:

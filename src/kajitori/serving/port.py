@@ -28,7 +28,7 @@ log = logging.getLogger(__name__)
 Page = Callable[[Request], Awaitable[Answer]]
 
 PATIENCE_S = 30.0
-"""The limit for a whole request and its answer, including the questions to the API server."""
+"""The limit for a whole request and its response, including the questions to the API server."""
 CONNECTIONS_MAX = 100
 """Open connections; further ones are closed at once."""
 
@@ -104,7 +104,7 @@ class StatusPort:
             await send_answer(writer, refusal or await self.answer(request))
 
     async def answer(self, request: Request) -> Answer:
-        """The answer to a request that has been allowed."""
+        """The response to a request that has been allowed."""
         accept = request.header("accept")
         if request.path == "/metrics":
             return Answer(*self._figures.exposed(accept))

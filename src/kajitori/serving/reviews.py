@@ -1,6 +1,6 @@
 """Asks the API server who a caller is and what they may do (TokenReview, SubjectAccessReview).
 
-Its answers are cached for a while, so that a scraper costs a question now and then, not two per scrape.
+Its responses are cached for a while, so that a scraper costs a question now and then, not two per scrape.
 """
 
 import json
@@ -39,7 +39,7 @@ class Caller:
 
 
 def asks_for_certificates(context: ssl.SSLContext) -> ssl.SSLContext:
-    """Ask clients for a certificate without requiring one; a certificate that is sent must be signed by an authority of
+    """Ask clients for a certificate without requiring one; a certificate that is sent must be signed by a CA of
     the context."""
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.set_ciphers(STRONG)
@@ -58,7 +58,7 @@ def certified(certificate: Mapping[str, Any] | None) -> Caller | None:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AnswerLives:
-    """How long answers are cached: the owner of a token, a permission, a refusal."""
+    """How long answers are cached: the owner of a token, a permission, a rejection."""
 
     known_s: float = 10.0
     allowed_s: float = 10.0

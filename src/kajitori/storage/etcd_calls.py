@@ -1,6 +1,6 @@
 """Requests to the members of an etcd cluster, with etcd's errors in the terms of the store.
 
-Requests go to the first member, which is this server's own, and to others while it does not answer. Revisions are
+Requests go to the first member, which is this server's own, and to others while it does not respond. Revisions are
 etcd's here; `etcd.py` adds the store's offset.
 """
 
@@ -41,7 +41,7 @@ FILES_LOOK_S = 5.0
 HOME_LOOK_S, HOME_ANSWER_S = 2.0, 1.0
 # A member that has lost the others ends the watch instead of falling silent.
 _WITH_LEADER = (("hasleader", "true"),)
-# gRPC's errors for a request that etcd did not carry out: it refused the caller, or the request was never sent.
+# gRPC's errors for a request that etcd did not carry out: it rejected the caller, or the request was never sent.
 _FORBIDDEN = (grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.PERMISSION_DENIED)
 _IMPOSSIBLE = (grpc.StatusCode.INVALID_ARGUMENT, grpc.StatusCode.FAILED_PRECONDITION, grpc.StatusCode.UNIMPLEMENTED)
 _REJECTED = (
@@ -100,7 +100,7 @@ class Calls:
     async def ask(
         self, method: str, request: Any, response: Callable[[bytes], T], timeout_s: float = CALL_TIMEOUT_S
     ) -> T:
-        """A request that may be repeated: if one member does not answer, others are asked until `CALL_TIMEOUT_S` have
+        """A request that may be repeated: if one member does not respond, others are asked until `CALL_TIMEOUT_S` have
         passed in all, but for no less time than the first."""
         until_s = self._clock.monotonic() + CALL_TIMEOUT_S
         try:
@@ -233,7 +233,7 @@ class Calls:
     # watches
 
     async def watched(self, begin: bytes, end: bytes, after: Revision) -> AsyncGenerator[pb.WatchResponse, None]:
-        """The answers of one stream of events after a revision. Raises Compacted, Left, AioRpcError."""
+        """The responses of one stream of events after a revision. Raises Compacted, Left, AioRpcError."""
         create = pb.WatchCreateRequest(
             key=begin, range_end=end, start_revision=max(after, 0) + 1, prev_kv=True, fragment=True
         )

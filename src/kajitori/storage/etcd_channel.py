@@ -1,4 +1,4 @@
-"""gRPC to the members of an etcd cluster: one member at a time, and the next one when it does not answer."""
+"""gRPC to the members of an etcd cluster: one member at a time, and the next one when it does not respond."""
 
 import asyncio
 import os
@@ -29,7 +29,7 @@ CALL_TIMEOUT_S = 10.0
 CALLS_MAX = 256
 """Calls at the same time. Further ones wait here, where the wait does not count towards the timeout of a call."""
 KEEPALIVE_S = 6.0
-"""etcd refuses clients that look more often than every 5 s, unless it is told otherwise."""
+"""etcd rejects clients that look more often than every 5 s, unless it is told otherwise."""
 _OPTIONS = (
     GRPC_DIRECT,
     ("grpc.max_receive_message_length", -1),
@@ -46,7 +46,7 @@ _OPTIONS = (
 @dataclass(frozen=True, slots=True)
 class EtcdAddress:
     """`etcd://host:port,host:port[/prefix][?ca=FILE&cert=FILE&key=FILE]`; TLS is used when any of these is given;
-    without `ca`, the system's authorities are trusted."""
+    without `ca`, the system's CAs are trusted."""
 
     members: tuple[str, ...]
     prefix: str = DEFAULT_PREFIX
@@ -59,7 +59,7 @@ class EtcdAddress:
     @classmethod
     def parse(cls, url: str) -> "EtcdAddress":
         """Raises CannotOpen."""
-        # Parsed by hand: urllib refuses several members when one of them is an IPv6 address.
+        # Parsed by hand: urllib rejects several members when one of them is an IPv6 address.
         scheme, _, rest = url.partition("://")
         rest, _, query = rest.partition("?")
         hosts, _, path = rest.partition("/")

@@ -13,7 +13,7 @@ from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_channel import Members
 
 FIRST_S, LAST_S = 0.1, 0.8
-"""How long the members have for an answer. The lost one uses this time up at each look, and a busy one needs it."""
+"""How long the members have for a response. The lost one uses this time up at each look, and a busy one needs it."""
 AGAIN_S = 0.1
 FOUND_MAX_S = 3.0
 """Twice the time in which a new leader stands."""

@@ -1,13 +1,13 @@
-"""Carries out each write once, even when the answer is lost together with a member.
+"""Carries out each write once, even when the response is lost together with a member.
 
 A write that is not answered may have been carried out, or may be on its way for minutes, in the buffers of a frozen
 member. To know for certain, every transaction has two additions:
 
-- It asks for the state of the fence, a key `<prefix>.fence` that all servers share. Once the fence is written anew, no
+- It asks for the state of the fence, a key `<prefix>.fence` that all servers share. Once the fence is written again, no
   earlier transaction can succeed any more.
 - It leaves a mark of its own in `<prefix>.revision`, whose history then shows which transactions have succeeded.
 
-So a write without an answer raises the fence through another member, looks for its mark, and is repeated only if there
+So a write without a response raises the fence through another member, looks for its mark, and is repeated only if there
 is none.
 
 A full etcd takes no marks. A deletion then removes the mark instead, which makes etcd's own revision the store's.

@@ -2,7 +2,7 @@
 
 A checkpoint of the whole log takes 50 to 150 ms, and SQLite's own would block every write for that long. Here a thread
 with its own connection copies what the log holds, then what was added in the meantime; only the rest, a few hundred
-pages, is left to the writer's thread. After that the log is empty, and the next write starts it anew.
+pages, is left to the writer's thread. After that the log is empty, and the next write starts it again.
 """
 
 from concurrent.futures import Future, ThreadPoolExecutor

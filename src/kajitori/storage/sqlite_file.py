@@ -38,7 +38,7 @@ INSERT INTO meta VALUES ('format', {FORMAT}), ('revision', {FIRST}), ('oldest', 
 
 # Long enough for another program to look at the file (a backup, the sqlite3 shell).
 BUSY_MS = 5_000
-# The size that the write-ahead log's file may keep when the log starts anew: a full log, and the writes during its
+# The size that the write-ahead log's file may keep when the log starts again: a full log, and the writes during its
 # checkpoint.
 WAL_BYTES_MAX = 96 << 20
 

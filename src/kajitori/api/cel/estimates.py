@@ -1,6 +1,6 @@
 """Upper bounds of what expressions cost, from the sizes that the schema allows. Rules and numbers are upstream's.
 
-A rule whose estimate exceeds the limit is refused when it is written, because it could exceed the limit when it runs.
+A rule whose estimate exceeds the limit is rejected when it is written, because it could exceed the limit when it runs.
 Sizes and costs are ranges of the least and the most.
 """
 

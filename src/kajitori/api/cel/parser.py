@@ -202,7 +202,7 @@ class _Parser:
         return f"Syntax error: no viable alternative at input '{read}'"
 
     def _plain(self, name: Token) -> None:
-        """Refuses quoted names: upstream's parser supports them, but Kubernetes leaves them off."""
+        """Rejects quoted names: upstream's parser supports them, but Kubernetes leaves them off."""
         if name.kind == "ESC_IDENTIFIER":
             self._note(name.at, "unsupported syntax: '`'")
 

@@ -233,7 +233,7 @@ def checked_uint(value: int) -> UInt:
 
 
 def bounded(items: int) -> None:
-    """Refuses to make a list or map of that many items."""
+    """Rejects to make a list or map of that many items."""
     if items > ELEMENTS_MAX:
         raise CostExceeded
 

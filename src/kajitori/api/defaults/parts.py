@@ -27,7 +27,7 @@ def merge_ephemeral_containers(new: Object, old: Object) -> Object:
 
 
 def merge_resize(new: Object, old: Object) -> Object:
-    """A pod's `resize`: resources of the pod, resources and resizePolicy of its containers. Validation refuses
+    """A pod's `resize`: resources of the pod, resources and resizePolicy of its containers. Validation rejects
     containers that come, go or change places."""
     wanted, spec = new.get("spec") or {}, {**old["spec"]}
     for group in ("containers", "initContainers"):

@@ -32,7 +32,7 @@ def keep_request(new: Object, old: Object) -> None:
 
 def keep_decisions(new: Object, old: Object, now: str) -> None:
     """Restores the decisions in a CertificateSigningRequest's status, which this endpoint cannot change, and dates new
-    conditions. Added or removed decisions are refused later, by validation."""
+    conditions. Added or removed decisions are rejected later, by validation."""
     conditions, before = _conditions(new), _conditions(old)
     for type in ("Approved", "Denied"):
         known = [condition for condition in before if condition.get("type") == type]

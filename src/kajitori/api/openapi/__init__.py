@@ -75,7 +75,7 @@ class OpenApi:
 
     def v3_index(self) -> Object:
         """The body of `/openapi/v3`: a path for every group and version, with a hash for the client's cache. It is made
-        anew when the kinds change."""
+        again when the kinds change."""
         changes = self._registry.changes
         if self._index is None or self._index[0] != changes:
             documents = self._groups()
@@ -110,7 +110,7 @@ class OpenApi:
         return self._document(path, tag, lambda: orjson.dumps(documents.general_version_3(general, self._version)))
 
     def v2(self, *, protobuf: bool = False) -> Document:
-        """One document with all kinds. Its parts are cached, and only those that changed are made anew."""
+        """One document with all kinds. Its parts are cached, and only those that changed are made again."""
         form = "protobuf" if protobuf else "json"
         groups = {path: (self._tag(path, kinds), kinds) for path, kinds in sorted(self._groups().items())}
         tags = "".join(f"{path} {tag}\n" for path, (tag, _) in groups.items())

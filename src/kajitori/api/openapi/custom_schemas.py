@@ -1,6 +1,6 @@
 """Definitions of custom kinds, from the structural schemas of their CustomResourceDefinitions.
 
-Version 3 can express the whole schema. Version 2 has neither junctors nor null, and kubectl refuses fields that a
+Version 3 can express the whole schema. Version 2 has neither junctors nor null, and kubectl rejects fields that a
 version 2 document does not declare. So constraints that version 2 cannot express exactly are left out of it.
 """
 
@@ -55,7 +55,7 @@ _INTEGER_OR_STRING = [{"type": "integer"}, {"type": "string"}]
 
 def custom_definitions(resource: Resource, prefix: str) -> dict[str, Object]:
     """The definitions of a custom kind and its list. If the kind allows unknown fields, version 2 declares none,
-    because kubectl would refuse the others."""
+    because kubectl would reject the others."""
     preserves = prefix == V2 and (resource.schema or {}).get(_ANYTHING)
     schema: Object = {} if preserves else _custom(resource.schema or {}, prefix)
     if not preserves:

@@ -86,8 +86,8 @@ class Parts:
         self._kept: dict[str, tuple[object, Part]] = {}
 
     def whole(self, groups: Mapping[str, tuple[str, Sequence[Resource]]], version: str) -> bytes:
-        """Encodes the document. `groups` has the tag and the kinds of every group and version; a part is made anew when
-        its tag changes."""
+        """Encodes the document. `groups` has the tag and the kinds of every group and version; a part is made again
+        when its tag changes."""
         built_in = frozenset(kind.group for _, kinds in groups.values() for kind in kinds if kind.schema is None)
         made = {"": self._part("", built_in, lambda: self._of_paths(general_paths(built_in).values()))}
         for name, (tag, kinds) in groups.items():

@@ -69,7 +69,7 @@ _REPEATED = "duplicate entries for key"
 
 def untyped(resource: Resource, obj: Object) -> list[str]:
     """Errors for values of a custom object that do not have their schema's types. Such an object is written without
-    managedFields, and apply refuses it. Repeated list items are allowed. Built-in objects always have the right
+    managedFields, and apply rejects it. Repeated list items are allowed. Built-in objects always have the right
     types."""
     if resource.schema is None:
         return []
@@ -83,7 +83,7 @@ def check_live(resource: Resource, live: Object) -> None:
 
 
 def not_convertible(resource: Resource, config: Object, why: str) -> StatusError:
-    """The error for a value whose JSON type is right, but which the field's own type refuses."""
+    """The error for a value whose JSON type is right, but which the field's own type rejects."""
     target = _kind(resource)
     return StatusError(
         f"failed to convert new object ({_what(resource, config)}) to proper version: unable to convert unstructured "

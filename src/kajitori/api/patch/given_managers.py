@@ -16,7 +16,7 @@ _SHARED = {"Event": ("", "events.k8s.io")}
 
 
 def entry_problem(index: int, entry: Object) -> str:
-    """An entry's error in upstream's words, not considering its fields; "" if there is none."""
+    """An entry's error in upstream's wording, not considering its fields; "" if there is none."""
     if entry.get("operation") not in ("Apply", "Update"):
         return "operation must be `Apply` or `Update`"
     if not entry.get("apiVersion"):

@@ -1,4 +1,4 @@
-"""Errors for refused patches, in upstream's (partly odd) words."""
+"""Errors for rejected patches, in upstream's (partly odd) words."""
 
 from typing import Any
 

@@ -324,7 +324,7 @@ def _remove(node: Node, value: Any, trie: Object) -> Any:
 
 
 def _emptied(before: Any, after: Any) -> Any:
-    """An empty map or list in the place of null, which clients may refuse there."""
+    """An empty map or list in the place of null, which clients may reject there."""
     return type(before)() if after is None and isinstance(before, dict | list) else after
 
 

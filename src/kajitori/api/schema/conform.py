@@ -62,7 +62,7 @@ def conform(resource: Resource, obj: Object, *, keep_nulls: bool = False, stored
     """Returns the paths of the unknown fields, which it removes from `obj`. Raises BadRequest.
 
     A custom resource is pruned by its own schema; `structural` has its defaults and validation. `keep_nulls` keeps
-    nulls that the schema does not allow, so that validation can refuse them. `stored` is the object that `obj` is to
+    nulls that the schema does not allow, so that validation can reject them. `stored` is the object that `obj` is to
     replace: its parts conform already, so equal ones are not walked again.
     """
     if resource.schema is not None:

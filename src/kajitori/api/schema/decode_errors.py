@@ -1,7 +1,7 @@
 """Error messages of Go's JSON decoder for values of the wrong type, which upstream passes on.
 
 They name Go structs and types, which OpenAPI does not; `go_shapes.json` fills the gap. They are only computed when a
-document is refused.
+document is rejected.
 """
 
 from typing import Any
@@ -88,7 +88,7 @@ def conversion(place: Place, value: Any, node: Node) -> str:
         return f"cannot restore map from {found}"
     if node.kind == STRUCT:
         return f"cannot restore struct from: {found}"
-    if (found, node.kind) in _CONVERTIBLE:  # Go has a conversion, but refuses those that would lose information
+    if (found, node.kind) in _CONVERTIBLE:  # Go has a conversion, but rejects those that would lose information
         return f"cannot convert {found} to {_go_type(place)}"
     return f"unrecognized type: {_KINDS.get(node.kind, node.kind)}"
 

@@ -25,7 +25,7 @@ _VALUE_RULE = (
 
 
 def label_key_errors(key: str) -> list[str]:
-    """Errors in a qualified name (`prefix/name`), in upstream's words."""
+    """Errors in a qualified name (`prefix/name`), in upstream's wording."""
     return [] if _is_label_key(key) else _label_key_errors(key)
 
 
@@ -59,7 +59,7 @@ def _label_key_errors(key: str) -> list[str]:
 
 
 def label_value_errors(value: str) -> list[str]:
-    """Errors in a label's value, in upstream's words."""
+    """Errors in a label's value, in upstream's wording."""
     errors = ["must be no more than 63 bytes"] if len(value) > _NAME_MAX else []
     if value and not _NAME.fullmatch(value):
         errors.append(_VALUE_RULE)

@@ -86,7 +86,7 @@ NOTHING = LabelSelector(nothing=True)
 
 
 def checked(key: str, operator: str, values: Iterable[str]) -> Requirement:
-    """A requirement with checked values. Raises ValueError in upstream's words."""
+    """A requirement with checked values. Raises ValueError in upstream's wording."""
     chosen = tuple(sorted(set(values)))
     if operator in (IN, NOT_IN) and not chosen:
         raise ValueError(str(invalid("values", [], "for 'in', 'notin' operators, values set can't be empty")))

@@ -1,4 +1,4 @@
-"""Errors of an object's name, in upstream's words. A kind's declaration picks the rule: `Writes.name_errors`."""
+"""Errors of an object's name, in upstream's wording. A kind's declaration picks the rule: `Writes.name_errors`."""
 
 from collections.abc import Callable
 from ipaddress import ip_address

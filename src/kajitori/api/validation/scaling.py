@@ -92,7 +92,7 @@ def _target_reference(path: str, reference: Object, *, known: bool) -> Errors:
 
 
 def _metric(path: str, metric: Object) -> Errors:
-    """Checks one metric. Only the first source is validated; sources of other types are refused."""
+    """Checks one metric. Only the first source is validated; sources of other types are rejected."""
     kind = metric.get("type") or ""
     if not kind:
         yield required(f"{path}.type", "must specify a metric source type")

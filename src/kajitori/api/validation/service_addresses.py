@@ -1,7 +1,7 @@
 """Settles and validates the addresses and IP families of a Service, before any address is allocated.
 
 A Service has its address in two places, `clusterIP` and the first of `clusterIPs`. It may leave out values that the
-cluster or an earlier write determines. As upstream does, these functions fill in such values first and refuse
+cluster or an earlier write determines. As upstream does, these functions fill in such values first and reject
 contradictions, before the rest of the Service is validated. A cluster has one address family or both (KEP-563); here
 they are `IPv4` and `IPv6`, the primary one first.
 """

@@ -178,7 +178,7 @@ def _spoken_of(path: str, structure: Object | None, said_at: str, said: Object) 
 
 
 def default_errors(path: str, schema: Object) -> Iterator[FieldError]:
-    """Errors for defaults that their own schema, including its rules, would refuse as new values. Schemas under
+    """Errors for defaults that their own schema, including its rules, would reject as new values. Schemas under
     additionalProperties are skipped, because defaults are forbidden there."""
     return _default_errors(path, {**schema, _EMBEDDED: True}, in_metadata=False)
 

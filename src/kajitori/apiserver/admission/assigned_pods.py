@@ -38,7 +38,7 @@ class PodTopologyLabels(Plugin):
 
 
 class PodResizeValidator(Plugin):
-    """Refuses to resize a pod beyond what its node can allocate to pods (KEP-1287)."""
+    """Rejects to resize a pod beyond what its node can allocate to pods (KEP-1287)."""
 
     kinds = frozenset((PODS,))
 

@@ -60,7 +60,7 @@ class CertificateSigning(Plugin):
 
 
 class CertificateSubjectRestriction(Plugin):
-    """Refuses requests for client certificates that would make their owner a member of system:masters."""
+    """Rejects requests for client certificates that would make their owner a member of system:masters."""
 
     kinds = _REQUESTS
 

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 
 class Verdict(NamedTuple):
-    """Whether the conditions hold. `error` is the reason to refuse the request, if a condition failed and failurePolicy
+    """Whether the conditions hold. `error` is the reason to reject the request, if a condition failed and failurePolicy
     is Fail."""
 
     holds: bool

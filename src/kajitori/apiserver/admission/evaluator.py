@@ -44,8 +44,8 @@ _NAMESPACE_METADATA = (
 
 
 class Asking:
-    """Evaluates expressions within a budget. If one needs an authorization check, the check is made, its answer stored
-    in the scene, and the expression evaluated again. Expensive expressions run in another thread."""
+    """Evaluates expressions within a budget. If one needs an authorization check, the check is made, its response
+    stored in the scene, and the expression evaluated again. Expensive expressions run in another thread."""
 
     def __init__(self, scene: Scene, own: Mapping[str, Expression], budget: int) -> None:
         self._scene = scene

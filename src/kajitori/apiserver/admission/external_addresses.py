@@ -5,7 +5,7 @@ from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 
 
 class DenyServiceExternalIPs(Plugin):
-    """Refuses new external IPs. Those that a Service already has may stay."""
+    """Rejects new external IPs. Those that a Service already has may stay."""
 
     kinds = frozenset((("", "services"),))
 

@@ -18,7 +18,7 @@ _CODE_MAX = 600
 """Larger status codes are counted as this one, so that a webhook cannot create many series by inventing codes."""
 
 UNANSWERED, INTERNAL, DENIED = "calling_webhook_error", "apiserver_internal_error", "no_error"
-"""Reasons for which a webhook caused a request to be refused."""
+"""Reasons for which a webhook caused a request to be rejected."""
 
 
 class Asked(NamedTuple):

@@ -244,7 +244,7 @@ class NodeRestriction(Plugin):
 
     @staticmethod
     def _endpoint_slice(request: AdmissionRequest, node: str) -> None:
-        """A node may announce its own name server, and only to its own pods."""
+        """A node may announce its own DNS server, and only to its own pods."""
         slice_ = request.object or request.old or {"metadata": {"name": request.name}}
         ends = [(end.get("nodeName"), end.get("hints")) for end in slice_.get("endpoints") or ()]
         if (

@@ -75,7 +75,7 @@ class PodNodeSelector(Plugin):
 
 
 class PodTolerationRestriction(Plugin):
-    """Adds the default tolerations of the namespace, or of the cluster, to pods, and refuses those that are not on its
+    """Adds the default tolerations of the namespace, or of the cluster, to pods, and rejects those that are not on its
     whitelist."""
 
     kinds = frozenset((PODS,))

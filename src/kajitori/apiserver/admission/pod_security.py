@@ -87,7 +87,7 @@ class PodSecurity(Plugin):
             self._note(request, mode, f"would violate {text}")
 
     def _template(self, request: AdmissionRequest, path: tuple[str, ...]) -> None:
-        """Only warns about a workload's pod template. The workload is not refused, because its pods will be."""
+        """Only warns about a workload's pod template. The workload is not rejected, because its pods will be."""
         template: Object = subject(request)
         for step in path:
             template = template.get(step) or {}

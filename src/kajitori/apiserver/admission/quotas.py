@@ -1,4 +1,4 @@
-"""ResourceQuota: refuses objects that would exceed a quota of their namespace.
+"""ResourceQuota: rejects objects that would exceed a quota of their namespace.
 
 Usage is that of the stored objects (`quota_sums`), plus reservations for objects that were admitted but are not in the
 cache yet (`quota_reservations`). There is no await between a decision and its reservation, so two requests cannot both
@@ -97,7 +97,7 @@ class QuotaLedger:
 
 
 class ResourceQuota(Plugin):
-    """The plugin. It runs last, so that nothing is reserved for requests that another plugin refuses."""
+    """The plugin. It runs last, so that nothing is reserved for requests that another plugin rejects."""
 
     judges_copies = True
 

@@ -1,4 +1,4 @@
-"""ServiceAccount: gives every pod a service account, and a volume with its token, the cluster's authority and the
+"""ServiceAccount: gives every pod a service account, and a volume with its token, the cluster's CA and the
 namespace.
 
 Source: "Configure Service Accounts for Pods", and KEP-1205 for the projected volume.

@@ -1,4 +1,4 @@
-"""ValidatingAdmissionPolicy (KEP-3488): expressions that refuse requests, warn about them, or add audit annotations."""
+"""ValidatingAdmissionPolicy (KEP-3488): expressions that reject requests, warn about them, or add audit annotations."""
 
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING
@@ -123,7 +123,7 @@ class _Answer:
                 values.append(cut)
 
     def give(self) -> None:
-        """Writes the annotations. Raises StatusError if the request is refused."""
+        """Writes the annotations. Raises StatusError if the request is rejected."""
         self._request.annotations.update(_joined(self._notes))
         if self._refusal is None:
             return

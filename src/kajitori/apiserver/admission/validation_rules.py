@@ -38,7 +38,7 @@ class Decision:
 
 @dataclass(slots=True)
 class Judgement:
-    """The result of a policy. `denials` are subject to the binding's actions, `failures` always refuse the request, and
+    """The result of a policy. `denials` are subject to the binding's actions, `failures` always reject the request, and
     `notes` are audit annotations. `forgiven` has the types of errors that failurePolicy ignores."""
 
     denials: list[Decision] = field(default_factory=list)

@@ -77,7 +77,7 @@ class _Webhooks(Configured):
         return deadline
 
     def _failed(self, hook: Hook, request: AdmissionRequest, error: Unanswered, mark: str, late: bool) -> None:
-        """Handles a failed call: ignores it, or raises the error that refuses the request."""
+        """Handles a failed call: ignores it, or raises the error that rejects the request."""
         if late:
             raise Timeout(_LATE) from error
         if not hook.may_fail:

@@ -46,7 +46,7 @@ class RemoteDocuments:
         self._stale = True
 
     async def refresh(self, fetch: Fetch) -> None:
-        """Raises StatusError, ValueError, Disconnected when the server does not answer; the earlier documents stay."""
+        """Raises StatusError, ValueError, Disconnected when the server does not respond; the earlier documents stay."""
         try:
             await self._refresh_discovery(fetch)
         except Exception:

@@ -1,4 +1,4 @@
-"""Forwards requests for an aggregated version to the API server behind its APIService, and returns the answers
+"""Forwards requests for an aggregated version to the API server behind its APIService, and returns the responses
 unchanged: watches stream, upgraded connections are passed through."""
 
 from urllib.parse import quote

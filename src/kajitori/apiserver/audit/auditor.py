@@ -40,7 +40,7 @@ class Auditor:
         self._sinks = tuple(sinks)
         self.events = 0
         self.rejected = 0
-        """Requests refused because a strict log could not be written."""
+        """Requests rejected because a strict log could not be written."""
         self._concerns: dict[tuple[str, ...], bool] = {}
 
     def concerns(self, info: RequestInfo) -> bool:
@@ -145,7 +145,7 @@ class RequestTrail:
             self._put(Stage(PANIC, now_s, 500, message=f"APIServer panic'd: {type(error).__name__}"))
 
     def ended(self, response: Response, info: RequestInfo) -> Response:
-        """Returns the answer with its Audit-ID. The trail of a streamed answer ends when the stream does."""
+        """Returns the response with its Audit-ID. The trail of a streamed answer ends when the stream does."""
         if self._facts is None:  # authentication failed
             asked = attributes_of(_NOBODY, info, self._request.query)
             self._facts = self._gathered(asked, self._auditor.policy.decide(asked))

@@ -136,12 +136,12 @@ def _reference(asked: Attributes, sent: Any) -> Object:
 
 
 def tells(stage: Stage) -> bool:
-    """Whether the answer is a Status or an error, which events of every level show."""
+    """Whether the response is a Status or an error, which events of every level show."""
     return stage.status >= 400 or stage.body.startswith(_STATUS)
 
 
 def _answered(asked: Attributes, stage: Stage) -> Any:
-    """The answer, if it is an object of the API. A page of text is none, nor is the body of a 406."""
+    """The response, if it is an object of the API. A page of text is none, nor is the body of a 406."""
     answer = None if stage.status == _NOT_ACCEPTABLE else _parsed(stage.body, stage.content_type)
     return answer if asked.is_resource or (isinstance(answer, dict) and "kind" in answer) else None
 

@@ -86,7 +86,7 @@ def fitting(entries: Sequence[Entry], limits: Limits, losses: Losses) -> list[Ob
 
 class BlockingFile:
     """Writes each event before the request goes on. With `strict`, a request whose first event cannot be written is
-    refused."""
+    rejected."""
 
     def __init__(
         self,

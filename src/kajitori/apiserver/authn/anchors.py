@@ -1,7 +1,7 @@
-"""Trusted certificate authorities, and how long a certificate is valid through one of them.
+"""Trusted CAs, and how long a certificate is valid through one of them.
 
-TLS verifies a chain against the authorities of all purposes together. Which of them signed a certificate decides what
-it may be used for. This module determines that, for every connection and again when the authorities change.
+TLS verifies a chain against the CAs of all purposes together. Which of them signed a certificate decides what
+it may be used for. This module determines that, for every connection and again when the CAs change.
 """
 
 from collections.abc import Sequence
@@ -18,7 +18,7 @@ _ALWAYS: Period = (0.0, float("inf"))
 
 
 class Anchors:
-    """The authorities in a PEM bundle. Raises ValueError if there are none."""
+    """The CAs in a PEM bundle. Raises ValueError if there are none."""
 
     def __init__(self, pem: bytes) -> None:
         self.pem = pem
@@ -36,8 +36,8 @@ class Anchors:
         return Anchors(self.pem.rstrip() + b"\n" + other.pem)
 
     def period_of(self, chain: Sequence[bytes]) -> Period | None:
-        """The period in which a client's certificate and all intermediate ones up to the nearest of these authorities
-        are valid. None if no authority signed it.
+        """The period in which a client's certificate and all intermediate ones up to the nearest of these CAs
+        are valid. None if no CA signed it.
 
         `chain` is the one that TLS verified, beginning with the client's certificate; it is empty if verification
         failed. The signatures are verified here again, so that this does not depend on the handshake alone. Raises

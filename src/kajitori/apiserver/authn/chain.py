@@ -50,8 +50,8 @@ class Anonymous:
 
 
 class AuthenticatorChain:
-    """Authenticates requests. Without credentials a request is anonymous, or refused if that is disabled; with invalid
-    ones it is refused."""
+    """Authenticates requests. Without credentials a request is anonymous, or rejected if that is disabled; with invalid
+    ones it is rejected."""
 
     def __init__(
         self,

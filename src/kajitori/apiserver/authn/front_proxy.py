@@ -1,6 +1,6 @@
 """Users that an authenticating proxy names in headers of its requests ("Authenticating proxy", --requestheader-*).
 
-The headers only count if the client certificate is signed by the proxies' authority and has an allowed common name;
+The headers only count if the client certificate is signed by the proxies' CA and has an allowed common name;
 otherwise they are ignored. The pipeline removes them from every request before it continues.
 """
 
@@ -64,7 +64,7 @@ def _text(value: str) -> str:
 
 
 class FrontProxies:
-    """Trusted authenticating proxies. An empty `allowed` accepts every certificate that the authorities signed."""
+    """Trusted authenticating proxies. An empty `allowed` accepts every certificate that the CAs signed."""
 
     def __init__(self, anchors: Anchors, allowed: tuple[str, ...], names: HeaderNames, clock: Clock) -> None:
         self._anchors = anchors
@@ -74,7 +74,7 @@ class FrontProxies:
         self._remembered: OrderedDict[bytes, Period] = OrderedDict()
 
     def trust(self, anchors: Anchors) -> None:
-        """Replaces the trusted authorities."""
+        """Replaces the trusted CAs."""
         self._anchors = anchors
         self._remembered.clear()
 

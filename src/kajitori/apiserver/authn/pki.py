@@ -37,7 +37,7 @@ class Pair:
 
 
 def create_authority(common_name: str, now_s: float) -> Pair:
-    """A self-signed certificate authority."""
+    """A self-signed CA."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
     builder = (
@@ -111,7 +111,7 @@ def names_of(found: x509.Certificate | x509.CertificateSigningRequest) -> list[x
 def needs_reissue(
     certificate: bytes, authority: bytes, sans: Iterable[str], now_s: float, subject: x509.Name | None = None
 ) -> bool:
-    """Whether a certificate is unreadable, due for renewal, not valid yet, of another authority, for other names or of
+    """Whether a certificate is unreadable, due for renewal, not valid yet, of another CA, for other names or of
     another subject."""
     try:
         found, issuer = x509.load_pem_x509_certificate(certificate), x509.load_pem_x509_certificate(authority)
@@ -126,7 +126,7 @@ def needs_reissue(
 
 
 def renewal_time_s(found: x509.Certificate, issuer: x509.Certificate, share: float = RENEWED_AFTER) -> float | None:
-    """When a certificate is to be renewed, after this share of its life. None if it ends with its authority: then no
+    """When a certificate is to be renewed, after this share of its life. None if it ends with its CA: then no
     renewed one would last longer."""
     if found.not_valid_after_utc >= issuer.not_valid_after_utc:
         return None

@@ -46,7 +46,7 @@ def ensure(directory: Path, sans: Sequence[str], now_s: float) -> Pki:
     """Returns all certificates and keys. Missing ones are created; those that expire soon or have other names are
     re-issued.
 
-    Authorities and the service account key are never replaced, because certificates and tokens that they signed are in
+    CAs and the service account key are never replaced, because certificates and tokens that they signed are in
     use. Raises PkiError.
     """
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -71,7 +71,7 @@ def ensure(directory: Path, sans: Sequence[str], now_s: float) -> Pki:
 
 
 def vouched(authority: Path, pair: Pair, now_s: float) -> Pair:
-    """The certificate, followed by one of its authority for those who know only the earlier authority."""
+    """The certificate, followed by one of its CA for those who know only the earlier CA."""
     try:
         cross = authority.with_name(f"{authority.name}-cross.crt").read_bytes()
     except FileNotFoundError:
@@ -88,7 +88,7 @@ def credible(now_s: float, authority: Pair) -> float:
 
 
 KUBELET_CLIENT = "kube-apiserver-kubelet-client"
-"""The name by which kubelets know the API server. The API server itself gives it no special rights."""
+"""The name by which kubelets know the API server. The API server itself gives it no special permissions."""
 FRONT_PROXY_CLIENT = "front-proxy-client"
 
 
@@ -124,7 +124,7 @@ def ensure_pair(
 
 
 def ensure_authority(directory: Path, name: str, common_name: str, now_s: float) -> Pair:
-    """The authority in `name`.crt and `name`.key, which is never replaced. Raises PkiError."""
+    """The CA in `name`.crt and `name`.key, which is never replaced. Raises PkiError."""
     stem = directory / name
     found = read_pair(stem)
     if found is None:
@@ -183,7 +183,7 @@ def read_pair(stem: Path) -> Pair | None:
 
 
 def signing_pair(stem: Path) -> Pair:
-    """An authority that is about to sign. Raises ValueError while its two files are being replaced."""
+    """A CA that is about to sign. Raises ValueError while its two files are being replaced."""
     found = read_pair(stem)
     if found is None or not _belong_together(found):
         raise ValueError(f"{stem}.crt and {stem}.key do not match")

@@ -1,11 +1,11 @@
-"""Replaces an authority in steps, between which everybody can follow.
+"""Replaces a CA in steps, between which everybody can follow.
 
-1. `begin`: a new authority exists and is trusted beside the old one, which still signs.
+1. `begin`: a new CA exists and is trusted beside the old one, which still signs.
 2. `switch`: the new one signs, and the old one is still trusted.
 3. `finish`: the old one is trusted no longer.
 
 `NAME.crt` is a bundle whose first certificate belongs to `NAME.key`. Every step may be interrupted and repeated. The
-old authority also signs the new one's key (`NAME-cross.crt`), so that clients that know only the old one go on trusting
+old CA also signs the new one's key (`NAME-cross.crt`), so that clients that know only the old one go on trusting
 servers. The replaced key stands in `NAME-before.key` until the last step.
 """
 
@@ -24,28 +24,28 @@ from kajitori.apiserver.authn.token_keys import TokenKeys
 
 class Step(IntEnum):
     DONE = 0
-    """One authority is trusted, and signs."""
+    """One CA is trusted, and signs."""
     TRUSTED = 1
-    """The new authority is trusted too."""
+    """The new CA is trusted too."""
     SIGNING = 2
-    """The new authority signs."""
+    """The new CA signs."""
 
 
 @dataclass(frozen=True, slots=True)
 class Rotation:
-    """The rotation of the authority in `directory`/`name`.crt."""
+    """The rotation of the CA in `directory`/`name`.crt."""
 
     directory: Path
     name: str
 
     def step(self) -> Step:
-        """A server that only followed the first step cannot go on with it, as it has no key of the new authority."""
+        """A server that only followed the first step cannot go on with it, as it has no key of the new CA."""
         if self._new() is not None:
             return Step.TRUSTED
         return Step.SIGNING if self._has_switched() else Step.DONE
 
     def _has_switched(self) -> bool:
-        """Whether the first authority was vouched for by one that is still trusted."""
+        """Whether the first CA was vouched for by one that is still trusted."""
         first, *others = self._bundle()
         try:
             cross = x509.load_pem_x509_certificate(self._path("-cross.crt").read_bytes())
@@ -115,7 +115,7 @@ that by which others trust it."""
 
 
 def rotations(directory: Path) -> tuple[Rotation, ...]:
-    """Those of all authorities that the cluster has."""
+    """Those of all CAs that the cluster has."""
     return tuple(Rotation(directory, name) for name in AUTHORITIES if (directory / f"{name}.crt").exists())
 
 

@@ -28,7 +28,7 @@ class AuthenticationSettings:
     webhook: Path | None = None
     webhook_cache_s: float = 120.0
     trust: TrustSettings = field(default_factory=TrustSettings)
-    """The authorities whose client certificates are accepted."""
+    """The CAs whose client certificates are accepted."""
 
 
 def id_tokens(issuers: Sequence[Any], audiences: Sequence[str], clock: Clock) -> list[TokenAuthenticator]:

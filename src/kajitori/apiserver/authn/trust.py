@@ -1,4 +1,4 @@
-"""The authorities that are trusted for client certificates of users, and for those of authenticating proxies."""
+"""The CAs that are trusted for client certificates of users, and for those of authenticating proxies."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,25 +13,25 @@ class TrustSettings:
     """The values of --client-ca-file and --requestheader-*."""
 
     client_authorities: Path | None = None
-    """A bundle of authorities for clients, in addition to the cluster's own."""
+    """A bundle of CAs for clients, in addition to the cluster's own."""
     proxy_authorities: Path | None = None
-    """A bundle of authorities for proxies. It replaces the one that signs for our own aggregator."""
+    """A bundle of CAs for proxies. It replaces the one that signs for our own aggregator."""
     proxy_names: tuple[str, ...] = (FRONT_PROXY_CLIENT,)
-    """The accepted common names of proxies. If empty, every certificate that those authorities signed is accepted."""
+    """The accepted common names of proxies. If empty, every certificate that those CAs signed is accepted."""
     headers: HeaderNames = STANDARD
 
 
 class Trust:
-    """The authorities in their files, as of the last (re)load."""
+    """The CAs in their files, as of the last (re)load."""
 
     def __init__(self, settings: TrustSettings, own: Path, own_proxies: Path) -> None:
-        """`own` and `own_proxies` are bundles of the cluster's authorities. Raises BadConfiguration."""
+        """`own` and `own_proxies` are bundles of the cluster's CAs. Raises BadConfiguration."""
         self.settings = settings
         self._own, self._own_proxies = own, own_proxies
         self.clients, self.proxies = self._read()
 
     def reload(self) -> None:
-        """Reads the files again. Raises BadConfiguration, and then keeps the old authorities."""
+        """Reads the files again. Raises BadConfiguration, and then keeps the old CAs."""
         self.clients, self.proxies = self._read()
 
     def _read(self) -> tuple[Anchors, Anchors]:
@@ -49,7 +49,7 @@ class Trust:
     @property
     def published(self) -> dict[str, str]:
         """The data of the ConfigMap `kube-system/extension-apiserver-authentication`, from which extension API servers
-        learn the authorities that this one trusts."""
+        learn the CAs that this one trusts."""
         import orjson
 
         headers = self.settings.headers

@@ -16,16 +16,16 @@ log = logging.getLogger(__name__)
 
 CACHE_S = 120.0
 TOKEN_BYTES_MAX = 16 << 10
-"""Longer tokens are refused without a request, so that clients cannot cause large ones."""
+"""Longer tokens are rejected without a request, so that clients cannot cause large ones."""
 
 
 class Caller(Protocol):
     async def post(self, document: Object) -> Object:
-        """Sends a review and returns the answer. Raises Unanswered."""
+        """Sends a review and returns the response. Raises Unanswered."""
 
 
 class WebhookTokens:
-    """Caches accepted and refused tokens for `cache_s`. If the webhook does not answer, the token is refused and
+    """Caches accepted and rejected tokens for `cache_s`. If the webhook does not respond, the token is rejected and
     nothing is cached."""
 
     def __init__(self, caller: Caller, audiences: Sequence[str], clock: Clock, cache_s: float = CACHE_S) -> None:

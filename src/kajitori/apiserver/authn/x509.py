@@ -1,6 +1,6 @@
 """Client certificates: the common name is the user, each organization a group.
 
-The TLS layer has verified the chain. This module checks the authority, purpose, validity and names.
+The TLS layer has verified the chain. This module checks the CA, purpose, validity and names.
 """
 
 import hashlib
@@ -34,7 +34,7 @@ class CertificateAuthenticator:
         self._cached: OrderedDict[bytes, tuple[User, float, float]] = OrderedDict()
 
     def trust(self, anchors: Anchors) -> None:
-        """Replaces the trusted authorities."""
+        """Replaces the trusted CAs."""
         self._anchors = anchors
         self._cached.clear()
 

@@ -103,7 +103,7 @@ def compact(rules: Iterable[Rule]) -> list[Rule]:
 
 
 def describe(rule: Rule) -> str:
-    """A rule in the form of the message about a refused escalation."""
+    """A rule in the form of the message about a rejected escalation."""
     shown = (
         ("APIGroups", rule.groups),
         ("Resources", rule.resources),

@@ -1,6 +1,6 @@
 """Authorizes requests by a webhook, with a SubjectAccessReview (authorization.k8s.io/v1).
 
-`authorize` only uses cached answers, and returns Verdict.ASK if there is none; `ask` sends the request.
+`authorize` only uses cached responses, and returns Verdict.ASK if there is none; `ask` sends the request.
 """
 
 import logging
@@ -25,7 +25,7 @@ _REMEMBERED_CHARS_MAX = 10_000
 
 class Caller(Protocol):
     async def post(self, document: Object) -> Object:
-        """Sends a review and returns the answer. Raises Unanswered."""
+        """Sends a review and returns the response. Raises Unanswered."""
 
 
 Condition = Callable[[Object], bool]
@@ -34,7 +34,7 @@ Condition = Callable[[Object], bool]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WebhookPolicy:
-    """`on_failure` is the verdict if the webhook does not answer. Zero seconds disable caching."""
+    """`on_failure` is the verdict if the webhook does not respond. Zero seconds disable caching."""
 
     name: str = "webhook"
     on_failure: Verdict = Verdict.NO_OPINION

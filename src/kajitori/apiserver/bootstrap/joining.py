@@ -1,7 +1,7 @@
-"""Objects for machines that join: ConfigMaps with facts of the cluster, and the rights for reading them.
+"""Objects for machines that join: ConfigMaps with facts of the cluster, and the permissions for reading them.
 
-kubeadm and upstream's kubelet look for the same objects as `kajitori join`, so names, contents and rights are those
-that `kubeadm init` leaves behind. The rights are in the notation of `policy`.
+kubeadm and upstream's kubelet look for the same objects as `kajitori join`, so names, contents and permissions are
+those that `kubeadm init` leaves behind. The permissions are in the notation of `policy`.
 """
 
 import base64
@@ -19,7 +19,7 @@ from kajitori.kit.version import VERSION
 CLUSTER = "kajitori-cluster"
 """The ConfigMap in kube-system with the facts that our own nodes need."""
 AUTHORITIES = "ca.crt"
-"""Its key for the cluster's authorities, PEM; machines that joined take up changed ones."""
+"""Its key for the cluster's CAs, PEM; machines that joined take up changed ones."""
 
 _JOINING, _NODES = "Group system:bootstrappers:kubeadm:default-node-token", "Group system:nodes"
 _CSR = "system:certificates.k8s.io:certificatesigningrequests"
@@ -79,7 +79,7 @@ class JoiningFacts:
 
     reached_at: str
     authority: bytes
-    """The certificate of the cluster's authority, PEM."""
+    """The certificate of the cluster's CA, PEM."""
     port: int
     pod_cidr: str
     service_cidr: str
@@ -118,7 +118,7 @@ def _own_facts(facts: JoiningFacts) -> Mapping[str, str]:
 
 
 def _kubeconfig(facts: JoiningFacts) -> Object:
-    """A kubeconfig without a user, from which a machine learns the cluster's authority."""
+    """A kubeconfig without a user, from which a machine learns the cluster's CA."""
     authority = base64.b64encode(facts.authority).decode()
     cluster = {"certificate-authority-data": authority, "server": f"https://{facts.reached_at}"}
     return {

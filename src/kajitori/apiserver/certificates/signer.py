@@ -1,4 +1,4 @@
-"""Signs approved CertificateSigningRequests with the cluster's authority, whose key only this server holds.
+"""Signs approved CertificateSigningRequests with the cluster's CA, whose key only this server holds.
 
 Source: the "Certificates and Certificate Signing Requests" page: signers, their subjects and usages; KEP-1513.
 """
@@ -80,7 +80,7 @@ _NAME_KINDS: Mapping[type[x509.GeneralName], str] = {
 
 
 Authorities = Mapping[str, Callable[[], Pair]]
-"""The authority that signs for each signer. It is read again for each certificate, as its files may be renewed."""
+"""The CA that signs for each signer. It is read again for each certificate, as its files may be renewed."""
 
 
 class Refused(Exception):
@@ -246,7 +246,7 @@ def _parsed(spec: Object) -> x509.CertificateSigningRequest:
 
 
 def check_request(parsed: x509.CertificateSigningRequest, spec: Object) -> None:
-    """Raises Refused, in upstream's words, if the signer does not sign such a request."""
+    """Raises Rejected, in upstream's wording, if the signer does not sign such a request."""
     signer, usages = spec["signerName"], set(spec.get("usages") or ())
     required, permitted = _USAGES[signer]
     if signer == CLIENT:
@@ -322,7 +322,7 @@ def sign_request(
     authority: Pair, parsed: x509.CertificateSigningRequest, usages: list[str], lifetime_s: int, now_s: float
 ) -> bytes:
     """A PEM certificate for the request's key, subject and alternative names. It is never a certificate of an
-    authority."""
+    CA."""
     issuer = x509.load_pem_x509_certificate(authority.certificate)
     key = _key_of(authority)
     now = datetime.fromtimestamp(int(now_s), UTC)
@@ -339,7 +339,7 @@ def sign_request(
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
     )
     if bits := {_KEY_USAGES[usage]: True for usage in usages if usage in _KEY_USAGES}:
-        # RFC 5280, 4.2.1.3: the extension sets at least one bit or is left out. OpenSSL refuses a certificate with an
+        # RFC 5280, 4.2.1.3: the extension sets at least one bit or is left out. OpenSSL rejects a certificate with an
         # empty one.
         every = dict.fromkeys(_KEY_USAGES.values(), False)
         builder = builder.add_extension(x509.KeyUsage(**(every | bits)), critical=True)

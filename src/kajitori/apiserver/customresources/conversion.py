@@ -2,7 +2,7 @@
 
 | held | bound | when full |
 |---|---|---|
-| conversions | `DOCUMENTS`, `BYTES` of `conversion_cache` | the least recently used are dropped, and converted anew |
+| conversions | `DOCUMENTS`, `BYTES` of `conversion_cache` | the least recently used are dropped, and converted again |
 | one review | `BATCH_OBJECTS`, `BATCH_BYTES` | the rest follows in further reviews, one after the other |
 """
 
@@ -68,7 +68,7 @@ class WebhookConversion:
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def shown(self, bodies: Sequence[bytes], api_version: str) -> list[bytes]:
-        """The documents in `api_version`. A caller that asks for a conversion under way shares its answer, which
+        """The documents in `api_version`. A caller that asks for a conversion under way shares its response, which
         arrives even if the first caller is cancelled."""
         head = _head(self._kind, api_version)
         as_stored = not self._changed and not self._defaulted.get(api_version)

@@ -1,4 +1,4 @@
-"""apiextensions.k8s.io ConversionReview: the question to a conversion webhook, and how its answer is read. Pure."""
+"""apiextensions.k8s.io ConversionReview: the question to a conversion webhook, and how its response is read. Pure."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -19,7 +19,7 @@ _GO_TYPES = {str: "string", bool: "bool", int: "int64", float: "float64", list: 
 
 
 class BadConversion(Exception):
-    """The webhook's answer is not a conversion; the message says why."""
+    """The webhook's response is not a conversion; the message says why."""
 
 
 class UnfitObject(BadConversion):

@@ -43,7 +43,7 @@ class _Known:
     groups: dict[str, list[str]]
     resources: dict[tuple[str, str], list[Resource]]
     answers: dict[tuple[str, Accepted], tuple[str, bytes]] = field(default_factory=dict)
-    """Kind and body of each answer, by path and form."""
+    """Kind and body of each response, by path and form."""
 
 
 class Discovery:
@@ -172,7 +172,7 @@ class Discovery:
     # Serving
 
     def respond(self, context: RequestContext) -> Response | None:
-        """The answer for /api..., /apis...; None if the path does not exist."""
+        """The response for /api..., /apis...; None if the path does not exist."""
         path, header = context.path, context.headers.get("accept", "")
         if path.startswith("//"):
             return None

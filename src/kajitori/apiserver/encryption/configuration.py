@@ -180,7 +180,7 @@ def _check_pattern(section: Section, pattern: str) -> None:
 
 
 def _check_overlap(section: Section, patterns: Sequence[str]) -> None:
-    """Refuses an entry that names a resource twice, by itself or by its group: that is probably a mistake."""
+    """Rejects an entry that names a resource twice, by itself or by its group: that is probably a mistake."""
     for pattern in patterns:
         if patterns.count(pattern) > 1:
             raise section.error("resources", f"{pattern!r} is listed twice: remove one entry")

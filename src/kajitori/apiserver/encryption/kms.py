@@ -24,7 +24,7 @@ log = logging.getLogger(__name__)
 ASK_S, ASK_AGAIN_S = 60.0, 10.0
 WRITES_FOR_S = 180.0
 WELL_FOR_S, ILL_FOR_S = 20.0, 3.0
-"""How long an answer about the plugin's health is valid, if it is healthy and if it is not."""
+"""How long a response about the plugin's health is valid, if it is healthy and if it is not."""
 _VERSIONS = ("v2", "v2beta1")
 _SEEDS_MAX = 4096
 """Most seeds in memory: there is one for each start of a server and each key. Beyond this, the oldest is dropped."""

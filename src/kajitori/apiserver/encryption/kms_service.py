@@ -16,7 +16,7 @@ Observe = Callable[[str, float, str], None]
 
 
 class PluginFailed(Exception):
-    """The plugin did not answer, or refused; the message says which."""
+    """The plugin did not answer, or rejected; the message says which."""
 
 
 @dataclass(frozen=True, slots=True)

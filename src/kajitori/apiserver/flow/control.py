@@ -1,4 +1,4 @@
-"""Gives every request a seat: at once if one is free, otherwise after waiting in a queue, or refuses it (429).
+"""Gives every request a seat: at once if one is free, otherwise after waiting in a queue, or rejects it (429).
 
     flow = control.flow_of(attributes)
     waited = None if control.enter(flow, width, mutating) else await control.wait(flow, width, mutating)
@@ -29,7 +29,7 @@ from kajitori.kit.clock import Clock, Timer
 from kajitori.kit.numbers import unsigned
 
 WAIT_S_MAX = 15.0
-"""Longest wait for a seat, a quarter of upstream's request timeout; then the request is refused."""
+"""Longest wait for a seat, a quarter of upstream's request timeout; then the request is rejected."""
 DIVIDE_EVERY_S = 1.0
 """Seats are divided again at most this often, and only while requests lack them."""
 OBJECTS_A_SEAT, LIST_WIDTH_MAX = 100, 10

@@ -18,7 +18,7 @@ ESTIMATED_S = 0.003
 
 
 class QueueShape(NamedTuple):
-    """`length_max` is the most requests that wait in one queue; further ones are refused."""
+    """`length_max` is the most requests that wait in one queue; further ones are rejected."""
 
     queues: int
     hand_size: int

@@ -1,4 +1,4 @@
-"""How long a refused client should wait before it tries again. The more requests are refused, the longer (doubling up
+"""How long a rejected client should wait before it tries again. The more requests are rejected, the longer (doubling up
 to 32 s, and one second less after each calm second), as in upstream's tracker of dropped requests."""
 
 from collections import deque
@@ -7,7 +7,7 @@ RETRY_AFTER_S_MAX = 32
 
 
 class RetryAfter:
-    """The waiting time for one priority level. Counts refusals by second, for the last 32 seconds at most."""
+    """The waiting time for one priority level. Counts rejections by second, for the last 32 seconds at most."""
 
     def __init__(self) -> None:
         self.seconds = 1
@@ -15,7 +15,7 @@ class RetryAfter:
         self._doubled_s = 0
 
     def refused(self, now_s: float) -> int:
-        """Counts a refusal; returns how many seconds its client should wait."""
+        """Counts a rejection; returns how many seconds its client should wait."""
         second = int(now_s)
         if self._refused and self._refused[-1][0] == second:
             self._refused[-1] = (second, self._refused[-1][1] + 1)

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """A client that exceeds a limit gets an answer (431, 413, 408) where that still makes sense, and is then
+    """A client that exceeds a limit gets a response (431, 413, 408) where that still makes sense, and is then
     disconnected."""
 
     header_bytes_max: int = 128 * 1024

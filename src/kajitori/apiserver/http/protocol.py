@@ -49,7 +49,7 @@ class Connections(RequestRules, Protocol):
 
 
 class HttpConnection(RequestReader, asyncio.Protocol):
-    """An asyncio protocol around httptools (llhttp), which itself refuses ambiguous framing."""
+    """An asyncio protocol around httptools (llhttp), which itself rejects ambiguous framing."""
 
     def __init__(self, server: Connections) -> None:
         super().__init__(server)
@@ -99,7 +99,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         self._stop_streaming()
         del self._parser  # it refers to this connection, which is to be freed at once
         if self._task is not None and self._current is not None and self._current.method in ("GET", "HEAD"):
-            self._task.cancel()  # nobody reads the answer; a write is not cancelled
+            self._task.cancel()  # nobody reads the response; a write is not cancelled
         if self._drained is not None:
             self._drained.set()
         self._server.closed(self)

@@ -1,4 +1,4 @@
-"""Puts requests together from the parts that the parser finds in a connection's bytes, and refuses those that exceed a
+"""Puts requests together from the parts that the parser finds in a connection's bytes, and rejects those that exceed a
 limit."""
 
 from typing import Protocol
@@ -104,7 +104,7 @@ class RequestReader:
             self._refuse_header()
 
     def _count_arrived(self, incoming: Incoming, size: int, body: bool) -> None:
-        """Refuses a header or trailer that never ends, or a body with too much framing. In chunks of one byte, a body
+        """Rejects a header or trailer that never ends, or a body with too much framing. In chunks of one byte, a body
         takes six times its size."""
         limits = self._rules.limits
         incoming.arrived_bytes = incoming.arrived_bytes + size if incoming.arrived_bytes >= 0 else 0

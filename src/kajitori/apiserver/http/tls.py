@@ -1,7 +1,7 @@
-"""The server's side of TLS: its certificates, the authorities of its clients, and changed files, which new connections
+"""The server's side of TLS: its certificates, the CAs of its clients, and changed files, which new connections
 use.
 
-A client certificate that is expired or has an unknown authority is accepted here, and refused later
+A client certificate that is expired or has an unknown CA is accepted here, and rejected later
 (`unverified_clients`).
 """
 

@@ -109,7 +109,7 @@ class Metrics(Figures):
         return series
 
     def aborted(self, info: RequestInfo, resource: Resource | None) -> None:
-        """Counts a request whose client went away before the answer."""
+        """Counts a request whose client went away before the response."""
         if resource is not None:
             labels = (_VERBS.get(info.verb, "CONNECT"), info.group, info.version, info.resource, info.subresource)
             self._aborted.add(*labels, _scope(info))
@@ -125,7 +125,7 @@ class Metrics(Figures):
         self._whether_sum_s += duration_s
 
     def refused(self, verdict: str) -> None:
-        """Counts a request that authorization refused: "denied" or "no-opinion"."""
+        """Counts a request that authorization rejected: "denied" or "no-opinion"."""
         self._refused[verdict] = self._refused.get(verdict, 0) + 1
 
     def render(self, accept: str = "") -> Response:
@@ -147,7 +147,7 @@ class Metrics(Figures):
         return known, max(known - sum(self._refused.values()), 0)
 
     def _access(self, total: int, asked: list[int], sum_s: float) -> Distribution:
-        """Adds the answers from memory to the first bucket: they are much faster than its bound, and are counted but
+        """Adds the responses from memory to the first bucket: they are much faster than its bound, and are counted but
         not timed."""
         return Distribution(ACCESS_BUCKETS_S, [asked[0] + max(total - sum(asked), 0), *asked[1:]], sum_s)
 

@@ -1,4 +1,4 @@
-"""Reads another server's answer, which must be a JSON object."""
+"""Reads another server's response, which must be a JSON object."""
 
 import orjson
 

@@ -1,4 +1,5 @@
-"""Asks another server for a decision: posts a review to the server of a kubeconfig, and caches the answer for a while.
+"""Asks another server for a decision: posts a review to the server of a kubeconfig, and caches the response for a
+while.
 
 Callers that ask the same question at the same time share one request. The cache is bounded; the oldest answer is
 dropped.
@@ -45,7 +46,7 @@ class ReviewCaller:
         self._clock = clock
 
     async def post(self, document: Object) -> Object:
-        """The answer's document. Raises Unanswered."""
+        """The response's document. Raises Unanswered."""
         body, failure = orjson.dumps(document), ""
         for attempt in range(_ATTEMPTS):
             if attempt:
@@ -74,7 +75,7 @@ def _document(body: bytes) -> Object:
 
 
 class Answers(Generic[T]):
-    """Caches the answer to each question for as long as it is valid."""
+    """Caches the response to each question for as long as it is valid."""
 
     def __init__(self, clock: Clock, kept_max: int = ANSWERS_MAX) -> None:
         self._clock = clock
@@ -93,8 +94,8 @@ class Answers(Generic[T]):
         return answer
 
     async def of(self, question: Hashable, ask: Callable[[], Awaitable[tuple[T, float]]]) -> T:
-        """The answer from the cache or from `ask`, which returns it with the seconds for which it is valid. Exceptions
-        are not cached."""
+        """The response from the cache or from `ask`, which returns it with the seconds for which it is valid.
+        Exceptions are not cached."""
         known = self.known(question)
         if known is not None:
             return known
@@ -103,7 +104,7 @@ class Answers(Generic[T]):
             task = self._asking[question] = asyncio.create_task(self._ask(question, ask))
             # If all callers were cancelled, nobody else retrieves the exception.
             task.add_done_callback(lambda done: done.cancelled() or done.exception())
-        # One caller may be cancelled while others still wait for the answer.
+        # One caller may be cancelled while others still wait for the response.
         return await asyncio.shield(task)
 
     async def _ask(self, question: Hashable, ask: Callable[[], Awaitable[tuple[T, float]]]) -> T:

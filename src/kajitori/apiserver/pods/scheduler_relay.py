@@ -1,6 +1,6 @@
-"""Carries a query to the scheduler and its answer back.
+"""Carries a query to the scheduler and its response back.
 
-The scheduler watches one API server. If that is another one, the query and the answer pass through the shared
+The scheduler watches one API server. If that is another one, the query and the response pass through the shared
 datastore as an object that no API path serves, and that is deleted at once.
 """
 
@@ -25,7 +25,7 @@ from kajitori.storage.interface import StorageError
 log = logging.getLogger(__name__)
 
 OPEN_MAX = 32
-"""Queries that wait for an answer on this server. Further ones are rejected with 429."""
+"""Queries that wait for a response on this server. Further ones are rejected with 429."""
 TIMEOUT_S = 10.0
 _ABANDONED_S = 300.0
 """The age at which a stored query counts as left behind by a server that crashed."""
@@ -72,7 +72,7 @@ class SchedulerRelay:
             self._unsubscribe()
 
     async def ask(self, question: Object) -> Object:
-        """The answer of the scheduler that `question["scheduler"]` names. Raises StatusError."""
+        """The response of the scheduler that `question["scheduler"]` names. Raises StatusError."""
         if len(self._open) >= OPEN_MAX:
             raise TooManyRequests("too many queries are waiting for the scheduler: try again")
         name, stored = str(uuid.uuid4()), False

@@ -29,7 +29,7 @@ class RequestInfo(NamedTuple):
 
 
 _CACHED_PATH_MAX = 512
-"""Longer paths are parsed anew: anybody can send them, and they must not fill the memory."""
+"""Longer paths are parsed again: anybody can send them, and they must not fill the memory."""
 
 
 @lru_cache(maxsize=8192)
@@ -83,7 +83,7 @@ def request_info(method: str, path: str, query: Query) -> RequestInfo:
         try:
             name = parse_field_selector(text).required("metadata.name")
         except StatusError:
-            return info  # refused later, with its message
+            return info  # rejected later, with its message
         if name:
             info = info._replace(name=name)
     return info
@@ -93,7 +93,7 @@ LONG_SUBRESOURCES = frozenset(("attach", "exec", "log", "portforward", "proxy"))
 
 
 def is_long_running(info: RequestInfo) -> bool:
-    """Whether its answer may take as long as it likes, be it a refusal."""
+    """Whether its response may take as long as it likes, be it a rejection."""
     return info.verb == "watch" or (bool(info.resource) and info.subresource in LONG_SUBRESOURCES)
 
 

@@ -1,4 +1,4 @@
-"""The interfaces between the API server's parts: users and their rights, admission, and access to objects."""
+"""The interfaces between the API server's parts: users and their permissions, admission, and access to objects."""
 
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
@@ -71,7 +71,7 @@ class Verdict(Enum):
     DENY = "deny"
     NO_OPINION = "no opinion"
     ASK = "ask"
-    """Memory has no answer: whoever cares awaits `decided`. Counts as "not allowed" to whoever does not."""
+    """Memory has no response: whoever cares awaits `decided`. Counts as "not allowed" to whoever does not."""
 
 
 class Authorizer(Protocol):
@@ -132,7 +132,7 @@ class AdmissionRequest:
 
 
 class AdmissionPlugin(Protocol):
-    """Either half may do nothing. Both raise a StatusError (usually Forbidden) to refuse."""
+    """Either half may do nothing. Both raise a StatusError (usually Forbidden) to reject."""
 
     async def mutate(self, request: AdmissionRequest) -> None: ...
 
@@ -148,7 +148,7 @@ class RepeatingPlugin(AdmissionPlugin, Protocol):
         changes, an equal request of the same user has the same outcome. None: each request has to be seen."""
 
     async def repeat(self, request: AdmissionRequest) -> None:
-        """Admit an equal request; its object is the earlier outcome. Raises a StatusError to refuse it."""
+        """Admit an equal request; its object is the earlier outcome. Raises a StatusError to reject it."""
 
 
 Change = Callable[[Object], Object]

@@ -25,7 +25,7 @@ class Malformed(BadRequest):
 
 
 class Form(Enum):
-    """How much of the objects an answer shows."""
+    """How much of the objects a response shows."""
 
     OBJECT = "object"
     TABLE = "Table"
@@ -83,7 +83,7 @@ _PLAINLY: frozenset[Form] = frozenset()
 
 
 class _NotOffered(NotAcceptable):
-    """No alternative names a media type that the path gives: refused before anything is done."""
+    """No alternative names a media type that the path gives: rejected before anything is done."""
 
 
 def accepted(header: str, *, lists: bool = False) -> Accepted:

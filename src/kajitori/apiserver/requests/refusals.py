@@ -1,4 +1,4 @@
-"""Refusals of requests without the right for them, and of requests for things that do not exist."""
+"""Rejections of requests without the right for them, and of requests for things that do not exist."""
 
 from typing import Any
 
@@ -7,7 +7,7 @@ from kajitori.apiserver.requests.interfaces import Attributes
 
 
 def forbidden(attributes: Attributes, reason: str = "") -> Forbidden:
-    """The refusal of a request, whether or not its object exists."""
+    """The rejection of a request, whether or not its object exists."""
     details: dict[str, Any] = {"name": attributes.name, "group": attributes.group, "kind": attributes.resource}
     return Forbidden(forbidden_message(attributes, reason), {key: value for key, value in details.items() if value})
 

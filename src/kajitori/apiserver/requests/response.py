@@ -36,7 +36,7 @@ class Source(Protocol):
 
 @dataclass(slots=True)
 class Response:
-    """An answer: `body`, or a `stream` of chunks pulled from an iterator, or a `source` that pushes them."""
+    """A response: `body`, or a `stream` of chunks pulled from an iterator, or a `source` that pushes them."""
 
     status: int = 200
     body: bytes = b""
@@ -45,8 +45,8 @@ class Response:
     stream: AsyncIterator[bytes] | None = None
     source: Source | None = None
     lines: bytes = b""
-    """More headers, as they stand on the wire. The pipeline sets them on every answer, shared ones too, in the step in
-    which it is written."""
+    """More headers, as they stand on the wire. The pipeline sets them on every response, shared ones too, in the step
+    in which it is written."""
     end: bytes = b""
     """Sent after `body`: the final newline of a stored object, which is not copied for it."""
 

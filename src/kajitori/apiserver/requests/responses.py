@@ -28,7 +28,7 @@ def stored_response(body: bytes, status: int = 200) -> Response:
 
 
 def status_response(error: StatusError, accept: str = "") -> Response:
-    """The Status of a refusal, in JSON or in what the request accepts; `retryAfterSeconds` also as a header."""
+    """The Status of a rejection, in JSON or in what the request accepts; `retryAfterSeconds` also as a header."""
     headers: tuple[tuple[str, str], ...] = ()
     if retry_s := (error.details or {}).get("retryAfterSeconds"):
         headers = (("Retry-After", str(retry_s)),)
@@ -41,7 +41,7 @@ def status_response(error: StatusError, accept: str = "") -> Response:
 
 _CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f]")
 _WARNINGS_LENGTH_MAX, _WARNING_LENGTH_MAX = 4096, 256
-"""The length of all texts of an answer together; if they are longer, each is cut to this (upstream's limit, because
+"""The length of all texts of a response together; if they are longer, each is cut to this (upstream's limit, because
 clients bound what they read)."""
 
 

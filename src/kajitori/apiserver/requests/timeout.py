@@ -1,4 +1,4 @@
-"""`?timeout=` of a request: how long its client waits. A bad duration is refused before anything is done."""
+"""`?timeout=` of a request: how long its client waits. A bad duration is rejected before anything is done."""
 
 from kajitori.api.errors import BadRequest
 from kajitori.api.go_durations import duration_ns
@@ -6,7 +6,7 @@ from kajitori.apiserver.requests.query import Query
 
 
 def check_timeout(query: Query) -> None:
-    """Raises BadRequest in upstream's words."""
+    """Raises BadRequest in upstream's wording."""
     text = query.get("timeout")
     if not text:
         return

@@ -66,7 +66,7 @@ class Request:
     connection: Connection | None = None
     trail: Trail | None = None
     answer_lines: bytes = b""
-    """Header lines for the answer, as they stand on the wire; set on the request's way."""
+    """Header lines for the response, as they stand on the wire; set on the request's way."""
 
 
 @dataclass(slots=True)

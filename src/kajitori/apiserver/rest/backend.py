@@ -95,7 +95,7 @@ async def put(backend: Backend, resource: Resource, key: Key, value: bytes, obj:
 
 
 def shown_bytes(resource: Resource, value: bytes, revision: int, obj: Object) -> bytes:
-    """The answer to a write. It equals the answer of a read, and is mostly the bytes that were stored."""
+    """The response to a write. It equals the response of a read, and is mostly the bytes that were stored."""
     if resource.stored_as is None:
         stored = with_revision(value, revision)
         return stored if resource.shown is None else resource.shown(stored)
@@ -134,7 +134,7 @@ class Missing(NotFound):
 
 
 def not_found(resource: Resource, name: str) -> StatusError:
-    """The refusal when no object has this name. Some names are refused because no object can have them."""
+    """The rejection when no object has this name. Some names are rejected because no object can have them."""
     if name in (".", ".."):
         return BadRequest(f"Name parameter invalid: {quoted(name)}: may not be '{name}'")
     if "%" in name:

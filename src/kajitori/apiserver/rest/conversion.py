@@ -36,7 +36,7 @@ async def value_to_store(resource: Resource, obj: Object) -> bytes:
 
 
 async def shown_value(resource: Resource, value: bytes, revision: int) -> bytes:
-    """The answer to a write: the stored document, converted back to the version of the request."""
+    """The response to a write: the stored document, converted back to the version of the request."""
     (shown,) = await in_version(resource, [with_revision(value, revision)])
     return shown
 

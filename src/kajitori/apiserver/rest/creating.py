@@ -34,7 +34,7 @@ NAME_ATTEMPTS = 8
 
 
 async def create(backend: Backend, context: RequestContext) -> bytes:
-    """The answer's bytes (201)."""
+    """The response's bytes (201)."""
     assert context.resource is not None
     resource = context.resource
     if (original := backend.copies.original(context)) is not None:
@@ -134,7 +134,7 @@ async def _admitted(
     request.object, request.name = obj, request.name or obj["metadata"]["name"]
     await check_right_to_create(backend, context)
     await admit_validating(backend, request)
-    if unsigned(revision):  # upstream's store refuses it, after all other checks
+    if unsigned(revision):  # upstream's store rejects it, after all other checks
         raise StatusError("resourceVersion should not be set on objects to be created")
     return request, generated
 
@@ -195,7 +195,7 @@ def check(resource: Resource, obj: Object, context: RequestContext | None = None
 
 
 def _taken(resource: Resource, name: str, record: Record | None) -> AlreadyExists:
-    """The refusal of a name that belongs to `record` already."""
+    """The rejection of a name that belongs to `record` already."""
     refusal = AlreadyExists.of(resource.group, resource.plural, name)
     if record is not None and orjson.loads(record.value)["metadata"].get("deletionTimestamp"):
         return AlreadyExists(f"object is being deleted: {refusal.message}", refusal.details)

@@ -95,7 +95,7 @@ _STILL_READ = {("Eviction", "policy/v1beta1"): "policy/v1"}
 def check_kind(resource: Resource, document: Any, body: bytes = b"") -> Object:
     """Fill in kind, apiVersion and metadata where they are missing. Raises BadRequest or Invalid for another kind.
 
-    `body` is the source of the document; a refusal shows its beginning.
+    `body` is the source of the document; a rejection shows its beginning.
     """
     if document is None:
         document = {}
@@ -127,7 +127,7 @@ _SUMMARY_BYTES_MAX = 30
 
 
 def unrecognized(resource: Resource, why: str, body: bytes) -> BadRequest:
-    """The refusal of a body that is no object. It shows the beginning: as text when it looks like an object, else in
+    """The rejection of a body that is no object. It shows the beginning: as text when it looks like an object, else in
     hex."""
     start = body[:_SUMMARY_BYTES_MAX]
     shown = start.decode(errors="replace") if body[:1] == b"{" else start.hex()
@@ -136,8 +136,8 @@ def unrecognized(resource: Resource, why: str, body: bytes) -> BadRequest:
 
 
 def _another_kind(resource: Resource, document: Object, kind: str, api_version: str) -> StatusError:
-    """The refusal of a document of another kind or version. A custom kind has no Go type, so upstream compares its kind
-    as a field."""
+    """The rejection of a document of another kind or version. A custom kind has no Go type, so upstream compares its
+    kind as a field."""
     if resource.schema is not None:
         if api_version == resource.api_version:
             metadata = document.get("metadata")
@@ -178,7 +178,7 @@ def conform_object(
     repeated: Repeated = _NOTHING_REPEATED,
     stored: Object | None = None,
 ) -> None:
-    """Remove fields that the schema does not know, and warn or refuse as `validation` asks (KEP-2885). `stored` is
+    """Remove fields that the schema does not know, and warn or reject as `validation` asks (KEP-2885). `stored` is
     the object that `obj` is to replace."""
     metadata = obj["metadata"]
     resets = resource.schema is None and isinstance(metadata, dict) and metadata.get("managedFields") == []

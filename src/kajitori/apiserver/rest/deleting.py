@@ -106,7 +106,7 @@ async def delete_object(backend: Backend, deletion: Deletion) -> Deleted:
     """Delete one object, with or without admission.
 
     It begins with the cached state, which the store's compare-and-swap proves. The store itself is asked before a
-    refusal that may rest on an old state, and for an outcome that writes nothing.
+    rejection that may rest on an old state, and for an outcome that writes nothing.
     """
     resource, namespace, name = deletion.resource, deletion.namespace, deletion.name
     fresh = backend.cache.is_caught_up
@@ -194,7 +194,7 @@ def _check_preconditions(resource: Resource, metadata: Object, options: DeleteOp
 
 
 def deletion_status(resource: Resource, body: bytes) -> Object:
-    """The answer to a deletion that does not show the object."""
+    """The response to a deletion that does not show the object."""
     metadata = orjson.loads(body)["metadata"]
     details = {"name": metadata["name"], "group": resource.group, "kind": resource.plural, "uid": metadata["uid"]}
     return {
@@ -213,7 +213,7 @@ def shows_object(resource: Resource, deleted: Deleted) -> bool:
 async def delete_collection(
     backend: Backend, context: RequestContext, bodies: list[bytes], options: DeleteOptions
 ) -> None:
-    """Delete each object as a DELETE of its own would. Objects that have gone meanwhile are no error. After a refusal
+    """Delete each object as a DELETE of its own would. Objects that have gone meanwhile are no error. After a rejection
     no further deletion begins."""
     resource = context.resource
     assert resource is not None

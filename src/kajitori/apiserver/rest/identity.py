@@ -1,4 +1,4 @@
-"""Whether a document means the object that the path names, in the state that the client saw. Refusals have upstream's
+"""Whether a document means the object that the path names, in the state that the client saw. Rejections have upstream's
 words."""
 
 from kajitori.api.errors import BadRequest, Conflict, Invalid, StatusError
@@ -55,7 +55,8 @@ def _revision(version: str) -> int:
 def uid_differs(
     resource: Resource, namespace: str, name: str, wanted: str, actual: str, *, dry_run: bool = False
 ) -> Conflict:
-    """The refusal when another object has this name. It shows upstream's storage key, in a dry run without its root."""
+    """The rejection when another object has this name. It shows upstream's storage key, in a dry run without its
+    root."""
     place = resource.writes.upstream_key or resource.plural
     key = "/".join(["" if dry_run else "/registry", place, *([namespace] if resource.namespaced else []), name])
     why = (

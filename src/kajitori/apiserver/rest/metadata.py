@@ -53,13 +53,13 @@ def fill_in(metadata: Object, namespace: str, uid: str, now: str) -> Object:
 
 
 def keep_server_fields(new: Object, old: Object) -> None:
-    """Put back the fields that an update cannot change. It is not refused for them."""
+    """Put back the fields that an update cannot change. It is not rejected for them."""
     new_metadata, old_metadata = new["metadata"], old["metadata"]
     for field in _KEPT:
         if field in old_metadata:
             if field != _GRACE or new_metadata.get(field) is None:
                 new_metadata[field] = old_metadata[field]
-        elif field not in _OF_DELETION:  # validation refuses a deletionTimestamp that the client made up
+        elif field not in _OF_DELETION:  # validation rejects a deletionTimestamp that the client made up
             new_metadata.pop(field, None)
     if not new_metadata.get("generateName"):
         new_metadata.pop("generateName", None)

@@ -40,7 +40,7 @@ _DEFAULT = WriteOptions()
 
 
 def write_options(query: Query, kind: str = "CreateOptions") -> WriteOptions:
-    """Raises Invalid in upstream's words."""
+    """Raises Invalid in upstream's wording."""
     return _write_options(query, kind, []) if query.text else _DEFAULT
 
 
@@ -90,7 +90,7 @@ _LIST_DEFAULT = ListOptions()
 
 
 def list_options(query: Query, *, watch: bool = False) -> ListOptions:
-    """Raises BadRequest and Invalid in upstream's words."""
+    """Raises BadRequest and Invalid in upstream's wording."""
     if not query.text:
         return _LIST_DEFAULT
     options = ListOptions(

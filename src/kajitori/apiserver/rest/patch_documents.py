@@ -1,4 +1,4 @@
-"""The body of a PATCH as a document. Refusals have the words of Go's decoder."""
+"""The body of a PATCH as a document. Rejections have the words of Go's decoder."""
 
 import re
 from typing import Any

@@ -52,7 +52,7 @@ async def patch(backend: Backend, context: RequestContext) -> tuple[int, bytes]:
 
 
 def _tell_repeated_keys(context: RequestContext, repeated: list[str], validation: str) -> None:
-    """Warn of repeated keys or refuse them. Upstream does it only after the configuration could be applied."""
+    """Warn of repeated keys or reject them. Upstream does it only after the configuration could be applied."""
     if repeated and validation == STRICT:
         why = "\n  ".join(("error converting YAML to JSON: yaml: unmarshal errors:", *repeated))
         raise BadRequest(f"error strict decoding YAML: {why}")
@@ -105,7 +105,7 @@ def _check_identity(resource: Resource, metadata: Object, live: Object | None, c
 
 
 def _check_uid(resource: Resource, metadata: Object, current: Object, context: RequestContext) -> None:
-    """Refuse the uid of another object: as a conflict if the resourceVersion differs too, else as an error of the
+    """Reject the uid of another object: as a conflict if the resourceVersion differs too, else as an error of the
     uid."""
     uid, made_for = metadata.get("uid"), metadata.get("resourceVersion")
     if uid and uid != current["metadata"]["uid"]:
@@ -166,7 +166,7 @@ def result_of_patch(
 
 
 def _check_type_is_said(wanted: Object) -> None:
-    """Refuse a custom object without kind and apiVersion: upstream has no type to read it by."""
+    """Reject a custom object without kind and apiVersion: upstream has no type to read it by."""
     for field in ("apiVersion", "kind"):
         if (value := wanted.get(field)) is not None and not isinstance(value, str):
             why = f"json: cannot unmarshal {literal(value)} into Go struct field .{field} of type string"
@@ -179,7 +179,7 @@ def _check_type_is_said(wanted: Object) -> None:
 
 
 def _another_type(resource: Resource, kind: str, api_version: Any, name: str) -> Invalid:
-    """The refusal of a custom object that changes its kind. It has no Go type, so upstream treats kind and apiVersion
+    """The rejection of a custom object that changes its kind. It has no Go type, so upstream treats kind and apiVersion
     as fields that may not change."""
     wrong = [
         invalid(field, value, f"must be {wanted}")

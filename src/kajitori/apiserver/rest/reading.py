@@ -60,7 +60,7 @@ class ExpiredToken(Expired):
 
 _REFUSAL = "field label not supported: {}"
 _REFUSAL_BY_NAME = '"{}" is not a known field selector: only "metadata.name", "metadata.namespace"'
-"""The refusal by built-in kinds without selectable fields of their own."""
+"""The rejection by built-in kinds without selectable fields of their own."""
 
 
 def parse_revision(text: str) -> int:

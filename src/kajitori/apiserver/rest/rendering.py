@@ -1,4 +1,5 @@
-"""The answer with an object or a list, in the form that the client wants: as stored, as a table, or metadata alone."""
+"""The response with an object or a list, in the form that the client wants: as stored, as a table, or metadata
+alone."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -49,7 +50,7 @@ def bytes_to_render(resource: Resource, bodies: Sequence[bytes], accept: Accepte
 def object_response(
     resource: Resource, body: bytes, accept: Accepted, now_s: float, *, status: int = 200, include: str = ""
 ) -> Response:
-    """The answer with one object. `body` is in the resource's version already."""
+    """The response with one object. `body` is in the resource's version already."""
     if accept.plain:
         return stored_response(body, status)
     if accept.form is Form.METADATA_LIST:
@@ -69,7 +70,7 @@ def object_response(
 def list_response(
     resource: Resource, bodies: Iterable[bytes], metadata: Object, accept: Accepted, now_s: float, include: str = ""
 ) -> Response:
-    """The answer with a list. The bodies are joined unchanged, unless the client wants another form."""
+    """The response with a list. The bodies are joined unchanged, unless the client wants another form."""
     bodies = list(bodies)
     kind = resource.list_kind or f"{resource.kind}List"
     if accept.form is Form.METADATA:

@@ -106,7 +106,7 @@ async def get_scale(backend: Backend, context: RequestContext) -> Response:
 
 
 def _no_replicas(paths: ScalePaths, why: str) -> StatusError:
-    """The refusal by a custom object without replicas, which has no scale until it gets some."""
+    """The rejection by a custom object without replicas, which has no scale until it gets some."""
     message = f'the spec replicas field ".{paths.spec_replicas.strip(".")}" {why}'
     if why == _EMPTY:
         return BadRequest(message)
@@ -114,7 +114,7 @@ def _no_replicas(paths: ScalePaths, why: str) -> StatusError:
 
 
 def _shown(backend: Backend, context: RequestContext, scale: Object) -> Response:
-    """The answer, in the form that the client wants."""
+    """The response, in the form that the client wants."""
     kind = SCALE if context.resource is None or context.resource.schema is None else _CUSTOM_SCALE
     accept = accepted(context.headers.get("accept", ""))
     include = context.query.get("includeObject", "Metadata")
@@ -122,7 +122,7 @@ def _shown(backend: Backend, context: RequestContext, scale: Object) -> Response
 
 
 def _decode_for_custom_object(kind: Resource, context: RequestContext, validation: str) -> Object:
-    """Decode a Scale for a custom object. Upstream's refusal names no kind there."""
+    """Decode a Scale for a custom object. Upstream's rejection names no kind there."""
     try:
         return decode_object(kind, context, validation)
     except BadRequest:

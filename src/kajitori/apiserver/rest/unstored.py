@@ -61,7 +61,7 @@ def read_posted(
 
 
 def answer(context: RequestContext, document: Object, status: int = 200) -> Response:
-    """The answer in JSON or YAML, as the client wants it. Such kinds have no table. Raises NotAcceptable."""
+    """The response in JSON or YAML, as the client wants it. Such kinds have no table. Raises NotAcceptable."""
     accept = accepted_as_object(context.headers.get("accept", ""))
     return Response(status=status, body=encode_document(document, accept), content_type=accept.content_type)
 

@@ -1,7 +1,7 @@
 """Errors of an update: those of its metadata, of the object as it would be, and of the change itself.
 
-Upstream checks metadata by the rules that all kinds share and again by the kind's own. A refusal names each error once,
-but its causes repeat it for every check.
+Upstream checks metadata by the rules that all kinds share and again by the kind's own. A rejection names each error
+once, but its causes repeat it for every check.
 """
 
 from copy import deepcopy
@@ -49,7 +49,7 @@ def _errors(resource: Resource, new: Object, old: Object, subresource: str) -> l
         errors = each_time(resource, errors, subresource)
     own, changes = _own_errors(resource, new, old), []
     if own and resource.schema is None and content_of(new) == content_of(old):
-        # An earlier version may have stored what is refused now. Its status must still move, and its finalizers go.
+        # An earlier version may have stored what is rejected now. Its status must still move, and its finalizers go.
         stored = _own_errors(resource, old, old)
         own = [error for error in own if error not in stored]
     if (validate_update := resource.validate_update_of(subresource)) is not None:

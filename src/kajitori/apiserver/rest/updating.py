@@ -86,7 +86,7 @@ async def change_or_create(
     new: Callable[[], Awaitable[Object]] | None,
     current: Current | None = None,
 ) -> tuple[int, bytes]:
-    """The status and the answer's bytes. `new` makes the object to create when there is none; None: the request fails
+    """The status and the response's bytes. `new` makes the object to create when there is none; None: the request fails
     then. `current` is the cached state, if the caller has it."""
     for _ in range(_CREATE_ATTEMPTS):
         try:
@@ -106,7 +106,8 @@ async def change_or_create(
 async def change_object(
     backend: Backend, resource: Resource, context: RequestContext, change: Change, current: Current | None = None
 ) -> bytes:
-    """The answer's bytes. The first attempt takes the cached state, and the store's own follows when that is stale."""
+    """The response's bytes. The first attempt takes the cached state, and the store's own follows when that is
+    stale."""
     namespace = context.namespace if resource.namespaced else ""
     current, fresh = current or _cached(backend, resource, context), False
     for _ in range(PATCH_ATTEMPTS):

@@ -66,7 +66,7 @@ class LegacyTokens:
             self._touch(key)
 
     def look_again(self) -> None:
-        """The authorities or the signing key have changed."""
+        """The CAs or the signing key have changed."""
         for keys in self._by_account.values():
             for key in keys:
                 self._touch(key)
@@ -103,7 +103,7 @@ class LegacyTokens:
         return account if wanted in ("", uid_of(account)) else None
 
     def filled(self, secret: Object, account: Object) -> Object:
-        """The Secret with what it lacks, or has from an earlier key or authority; the same object if it is complete."""
+        """The Secret with what it lacks, or has from an earlier key or CA; the same object if it is complete."""
         data = dict(secret.get("data") or {})
         if not data.get("token") or self._issuer.is_outdated(_decoded(data["token"])):
             token = self._issuer.issue_legacy(account, secret)

@@ -89,7 +89,7 @@ class ServiceHooks(RestHooks):
                 await self._claims.take(service, numbers_of(service) - before)
                 return
             except Lost as somebody_has:
-                # If the user asked for this number, the next attempt refuses it; otherwise it finds another.
+                # If the user asked for this number, the next attempt rejects it; otherwise it finds another.
                 self.rollback(service)
                 lost.add(somebody_has.claim)
                 service["spec"] = copy.deepcopy(asked)

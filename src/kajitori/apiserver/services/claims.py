@@ -144,7 +144,7 @@ class ServiceClaims:
             await asyncio.wait([before])
         try:
             found = await self._objects.get(claim.resource, claim.name)
-            # Another Service of this name may hold the number: one created since, or one whose duplicate was refused.
+            # Another Service of this name may hold the number: one created since, or one whose duplicate was rejected.
             if _parent(found) == (namespace_of(service), name_of(service)) and not await self._is_held(claim, found):
                 await self._delete(claim, found)
         except NotFound:

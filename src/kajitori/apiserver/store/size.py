@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from kajitori.kit.clock import Clock, within
 from kajitori.storage.interface import Storage, StorageError
 
-# Other metrics must not wait for a store that does not answer.
+# Other metrics must not wait for a store that does not respond.
 PATIENCE_S = 1.0
 
 

@@ -1,4 +1,4 @@
-"""Describes why a connection failed, in Go's words: clients compare them, and users search for them."""
+"""Describes why a connection failed, in Go's wording: clients compare them, and users search for them."""
 
 import errno
 import os

@@ -163,7 +163,7 @@ class PodStreams:
 
 
 async def _or_refusal(answer: Response) -> Response:
-    """Returns the kubelet's answer. A refusal in plain text becomes the message of a Status. Raises StatusError."""
+    """Returns the kubelet's response. A rejection in plain text becomes the message of a Status. Raises StatusError."""
     if answer.status < 300:
         return answer
     text = b""

@@ -146,7 +146,7 @@ def _address(host: str, port: str, scheme: str) -> Address:
         raise ServiceUnavailable(f"error trying to reach service: dial tcp: address {port}: invalid port")
     tls = None
     if scheme == "https":
-        # A pod's certificate is not verified, as in upstream: no authority is known for it.
+        # A pod's certificate is not verified, as in upstream: no CA is known for it.
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         tls.check_hostname = False
         tls.verify_mode = ssl.CERT_NONE

@@ -1,4 +1,4 @@
-"""Forwards an ordinary request to a backend, and streams the answer back piece by piece."""
+"""Forwards an ordinary request to a backend, and streams the response back piece by piece."""
 
 from collections.abc import AsyncIterator, Mapping
 
@@ -12,12 +12,12 @@ from kajitori.client.transport import SAFE_METHODS
 from kajitori.client.wire import read_all
 from kajitori.kit.clock import SystemClock
 
-# Headers of an answer that concern only this hop, or that this server sets itself.
+# Headers of a response that concern only this hop, or that this server sets itself.
 _HOP = frozenset(("connection", "keep-alive", "transfer-encoding", "content-length", "upgrade", "date", "content-type"))
 
 
 def handed_on(headers: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
-    """The headers of a backend's answer as sent to the client, with a line for each cookie."""
+    """The headers of a backend's response as sent to the client, with a line for each cookie."""
     return tuple(
         (name, each)
         for name, value in headers.items()
@@ -50,7 +50,7 @@ async def relay(
     kept = handed_on(answered)
     content_type = answered.get("content-type", "")
     if method == "HEAD":
-        connection.close()  # an answer to HEAD has no body, whatever its length says
+        connection.close()  # a response to HEAD has no body, whatever its length says
         return Response(status, b"", content_type, kept)
     if status in (204, 304):
         idle.keep(connection, address)
@@ -61,7 +61,7 @@ async def relay(
 
 
 class _Body(AsyncIterator[bytes]):
-    """The body of a backend's answer, piece by piece. The connection is kept if everything was read. It is closed if
+    """The body of a backend's response, piece by piece. The connection is kept if everything was read. It is closed if
     the reader stopped early or never began, because nothing else refers to it."""
 
     def __init__(self, connection: Connection, address: Address, idle: IdleConnections) -> None:

@@ -35,11 +35,11 @@ POD_METRICS = Resource(group=GROUP, version=VERSION, kind="PodMetrics", plural="
 
 class Measuring(Protocol):
     async def summary_of(self, node: str) -> Object:
-        """The answer of the kubelet's /stats/summary. Raises StatusError and JSONDecodeError."""
+        """The response of the kubelet's /stats/summary. Raises StatusError and JSONDecodeError."""
 
 
 class ResourceMetrics:
-    """Lists leave out nodes that do not answer within five seconds."""
+    """Lists leave out nodes that do not respond within five seconds."""
 
     def __init__(self, objects: Objects, kubelets: Measuring, clock: Clock) -> None:
         self._objects = objects
@@ -85,7 +85,7 @@ class ResourceMetrics:
         return node
 
     async def _summaries(self, nodes: Iterable[str]) -> dict[str, Object]:
-        """The kubelets' summaries by node, without those of kubelets that do not answer."""
+        """The kubelets' summaries by node, without those of kubelets that do not respond."""
         found: dict[str, Object] = {}
 
         async def ask(node: str) -> None:

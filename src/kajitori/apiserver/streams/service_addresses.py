@@ -20,7 +20,7 @@ _Contexts = OrderedDict[tuple[str, bool], ssl.SSLContext]
 
 
 class ServiceAddresses:
-    """Keeps the TLS contexts of the `CONTEXTS_MAX` authorities that were used last."""
+    """Keeps the TLS contexts of the `CONTEXTS_MAX` CAs that were used last."""
 
     def __init__(
         self,
@@ -30,7 +30,7 @@ class ServiceAddresses:
         files: Sequence[Path] = (),
     ) -> None:
         """`show` loads the client certificate of this server into a context, if the server is to show one. When one of
-        `files` has changed, it is loaded anew."""
+        `files` has changed, it is loaded again."""
         self._objects = objects
         self._endpoints = endpoints
         self._show = show
@@ -50,7 +50,7 @@ class ServiceAddresses:
         return Address(ip, int(target), context, server_name=server_name)
 
     def context(self, bundle: str, *, insecure: bool = False) -> ssl.SSLContext:
-        """The TLS context for a caBundle. If it is empty, the host's authorities are trusted. Raises ValueError."""
+        """The TLS context for a caBundle. If it is empty, the host's CAs are trusted. Raises ValueError."""
         key, contexts = (bundle, insecure), self._contexts.current()
         found = contexts.get(key)
         if found is None:

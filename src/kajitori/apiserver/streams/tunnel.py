@@ -88,8 +88,8 @@ def not_dialled(address: Address, error: BaseException) -> StatusError:
 async def upgraded(
     address: Address, method: str, target: str, headers: Mapping[str, str | tuple[str, ...]]
 ) -> tuple[Ends, bytes] | Response:
-    """The backend's upgraded connection and the head of its answer; only the answer if it declines. Raises StatusError,
-    OSError, EOFError, Disconnected."""
+    """The backend's upgraded connection and the head of its response; only the response if it declines. Raises
+    StatusError, OSError, EOFError, Disconnected."""
     reader, writer = await _open(address)
     try:
         writer.write(encode_head(method, target, headers))

@@ -64,7 +64,7 @@ class WebhookCaller:
         return other
 
     async def call(self, client_config: Object, body: bytes, timeout_s: float) -> bytes:
-        """The body of an answer with a status from 200 to 206. Raises CallFailed."""
+        """The body of a response with a status from 200 to 206. Raises CallFailed."""
         shown, query = _shown(client_config), f"?timeout={_whole_s(timeout_s)}s"
         try:
             role = self._role(client_config)
@@ -171,7 +171,7 @@ def _whole_s(timeout_s: float) -> int:
 
 
 async def _read(connection: Connection) -> bytes:
-    """The body. Raises Disconnected, ValueError for an answer that is too long."""
+    """The body. Raises Disconnected, ValueError for a response that is too long."""
     pieces, size = [], 0
     async for piece in connection.pieces():
         pieces.append(piece)
@@ -202,5 +202,5 @@ def _pause_s(status: int, headers: dict[str, str]) -> int | None:
 
 
 def _reason(address: Address, error: Disconnected) -> str:
-    """The reason, in Go's words if there are any: users search for them."""
+    """The reason, in Go's wording if there are any: users search for them."""
     return "EOF" if str(error).endswith(": the server closed the connection") else dial_words(address, error)

@@ -20,8 +20,8 @@ _NO_COMMON_FORM = "the server was unable to respond with a content type that the
 
 
 def refusal(status: int, content_type: str, body: bytes) -> str:
-    """The message of a Status, if the answer is one. Otherwise a sentence for the status code, with the answer's text
-    only where the code alone says too little."""
+    """The message of a Status, if the response is one. Otherwise a sentence for the status code, with the response's
+    text only where the code alone says too little."""
     if said := _said(body):
         return said
     text = _UNKNOWN

@@ -6,7 +6,7 @@ import struct
 from collections.abc import Iterator, Mapping
 
 MESSAGE_BYTES_MAX = 1 << 20
-"""Longer messages are refused (1009)."""
+"""Longer messages are rejected (1009)."""
 _CONTINUATION, _TEXT, _BINARY, _CLOSE, _PING, _PONG = 0, 1, 2, 8, 9, 10
 _KEY_SUFFIX = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 NORMAL, PROTOCOL_ERROR, TOO_BIG, INTERNAL_ERROR = 1000, 1002, 1009, 1011
@@ -29,7 +29,7 @@ def is_websocket(headers: Mapping[str, str]) -> bool:
 
 
 def handshake(headers: Mapping[str, str], protocol: str) -> bytes:
-    """The answer that upgrades a request to a WebSocket. It names no protocol if `protocol` is empty. Raises
+    """The response that upgrades a request to a WebSocket. It names no protocol if `protocol` is empty. Raises
     WebSocketError if the request is invalid."""
     key = headers.get("sec-websocket-key", "")
     if headers.get("sec-websocket-version") != "13" or not key:

@@ -38,7 +38,7 @@ _LOG: Mapping[str, Framed] = {_NONE: WebSocket.message, **_BYTES}
 
 
 class Agreement(NamedTuple):
-    """The answer to the client, and the function that makes a message from a piece."""
+    """The response to the client, and the function that makes a message from a piece."""
 
     answer: bytes
     framed: Framed

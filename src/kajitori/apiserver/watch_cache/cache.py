@@ -117,7 +117,7 @@ class WatchCache:
     # Following the store
 
     async def _follow(self) -> None:
-        """Follow the store until `close`. After every failure this begins anew, because reads wait in vain for a cache
+        """Follow the store until `close`. After every failure this begins again, because reads wait in vain for a cache
         that stands still."""
         backoff, failures, behind = Backoff(initial_s=0.1, max_s=1.0), 0, False
         while True:
@@ -154,7 +154,7 @@ class WatchCache:
 
     def _take_in(self, kind: KindCache, key: str, record: Record | None, revision: int) -> None:
         """Reads see a change at once. Watchers get it in the next turn of the event loop, together with all others that
-        have arrived: the client that wrote gets its answer before hundreds of watchers get the event."""
+        have arrived: the client that wrote gets its response before hundreds of watchers get the event."""
         document = self._written(record) if record is not None else None
         event = kind.apply(key, record, revision, self._clock.monotonic(), document)
         if event is None:

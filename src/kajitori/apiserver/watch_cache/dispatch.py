@@ -18,8 +18,8 @@ from typing import Protocol
 from kajitori.kit.clock import Clock
 
 TOLD_A_TURN = 12
-"""Watchers that are served in one turn. A request passes through the event loop four times before its answer, and waits
-for such a turn each time."""
+"""Watchers that are served in one turn. A request passes through the event loop four times before its response, and
+waits for such a turn each time."""
 MANY = 50
 """Only a round that follows one with more watchers than this may rest. With fewer, a rest saves nothing: most of them
 get different changes."""

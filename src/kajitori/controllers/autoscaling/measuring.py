@@ -1,4 +1,5 @@
-"""Reads one metric of an autoscaler, turns it into a proposal, and describes it for the status in upstream's words."""
+"""Reads one metric of an autoscaler, turns it into a proposal, and describes it for the status in upstream's
+wording."""
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field

@@ -24,7 +24,7 @@ GENERATION_LABEL = "pod-template-generation"
 # The back-off for a pod that fails as soon as it starts, which would otherwise be replaced in an endless loop.
 FAILURE_BACKOFF = Backoff(initial_s=1.0, max_s=900.0)
 CALM_AFTER_S = 1800.0
-"""After this time without a failure on a node its back-off starts anew, as upstream's does."""
+"""After this time without a failure on a node its back-off starts again, as upstream's does."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,6 +1,6 @@
 """A Deployment's counters and conditions: available, progressing, stuck, paused. Pure.
 
-Progressing has two times: `lastUpdateTime` changes with every sign of progress and starts the deadline anew;
+Progressing has two times: `lastUpdateTime` changes with every sign of progress and starts the deadline again;
 `lastTransitionTime` changes when the status does.
 """
 
@@ -204,7 +204,7 @@ def _set(conditions: list[Object], kind: str, status: str, reason: str, message:
 
 
 def _touch(conditions: list[Object], message: str, now_s: float) -> None:
-    """Record progress: the deadline starts anew, and the reason becomes ReplicaSetUpdated."""
+    """Record progress: the deadline starts again, and the reason becomes ReplicaSetUpdated."""
     present = _find(conditions, "Progressing")
     now = timestamp(now_s)
     since = present.get("lastTransitionTime", now) if present is not None and present["status"] == "True" else now

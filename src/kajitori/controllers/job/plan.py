@@ -201,7 +201,7 @@ def _create_indexes(job: Object, present: list[Object], count: Count, missing: i
 
 
 def _note_suspension(job: Object, status: Object, now_s: float, result: Plan) -> None:
-    """Record the begin or end of a suspension. The deadline counts from the start, and anew after a suspension."""
+    """Record the begin or end of a suspension. The deadline counts from the start, and again after a suspension."""
     was_suspended = condition_is({"status": status}, "Suspended")
     if job["spec"].get("suspend"):
         if not was_suspended:

@@ -59,7 +59,7 @@ def early_success(job: Object, succeeded: Iterable[int]) -> str:
             try:
                 ranges = index_ranges(wanted, job["spec"].get("completions") or 0)
             except ValueError:
-                continue  # An earlier version took the Job. The API server refuses such a rule now.
+                continue  # An earlier version took the Job. The API server rejects such a rule now.
             begins = [each.start for each in ranges]
             matching = {index for index in done if index in ranges[bisect_right(begins, index) - 1]}
             needed = sum(map(len, ranges)) if needed is None else needed

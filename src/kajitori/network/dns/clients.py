@@ -1,6 +1,6 @@
-"""Decides which clients the name server of a joined machine answers: those of this cluster.
+"""Decides which clients the DNS server of a joined machine answers: those of this cluster.
 
-It listens on the machine's own addresses, perhaps in sight of the whole internet. A name server that answers everybody
+It listens on the machine's own addresses, perhaps in sight of the whole internet. A DNS server that answers everybody
 there is soon used for attacks on others.
 """
 

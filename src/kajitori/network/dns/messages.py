@@ -1,4 +1,4 @@
-"""Answers as messages: rotated, cut to size, and refusals."""
+"""Answers as messages: rotated, cut to size, and rejections."""
 
 import dns.exception
 import dns.flags

@@ -1,4 +1,4 @@
-"""Metrics of the name server, under CoreDNS's names, so that its dashboards work."""
+"""Metrics of the DNS server, under CoreDNS's names, so that its dashboards work."""
 
 from collections.abc import Callable
 

@@ -1,4 +1,4 @@
-"""The name server of a node: UDP and TCP on the node's addresses, answers from memory."""
+"""The DNS server of a node: UDP and TCP on the node's addresses, answers from memory."""
 
 import asyncio
 import contextlib
@@ -34,7 +34,7 @@ class DnsServerConfig:
     addresses: tuple[str, ...]
     port: int = 53
     spare_port: int = 0
-    """The port to listen on when the host's own name server occupies every address; pods find it by the
+    """The port to listen on when the host's own DNS server occupies every address; pods find it by the
     EndpointSlice."""
     zone: ZoneConfig = field(default_factory=ZoneConfig)
     upstream: UpstreamConfig = field(default_factory=UpstreamConfig)
@@ -58,7 +58,7 @@ class DnsServer:
     def __init__(
         self, config: DnsServerConfig, cache: Cache, clock: Clock, own: tuple[Client, Cache] | None = None
     ) -> None:
-        """`own` has the identity of the name server: it may read namespaces and the owner's rules, and write events
+        """`own` has the identity of the DNS server: it may read namespaces and the owner's rules, and write events
         about them."""
         self._config = config
         self._clock = clock

@@ -1,4 +1,4 @@
-"""Lets pods find the name server: Service kube-system/kube-dns, and an EndpointSlice a family that each node writes for
+"""Lets pods find the DNS server: Service kube-system/kube-dns, and an EndpointSlice a family that each node writes for
 itself."""
 
 import asyncio
@@ -61,7 +61,7 @@ def dns_slice(node: Object, node_ip: str, port: int = 53) -> Object:
 
 
 class Announcer:
-    """Announces this node's name server, and again when its Node is replaced, because its slices are deleted with
+    """Announces this node's DNS server, and again when its Node is replaced, because its slices are deleted with
     the Node.
 
     `client` has the identity system:kajitori:dns. The Service itself is made by the bootstrap.

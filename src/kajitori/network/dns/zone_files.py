@@ -60,7 +60,7 @@ class ZoneFile:
         return found
 
     def _referral(self, name: Name) -> Answer | None:
-        """The name servers of the delegated zone that contains the name, if there is one."""
+        """The DNS servers of the delegated zone that contains the name, if there is one."""
         for depth in range(len(self.zone) + 1, len(name) + 1):
             cut = name.split(depth)[1]
             node = self.nodes.get(cut)

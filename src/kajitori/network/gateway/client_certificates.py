@@ -11,7 +11,7 @@ _GATEWAY = kinds.GATEWAY.kind
 
 
 def read_validation(listener: Listener, gateway: Object, world: World, grants: Grants) -> None:
-    """Note whom a listener trusts, if its Gateway asks clients for a certificate. Without a usable authority nobody may
+    """Note whom a listener trusts, if its Gateway asks clients for a certificate. Without a usable CA nobody may
     come in."""
     validation = _validation(gateway, listener.port)
     if not validation:

@@ -116,5 +116,5 @@ def _add_listeners(found: Compiled, addresses: Mapping[ObjectKey, Given]) -> Non
 
 
 def compile_gateways(world: World, addresses: Mapping[ObjectKey, Given]) -> Compiled:
-    """Compile everything anew."""
+    """Compile everything again."""
     return Compiler().compile(world, addresses)

@@ -80,7 +80,7 @@ class Gateways:
         self._secrets = Secrets(cache, self.note, one_by_one=not config.pools)
         self._others = OtherPlaces(cache, config.node_name) if config.pools else None
         self._config_maps = SingleObjects(cache, CONFIG_MAP, self.note)
-        """Those with authorities."""
+        """Those with CAs."""
         self._tellings = Changes(clock, config.interval_s)
         self._writes = Writes[Named](clock, self._tellings)
         owners = {resource.kind: (resource, informer.get) for resource, informer in self._informers.items()}
@@ -209,7 +209,7 @@ class Gateways:
         return found
 
     async def find_refused(self, acceptance: Acceptance) -> bool:
-        """Leave out the routes that Envoy refuses, until they change. Returns whether there are any."""
+        """Leave out the routes that Envoy rejects, until they change. Returns whether there are any."""
         if self._world is None:
             return False
         world = self._world

@@ -115,8 +115,8 @@ def _read_certificates(listener: Listener, world: World, grants: Grants) -> Iter
 
 
 def _find_conflicts(entrance: Entrance) -> None:
-    """A Gateway's own listeners that exclude each other are all refused. One of a ListenerSet gives way to those before
-    it."""
+    """A Gateway's own listeners that exclude each other are all rejected. One of a ListenerSet gives way to those
+    before it."""
     taken: dict[int, Listener] = {}
     hosts: set[tuple[str, int, str]] = set()
     own = [listener for listener in entrance.listeners if not listener.conditions.get("Accepted")]

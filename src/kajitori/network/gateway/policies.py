@@ -24,7 +24,7 @@ class Policy:
 
     @cached_property
     def authorities(self) -> tuple[str, Condition]:
-        """The certificates of the trusted authorities in PEM, and the condition ResolvedRefs."""
+        """The certificates of the trusted CAs in PEM, and the condition ResolvedRefs."""
         found, problem = [], RESOLVED
         for reference in self._validation.get("caCertificateRefs") or ():
             key = ObjectKey(key_of(self.document).namespace, reference["name"])

@@ -59,7 +59,7 @@ FEATURES = (
 )
 """The parts of the specification that are served, by the names that its conformance tests give them."""
 ADDRESSES_MAX, ANCESTORS_MAX = 16, 16
-"""The most addresses in the status of a Gateway, and Gateways in that of a policy; the API refuses a status with
+"""The most addresses in the status of a Gateway, and Gateways in that of a policy; the API rejects a status with
 more."""
 
 

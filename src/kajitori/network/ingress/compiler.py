@@ -151,7 +151,7 @@ class Compiler:
 
 
 def compile_ingress(ingresses: Iterable[Object], lookup: Lookup, config: ListenConfig) -> EnvoyResources:
-    """Compile everything anew."""
+    """Compile everything again."""
     return Compiler().compile(ingresses, lookup, config)
 
 

@@ -79,7 +79,7 @@ class IngressConfig:
 
 class IngressController:
     """Pods come and go all the time, which changes only endpoints; after any other change everything is compiled
-    anew."""
+    again."""
 
     def __init__(
         self,
@@ -245,7 +245,7 @@ class IngressController:
         return found
 
     def _write(self) -> None:
-        """Compile everything anew, and let Envoy have what has changed."""
+        """Compile everything again, and let Envoy have what has changed."""
         self._whole = True
         ours = self._ours()
         left_out = self._refusals.left_out(SpecHashes(ours))
@@ -265,7 +265,7 @@ class IngressController:
             self._checks.mark()
 
     async def _check(self) -> None:
-        """Find the Ingresses that Envoy refuses, and restore those that it accepts by now."""
+        """Find the Ingresses that Envoy rejects, and restore those that it accepts by now."""
         if self._resources is None:
             return
         ours = self._ours()

@@ -24,7 +24,7 @@ logger = logging.getLogger(__name__)
 
 _KNOWN_MAX = 1024
 _WAITING_MAX = 64
-"""Passwords waiting to be hashed; further requests are refused with 503, so that guessing costs others no more than
+"""Passwords waiting to be hashed; further requests are rejected with 503, so that guessing costs others no more than
 that."""
 _HEAD_BYTES_MAX = 1 << 17
 _PASSWORD_BYTES_MAX = 1024

@@ -1,4 +1,4 @@
-"""The wishes of the owners of Ingresses can be compared: after a change a refused Ingress is tried again."""
+"""The wishes of the owners of Ingresses can be compared: after a change a rejected Ingress is tried again."""
 
 import hashlib
 import json
@@ -8,7 +8,7 @@ from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of
 
 
 class SpecHashes(Mapping[ObjectKey, str]):
-    """Hashes by Ingress, made when somebody asks: few are ever refused. The status does not count, because we write
+    """Hashes by Ingress, made when somebody asks: few are ever rejected. The status does not count, because we write
     it."""
 
     def __init__(self, ingresses: Iterable[Object]) -> None:

@@ -45,7 +45,7 @@ class StreamPorts:
         service_at: Callable[[ObjectKey], Object | None],
         slices: Callable[[ObjectKey], Iterable[Object]],
     ) -> Streams:
-        """Ports that are refused here are to be tried again after `LOOK_AGAIN_S`."""
+        """Ports that are rejected here are to be tried again after `LOOK_AGAIN_S`."""
         maps = {protocol: found for protocol, key in CONFIG_MAPS.items() if (found := self.config_map(key))}
         now_s = self._clock.monotonic()
         self._refused = {name: found for name, found in self._refused.items() if found[1] > now_s}

@@ -101,8 +101,8 @@ def gateways_of(pod_cidrs: Iterable[str]) -> dict[str, str]:
 def plan_pod_bridge(links: Mapping[str, frozenset[str]], pod_cidrs: Sequence[str], mtu: int) -> list[str]:
     """`ip` commands for the bridge that pods join.
 
-    The plugin would make it too, but without `nf_call_iptables`: then a pod's answer to a neighbour on the same bridge
-    would bypass address translation, and Services with endpoints on the same node would not work.
+    The plugin would make it too, but without `nf_call_iptables`: then a pod's response to a neighbour on the same
+    bridge would bypass address translation, and Services with endpoints on the same node would not work.
     """
     gateways, families = gateways_of(pod_cidrs), [family_of(cidr).number for cidr in pod_cidrs]
     wanted, present = set(gateways.values()), links.get(POD_BRIDGE, frozenset())

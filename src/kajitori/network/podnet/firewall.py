@@ -38,7 +38,7 @@ def wanted(
     machines.
 
     Packets on the cluster's own bridges or from this machine itself cannot have been sent by anybody outside. Other
-    machines' addresses can be forged, but not in a TCP connection, for which the answers must arrive.
+    machines' addresses can be forged, but not in a TCP connection, for which the responses must arrive.
     """
     own = [
         cidr

@@ -112,7 +112,7 @@ def placed(address: str, link: str) -> str:
 
 
 def plan_discovery(link: str, families: Collection[int], number: int = 1) -> list[str]:
-    """Commands that give a link the address with which IPv6 asks for neighbours. The kernel's own would be refused as
+    """Commands that give a link the address with which IPv6 asks for neighbours. The kernel's own would be rejected as
     a duplicate, because bridges send packets back out of the port that they came in by."""
     if 6 not in families:
         return []

@@ -12,7 +12,7 @@ def masquerade_rules(network: ClusterNetwork) -> str:
     """The rules as an nftables transaction, with a table for each address family.
 
     Packets to pods keep their addresses, as the pod network model demands. A node sees a pod of another one under that
-    node's address: a node port with the policy Local then treats it like any client from outside, and its answer goes
+    node's address: a node port with the policy Local then treats it like any client from outside, and its response goes
     back the way that it came. A packet in the tunnel must have a sender that is reached through it, too. Connections
     through the tunnel get segments that fit, even where nobody reports a packet that is too large.
     """

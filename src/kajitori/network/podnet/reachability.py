@@ -28,7 +28,7 @@ Ask = Callable[[str, int], Awaitable[bool]]
 
 
 async def answers(address: str, port: int) -> bool:
-    """Whether anything answers there. A refusal is an answer, too."""
+    """Whether anything answers there. A rejection is a response, too."""
     try:
         _, writer = await asyncio.open_connection(address, port)
     except ConnectionRefusedError:

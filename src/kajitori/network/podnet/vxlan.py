@@ -23,7 +23,7 @@ def plan_device(link: Link | None, machine_ip: str, pod_cidrs: Iterable[str], mt
     """`ip` commands that give the device its hardware address, MTU and addresses.
 
     Its addresses are those of the pod ranges that no pod gets. This machine's own packets to pods behind a router leave
-    with them, so that the answers come back through the tunnel as well.
+    with them, so that the responses come back through the tunnel as well.
     """
     wanted, mac = set(map(_own_address, pod_cidrs)), mac_of(machine_ip)
     if link is None:

@@ -34,7 +34,7 @@ INTERVAL_S = 0.05
 BATCH = 500
 """The number of pods that are worked on before the node's other work gets a turn."""
 POLICIES_AT_ONCE = 200
-"""The number of new policies that are taken up together: when some are refused, the search for them holds up other
+"""The number of new policies that are taken up together: when some are rejected, the search for them holds up other
 changes."""
 UNSEEN_S = 60.0
 """A pod that was admitted this long ago and is not in the API has been deleted."""
@@ -271,7 +271,7 @@ class Enforcement:
             self._put_policy(key)
 
     async def _refused(self, keys: Collection[ObjectKey]) -> dict[ObjectKey, str]:
-        """Those of these policies whose rules the kernel refuses, with the reasons."""
+        """Those of these policies whose rules the kernel rejects, with the reasons."""
         refused: dict[ObjectKey, str] = {}
         for family, table in self._tables.items():
             wishes = {key: self._grants.wishes[key][family] for key in keys if key not in refused}

@@ -1,6 +1,6 @@
 """Decides which of its wishes a NetworkPolicy gets, and tells its owner about the others.
 
-A policy that cannot be read, or that the kernel refuses, allows nothing. It still isolates the pods that it selects,
+A policy that cannot be read, or that the kernel rejects, allows nothing. It still isolates the pods that it selects,
 and it changes nothing for others.
 """
 
@@ -75,11 +75,11 @@ class Grants:
         self._suspects.clear()
 
     def suspect_all(self) -> None:
-        """Note that the kernel may refuse what it took before."""
+        """Note that the kernel may reject what it took before."""
         self._suspects.update(self.wishes)
 
     async def blame(self, find_refused: FindRefused, now_s: float) -> Collection[ObjectKey]:
-        """Find the policies that the kernel refuses."""
+        """Find the policies that the kernel rejects."""
         suspects = sorted(key for key in self._suspects if not self._refusals.holds(key, self.wishes.get(key)))
         refused = await find_refused([key for key in suspects if key in self.wishes])
         for key, reason in refused.items():
@@ -89,7 +89,7 @@ class Grants:
         return refused.keys()
 
     async def reconsider(self, find_refused: FindRefused, now_s: float) -> Collection[ObjectKey]:
-        """Try refused policies again after a while: kernels are updated too. Returns those that are accepted now."""
+        """Try rejected policies again after a while: kernels are updated too. Returns those that are accepted now."""
         accepted = await self._refusals.reconsider(find_refused, now_s)
         self._suspects.update(accepted)
         return accepted

@@ -83,7 +83,7 @@ class PolicyRules:
         self.protect(key, pod)
 
     def protect(self, key: ObjectKey, pod: Pod | None) -> None:
-        """Give a pod of this node the rules of its policies, without the rights that others grant to it."""
+        """Give a pod of this node the rules of its policies, without the permissions that others grant to it."""
         old, new = self._own.get(key), pod if pod and pod.node == self._node else None
         if old == new:
             return

@@ -74,7 +74,7 @@ class Proxy:
         client: Client | None = None,
         reports: Reports | None = None,
     ) -> None:
-        """`client` writes an event for the owner of a Service whose rules are refused. `reports` are shared with the
+        """`client` writes an event for the owner of a Service whose rules are rejected. `reports` are shared with the
         proxy of the other family."""
         self._family = config.rules.family
         self._kernel = kernel
@@ -93,7 +93,7 @@ class Proxy:
         """Services whose current rules the kernel has not taken yet."""
         self._refusals: Refusals[Ruleset] = Refusals()
         self._granted = Union()
-        """The rules of all Services except for those that the kernel refuses."""
+        """The rules of all Services except for those that the kernel rejects."""
         self._events = EventRecorder(client, clock, "kube-proxy", self._node.name) if client else None
         reports = reports or Reports(self._node.name, cache, clock, (self._family,))
         self.figures, self.health = reports.figures, reports.health
@@ -202,7 +202,7 @@ class Proxy:
             self._numbers.forgotten_flows += await asyncio.to_thread(forget_stale, changed_udp, self._family)
 
     def _grant(self, keys: Iterable[ObjectKey]) -> None:
-        """Give these Services their current rules, except for those that are refused."""
+        """Give these Services their current rules, except for those that are rejected."""
         self._granted.put(_RANGES, compile_ranges(self._compiled.config))
         for key in keys:
             rules = self._compiled.rules.get(key)
@@ -233,7 +233,7 @@ class Proxy:
         return await self._table.refused({key: rules[key] for key in sorted(keys) if key in rules})
 
     async def _blame(self, now_s: float) -> bool:
-        """Find the Services whose rules are refused, and take them out. Returns whether there are any."""
+        """Find the Services whose rules are rejected, and take them out. Returns whether there are any."""
         refused = await self._refused([key for key in self._suspects if self._granted.has(key)])
         for key, reason in refused.items():
             self._refusals.blame(key, self._compiled.rules[key], reason, now_s)

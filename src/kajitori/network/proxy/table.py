@@ -38,7 +38,7 @@ BASE_CHAINS = frozenset(
 MARK = 0x4000
 MARK_FOR_MASQUERADE = f"meta mark set meta mark | {MARK:#x}"
 
-# While the node's name server restarts, a resolver that gets "port unreachable" gives up at once; one that gets
+# While the node's DNS server restarts, a resolver that gets "port unreachable" gives up at once; one that gets
 # nothing asks again. So that answer is dropped: the destination port of the quoted packet is found behind the ICMP
 # header, an IP header and the source port.
 _DNS_PORTS = "{ 53, 10053 }"
@@ -70,7 +70,7 @@ class TableConfig:
         """The condition for packets to a node port."""
         if self.node_port_ranges:
             return f"fib daddr type local {self.family.nft} daddr {{ {', '.join(self.node_port_ranges)} }}"
-        # The kernel lets no packet from ::1 leave the machine, so a connection there would wait for an answer in vain.
+        # The kernel lets no packet from ::1 leave the machine, so a connection there would wait for a response in vain.
         return "fib daddr type local" if self.family is IPV4 else "fib daddr type local ip6 daddr != ::1"
 
 

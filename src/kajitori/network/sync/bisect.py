@@ -1,4 +1,4 @@
-"""Finds the parts to blame when a whole is refused: halves are tried until single parts are left."""
+"""Finds the parts to blame when a whole is rejected: halves are tried until single parts are left."""
 
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TypeVar
@@ -9,8 +9,8 @@ T = TypeVar("T")
 async def find_refused(parts: Sequence[T], refusal: Callable[[Sequence[T]], Awaitable[str]]) -> dict[T, str]:
     """Parts without which the rest is accepted, each with the reason against it.
 
-    `refusal` returns why these parts together are refused, or "". If two parts clash only with each other, the later
-    one is blamed. None is to blame when the rest is refused without any of them. One culprit among n parts costs about
+    `refusal` returns why these parts together are rejected, or "". If two parts clash only with each other, the later
+    one is blamed. None is to blame when the rest is rejected without any of them. One culprit among n parts costs about
     two calls for each doubling of n.
     """
     blamed: dict[T, str] = {}
@@ -36,7 +36,7 @@ async def _divide(
     refusal: Callable[[Sequence[T]], Awaitable[str]],
     blamed: dict[T, str],
 ) -> list[T]:
-    """The same for parts that are refused together, for this reason."""
+    """The same for parts that are rejected together, for this reason."""
     if len(more) == 1:
         blamed[more[0]] = reason
         return good

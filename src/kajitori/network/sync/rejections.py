@@ -1,4 +1,4 @@
-"""Remembers objects that Envoy or the kernel refused although we found no fault: they are left out until they change,
+"""Remembers objects that Envoy or the kernel rejected although we found no fault: they are left out until they change,
 or for a while."""
 
 from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping
@@ -12,7 +12,7 @@ RETRY = Backoff(initial_s=30.0, max_s=3600.0)
 
 Wish = TypeVar("Wish")
 FindRefused = Callable[[Collection[ObjectKey]], Awaitable[Mapping[ObjectKey, str]]]
-"""Returns those of these objects whose wishes are refused, with the reasons."""
+"""Returns those of these objects whose wishes are rejected, with the reasons."""
 
 
 @dataclass(slots=True)
@@ -31,11 +31,11 @@ class Refusals(Generic[Wish]):
         self._found: dict[ObjectKey, _Refusal[Wish]] = {}
 
     def left_out(self, wishes: Mapping[ObjectKey, Wish]) -> set[ObjectKey]:
-        """The wishes that are not to be granted now. Refusals of objects that have changed or gone are forgotten."""
+        """The wishes that are not to be granted now. Rejections of objects that have changed or gone are forgotten."""
         return {key for key in tuple(self._found) if self.holds(key, wishes.get(key))}
 
     def holds(self, key: ObjectKey, wish: Wish | None) -> bool:
-        """Whether this wish is not to be granted now. The refusal of one that has changed or gone is forgotten."""
+        """Whether this wish is not to be granted now. The rejection of one that has changed or gone is forgotten."""
         found = self._found.get(key)
         if found is not None and found.wish != wish:
             del self._found[key]
@@ -43,7 +43,7 @@ class Refusals(Generic[Wish]):
 
     async def reconsider(self, find_refused: FindRefused, now_s: float) -> list[ObjectKey]:
         """Try again what is due, and return what is accepted now. Of many with the same reason against them, one is
-        tried as long as it is refused."""
+        tried as long as it is rejected."""
         reasons = {key: self._found[key].reason for key in self.due(now_s)}
         samples = {reason: key for key, reason in reasons.items()}
         refused = dict(await find_refused(list(samples.values()))) if samples else {}
@@ -69,7 +69,7 @@ class Refusals(Generic[Wish]):
         return sorted(key for key, refusal in self._found.items() if refusal.retry_at_s <= now_s)
 
     def next_s(self) -> float | None:
-        """When the next retry is due; None without refusals."""
+        """When the next retry is due; None without rejections."""
         return min((refusal.retry_at_s for refusal in self._found.values()), default=None)
 
     def reasons(self) -> Iterator[tuple[ObjectKey, str]]:

@@ -1,4 +1,4 @@
-"""Writes statuses of users' objects. A refused one is tried again by its own back-off and delays no other."""
+"""Writes statuses of users' objects. A rejected one is tried again by its own back-off and delays no other."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable, Mapping
@@ -22,7 +22,7 @@ class _Wait(NamedTuple):
 
 
 class Writes(Generic[K]):
-    """`changes` is marked when a refused write is due again."""
+    """`changes` is marked when a rejected write is due again."""
 
     def __init__(self, clock: Clock, changes: Changes) -> None:
         self._clock = clock

@@ -1,8 +1,8 @@
 """`authorizer.group("apps").resource("deployments").namespace("a").check("create").allowed()`: whether the user may do
 something.
 
-An answer may need the network, and an expression cannot wait. So a check without an answer raises `Undecided`, which is
-not an error of the expression: `decided` asks the authorizer, remembers the answer and evaluates again.
+A response may need the network, and an expression cannot wait. So a check without a response raises `Undecided`, which
+is not an error of the expression: `decided` asks the authorizer, remembers the response and evaluates again.
 """
 
 from collections.abc import Awaitable, Callable
@@ -115,7 +115,7 @@ T = TypeVar("T")
 
 
 async def decided(evaluate: Callable[[], T], answers: Answers, ask: Callable[[Query], Awaitable[Answer]]) -> T:
-    """Evaluates until every authorization check has its answer, and returns the result."""
+    """Evaluates until every authorization check has its response, and returns the result."""
     for _ in range(_ASKED_MAX):
         try:
             return evaluate()

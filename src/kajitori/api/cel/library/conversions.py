@@ -1,6 +1,6 @@
 """CEL's conversions between types: int(), uint(), double(), string(), bytes(), bool(), timestamp(), duration().
 
-Text that is not a number or a boolean is refused with the messages of Go's strconv, as upstream does.
+Text that is not a number or a boolean is rejected with the messages of Go's strconv, as upstream does.
 """
 
 from collections.abc import Callable

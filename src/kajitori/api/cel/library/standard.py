@@ -1,6 +1,6 @@
 """CEL's own functions and operators. Source: the list of standard definitions in the language definition.
 
-Operators accept values of any type and refuse wrong combinations, because the type of a `dyn` value is only known here.
+Operators accept values of any type and reject wrong combinations, because the type of a `dyn` value is only known here.
 """
 
 from collections.abc import Callable, Mapping

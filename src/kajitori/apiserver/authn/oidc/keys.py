@@ -57,7 +57,7 @@ class IssuerKeys:
         self._fetched_s: float | None = None
 
     async def candidates(self, key_id: str | None) -> list[jwt.PyJWK]:
-        """The keys that may have signed a token. Raises Unanswered if the issuer does not answer."""
+        """The keys that may have signed a token. Raises Unanswered if the issuer does not respond."""
         found = self._known(key_id)
         if found:
             return found

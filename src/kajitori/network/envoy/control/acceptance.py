@@ -26,7 +26,7 @@ class Acceptance:
         self._clock = clock
 
     async def refused_kinds(self) -> list[str]:
-        """Wait until Envoy has taken everything or refused something. Returns the kinds of the latter's resources."""
+        """Wait until Envoy has taken everything or rejected something. Returns the kinds of the latter's resources."""
         deadline_s = self._clock.monotonic() + _PATIENCE_S
         while not (refused := self._feed.refused) and (pending := self._feed.pending):
             if self._clock.monotonic() > deadline_s:

@@ -18,6 +18,6 @@ class Source(Protocol):
     def added_to(self, resources: EnvoyResources) -> EnvoyResources: ...
 
     async def find_refused(self, acceptance: Acceptance) -> bool:
-        """Leave out what Envoy refuses. Returns whether there is anything."""
+        """Leave out what Envoy rejects. Returns whether there is anything."""
 
     async def run(self) -> None: ...

@@ -81,7 +81,7 @@ class Admin:
 
 
 async def _body(reader: asyncio.StreamReader, head: bytes) -> bytes:
-    """Envoy sends its answers in chunks (RFC 9112, 7.1), except for empty ones."""
+    """Envoy sends its responses in chunks (RFC 9112, 7.1), except for empty ones."""
     if b"transfer-encoding: chunked" not in head.lower():
         return await reader.read(_ANSWER_BYTES_MAX)
     body = bytearray()

@@ -55,7 +55,7 @@ class EnvoyConfig:
     heap_bytes: int = field(
         default_factory=lambda: heap_limit(os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"))
     )
-    """Above this size Envoy refuses requests instead of taking the node's memory."""
+    """Above this size Envoy rejects requests instead of taking the node's memory."""
 
 
 def heap_limit(memory_bytes: int) -> int:
@@ -194,7 +194,7 @@ class Envoy:
             return {}
 
     async def _finish_requests(self) -> None:
-        """Give the Envoy before some time for the answers that it has begun."""
+        """Give the Envoy before some time for the responses that it has begun."""
         old = Admin(self._config.directory, self._clock, OLD_ADMIN_SOCKET)
         until_s = self._clock.monotonic() + _FINISH_S
         try:

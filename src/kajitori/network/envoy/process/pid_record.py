@@ -12,7 +12,7 @@ RECORD_FILE = "envoy.json"
 
 
 def runs(process: ProcessIdentity, program: Path) -> bool:
-    """Whether the process runs this very file, and not one that an upgrade has replaced: an older Envoy refuses
+    """Whether the process runs this very file, and not one that an upgrade has replaced: an older Envoy rejects
     settings that it does not know."""
     try:
         return Path(f"/proc/{process.pid}/exe").samefile(program)

@@ -58,7 +58,7 @@ def _with_routes(listener: Resource, routes: dict[str, Resource]) -> Resource:
 
 
 async def refusal(envoy: Path, bootstrap: Resource, directory: Path) -> str:
-    """The reason why Envoy refuses the configuration; "" when it does not."""
+    """The reason why Envoy rejects the configuration; "" when it does not."""
     with _trial_file(bootstrap, directory) as name:
         try:
             await run(str(envoy), "--mode", "validate", "-c", name, "--log-level", "critical")

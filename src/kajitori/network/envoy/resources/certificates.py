@@ -134,7 +134,7 @@ def _names(certificate: "X509Certificate") -> frozenset[str]:
 
 
 def _unservable(public: object) -> str:
-    """The reason why Envoy (BoringSSL) refuses this kind of key; "" when it accepts it."""
+    """The reason why Envoy (BoringSSL) rejects this kind of key; "" when it accepts it."""
     from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
     if isinstance(public, rsa.RSAPublicKey):

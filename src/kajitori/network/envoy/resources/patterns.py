@@ -42,7 +42,7 @@ def literal_start(path: str) -> str:
 
 
 def fault_in(expression: str) -> str:
-    """Why Envoy would refuse a regular expression; "" when it takes it."""
+    """Why Envoy would reject a regular expression; "" when it takes it."""
     return _look_at(expression)[0]
 
 

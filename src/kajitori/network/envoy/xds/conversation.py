@@ -86,14 +86,14 @@ class Conversation:
         self._news.set()
 
     def repeat(self) -> None:
-        """Send again what was refused: the rest of a response may be good."""
+        """Send again what was rejected: the rest of a response may be good."""
         for kind, names in self._refused.items():
             self._owe(kind, names)
             names.clear()
         self._news.set()
 
     def hear(self, request: Mapping[str, Any]) -> None:
-        """Take in a request: an answer to a response, a wish for more resources, or both."""
+        """Take in a request: a response to a response, a wish for more resources, or both."""
         kind = request.get("type_url", "")
         if kind not in KINDS:
             return

@@ -129,7 +129,7 @@ def _any_value(value: Any) -> bytes:
     if isinstance(value, bool):
         return number_field(4, value)
     if isinstance(value, (str, int, float)):
-        # Numbers go as texts: as one of JSON's numbers, a large one would come with an exponent, which Envoy refuses.
+        # Numbers go as texts: as one of JSON's numbers, a large one would come with an exponent, which Envoy rejects.
         return bytes_field(3, str(value).encode())
     if isinstance(value, Mapping):
         return bytes_field(5, _struct(value))

@@ -55,7 +55,7 @@ class Feed:
 
     @property
     def refused(self) -> Mapping[str, str]:
-        """The kinds of which Envoy refuses something, each with the reason."""
+        """The kinds of which Envoy rejects something, each with the reason."""
         return self._conversation.refused if self._conversation else {}
 
     @property
@@ -68,7 +68,7 @@ class Feed:
         self._always[certificate["name"]] = certificate
 
     def repeat(self) -> None:
-        """Let the next `write` send again what Envoy has refused."""
+        """Let the next `write` send again what Envoy has rejected."""
         self._again = True
 
     def write(self, resources: EnvoyResources) -> bool:

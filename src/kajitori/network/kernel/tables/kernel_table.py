@@ -20,7 +20,7 @@ COMPARE_SHARE = 0.02
 """The share of the time that comparisons may take: a small table is compared as a whole after every change in the
 kernel, a large one more rarely."""
 RETIRE_AFTER_S = 1.0
-"""Until 6.2 the kernel notices only after a while that no map leads to a chain any more, and refuses to delete it."""
+"""Until 6.2 the kernel notices only after a while that no map leads to a chain any more, and rejects to delete it."""
 
 AFTER_REPAIR_S = 10.0
 """The least time between the repair of a table that lacked a part and the next comparison as a whole."""
@@ -102,7 +102,7 @@ class KernelTable:
         self._is_foreign = True
 
     def distrust(self) -> None:
-        """Write the whole table anew next time."""
+        """Write the whole table again next time."""
         self._applied = None
 
     async def check(self) -> bool:
@@ -157,12 +157,12 @@ class KernelTable:
         self._retired, self._is_foreign = kept, False
 
     async def refusal(self, wanted: Ruleset) -> str:
-        """The reason why the kernel would refuse these rules; "" when it would accept them."""
+        """The reason why the kernel would reject these rules; "" when it would accept them."""
         text = self.whole(wanted)
         return reason_of(await _errors(text), text)
 
     async def refused(self, parts: Mapping[Key, Ruleset]) -> dict[Key, str]:
-        """The parts that the kernel would refuse each by itself, with the reasons."""
+        """The parts that the kernel would reject each by itself, with the reasons."""
 
         def write(rules: Ruleset) -> str:
             return self._form.difference(Ruleset(), rules)

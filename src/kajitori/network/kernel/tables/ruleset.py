@@ -74,7 +74,7 @@ class Names:
 
 
 UNKNOWN_RULES = ("unknown",)
-"""Stands for a rule of a chain found in the kernel: no compiled chain equals it, so the chain is written anew."""
+"""Stands for a rule of a chain found in the kernel: no compiled chain equals it, so the chain is written again."""
 
 
 def count_rules(listing: Iterable[Mapping[str, Any]]) -> dict[str, tuple[str, ...]]:

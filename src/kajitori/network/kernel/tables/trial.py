@@ -1,6 +1,6 @@
-"""Finds out which parts of a table are refused, without changing anything.
+"""Finds out which parts of a table are rejected, without changing anything.
 
-`nft` names every line that the kernel refuses, but only the first ten that it cannot translate, and the kernel takes
+`nft` names every line that the kernel rejects, but only the first ten that it cannot translate, and the kernel takes
 long for a transaction with thousands of sets. So it is asked about a few parts at a time. Parts with the same rules
 share their verdict.
 """
@@ -38,7 +38,7 @@ def reason_of(errors: str, text: str) -> str:
 async def find_refused_rules(
     parts: Mapping[Key, Ruleset], base: str, write: Callable[[Ruleset], str], ask: Ask
 ) -> dict[Key, str]:
-    """The parts that are refused each by itself, with the reasons. `base` is the transaction that makes the fixed part
+    """The parts that are rejected each by itself, with the reasons. `base` is the transaction that makes the fixed part
     of the table, and `write` returns the one that adds rules to it."""
     keys: defaultdict[str, list[Key]] = defaultdict(list)
     for key, rules in without_claimed(parts).items():
