@@ -1,5 +1,6 @@
 """Checks the pages for users: their examples are files that are run here, and their links have a target."""
 
+import ast
 import asyncio
 import importlib
 import re
@@ -85,6 +86,20 @@ def test_pages_and_examples_import_only_stable_names():
 def test_a_japanese_page_has_the_commands_and_output_of_the_english_one(page):
     blocks = re.compile(r"^```.*?^```", re.MULTILINE | re.DOTALL)
     assert blocks.findall(page.read_text()) == blocks.findall((ROOT / "docs" / page.name).read_text())
+
+
+def test_quoted_error_messages_exist():
+    packages = ("app", "apiserver/certificates", "network/podnet")
+    files = [file for package in packages for file in (ROOT / "src" / "kajitori" / package).rglob("*.py")]
+    nodes = (node for file in files for node in ast.walk(ast.parse(file.read_text())))
+    literals = "\n".join(str(node.value) for node in nodes if isinstance(node, ast.Constant))
+    tables = {"machines": "Troubleshoot a failed join", "troubleshooting": "The cluster does not start"}
+    for page, heading in tables.items():
+        table = (ROOT / "docs" / f"{page}.md").read_text().split(f"## {heading}")[1].split("\n## ")[0]
+        cells = re.findall(r"^\| (`.*?) \|", table.split("|---|")[-1], re.MULTILINE)
+        quotes = [quote for cell in cells for quote in re.findall(r"`(.*?)`", cell)]
+        fragments = {fragment.strip() for quote in quotes for fragment in re.split(r"\.\.\.|\d+", quote)}
+        assert fragments and {fragment for fragment in fragments if fragment not in literals} == set()
 
 
 def test_the_readme_links_to_every_page():
