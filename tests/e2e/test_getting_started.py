@@ -1,4 +1,4 @@
-"""Checks docs/getting-started.md: its files are written and its commands run in an empty folder."""
+"""Runs the commands of docs/getting-started.md and docs/components.md in an empty directory."""
 
 import re
 from pathlib import Path
@@ -9,7 +9,7 @@ from harness.cluster import ROOT, Cluster
 
 pytestmark = pytest.mark.e2e
 
-PAGE = (ROOT / "docs" / "getting-started.md").read_text()
+PAGES = "".join((ROOT / "docs" / name).read_text() for name in ("getting-started.md", "components.md"))
 BLOCK = re.compile(
     r"(?:^\[[^\]\n]+\]\(\.\./(examples/[^)]+)\)[^\n]*:\n\n)?^```(\w+)\n(.*?)^```", re.MULTILINE | re.DOTALL
 )
@@ -18,13 +18,17 @@ BLOCK = re.compile(
 
 def test_the_first_application_changes_and_comes_back(cluster: Cluster, tmp_path: Path) -> None:
     script = ["set -e", f"cd {tmp_path}"]
-    for file, language, text in BLOCK.findall(PAGE):
+    for file, language, text in BLOCK.findall(PAGES):
         if file:
             script.append(f"cat > {Path(file).name} <<'END'\n{text}END")
         elif language == "sh":
             script.append(text.replace("kajitori up --detach --wait\n", ""))
     try:
         printed = cluster.run("sh", "-c", "\n".join(script)).stdout
-        assert re.findall(r"^(\w+) from hello-", printed, re.MULTILINE) == ["Hello", "Ahoy", "Hello"]
+        assert re.findall(r"^(\w+) from hello-", printed, re.MULTILINE) == ["Hello", "Ahoy", "Hello", "Hello"]
+        assert "+    lesson: etcd" in printed and "\nkonnichiwa\n" in printed
+        counts = [int(count) for count in re.findall(r"^ +(\d+) Hello from hello-", printed, re.MULTILINE)]
+        assert sum(counts) == 20 and len(counts) > 1
     finally:
         cluster.kubectl("delete", "deployment,service,ingress", "hello", "--ignore-not-found")
+        cluster.kubectl("delete", "pod/needs-ssd", "pod/greeter", "configmap/greeting", "--ignore-not-found")
