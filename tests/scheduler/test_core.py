@@ -1,45 +1,19 @@
 """The synchronous core, and what it offers to plugins."""
 
 from collections import Counter
-from math import inf
 
 import numpy as np
 import pytest
 
 from kajitori.api import core as kinds
 from kajitori.api.meta import ObjectKey
-from kajitori.kit.clock import VirtualClock
 from kajitori.scheduler.configuration.document import configuration_of
-from kajitori.scheduler.core import SchedulingCore
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import Change, Event, Filter, NodeFilter, Permit, QueueSort, Reserve, Score, Tracker
 from kajitori.scheduler.records import DecisionRecords
 from kajitori.scheduler.tie_break import TieBreak
 from tests.scheduler.conftest import make_node, make_pod
-
-
-def core_with(*plugins, nodes="ab", profile=None, cpu="4"):
-    profile = (profile or Profile()).with_plugins(*plugins)
-    core = SchedulingCore(VirtualClock(), {"default-scheduler": profile}, unschedulable_max_s=inf)
-    for name in nodes:
-        core.put_node(make_node(name, cpu=cpu))
-    return core
-
-
-def drain(core, *pods):
-    for pod in pods:
-        core.put_pod(pod)
-    attempts = []
-    while found := core.schedule_next():
-        attempts += found
-        for attempt in found:
-            if attempt.node and not attempt.waits:
-                core.confirm(attempt.pod.uid)
-    return attempts
-
-
-def placed(attempts):
-    return {attempt.pod.name: attempt.node for attempt in attempts if attempt.node}
+from tests.support.scheduler.core import core_with, drain, placed
 
 
 def test_a_pod_preempts_and_is_bound_once_its_victim_is_removed():

@@ -15,10 +15,13 @@ from typing import Any, Protocol
 
 from kajitori.api import certificates, core, dynamic_resources, rbac
 from kajitori.api.gateway.definitions import definitions as gateway_definitions
+from kajitori.api.pod_groups import POD_GROUP
 from kajitori.api.registry import Registry
 from kajitori.apiserver.admission.default_plugins import default_plugins
 from kajitori.apiserver.admission.evaluation_context import Surroundings
+from kajitori.apiserver.admission.plugin import Plugin
 from kajitori.apiserver.admission.plugin_settings import PluginSettings
+from kajitori.apiserver.admission.pod_groups import DropSchedulingGroup
 from kajitori.apiserver.admission.policy_status import PolicyStatus
 from kajitori.apiserver.admission.privileged import PrivilegedContainers
 from kajitori.apiserver.admission.quota_status import QuotaStatus
@@ -256,7 +259,9 @@ def build(
     around = Surroundings(objects, authorizer, registry, Versions(registry), clock)
     node_ranges = config.joining.node_network.split(",") if config.joining else ()
     plugins = default_plugins(around, ledger, webhooks, rng, config.plugin_settings, node_ranges)
-    more = () if config.allow_privileged else (PrivilegedContainers(),)
+    has_pod_groups = POD_GROUP in registry
+    more: list[Plugin] = [] if config.allow_privileged else [PrivilegedContainers()]
+    more += [] if has_pod_groups else [DropSchedulingGroup()]
     plugins = plugins.configured(config.plugins_on, config.plugins_off, more)
     for resource in (NODE_METRICS, POD_METRICS) if config.has_resource_metrics else ():
         registry.add(resource)
@@ -324,7 +329,7 @@ def build(
         families=(*around.figures.families, *aggregation.families, *services.families()),
         trust_files=(*access.trust.files, *own_keys.files),
         _take_keys=take_keys,
-        _begin=lambda: bootstrap(objects, _facts(config, access.trust)),
+        _begin=lambda: bootstrap(objects, _facts(config, access.trust, has_pod_groups=has_pod_groups)),
         _loops={name: run for name, run in loops.items() if name not in config.others_do},
         _stops=[
             roles.stop,
@@ -377,7 +382,7 @@ def _policy_hooks(
     return hooks
 
 
-def _facts(config: SecurityConfig, trust: Trust) -> ClusterFacts:
+def _facts(config: SecurityConfig, trust: Trust, *, has_pod_groups: bool) -> ClusterFacts:
     joining = config.joining
     if joining is not None:
         joining = replace(joining, authority=(config.pki.directory / "ca.crt").read_bytes())
@@ -392,5 +397,6 @@ def _facts(config: SecurityConfig, trust: Trust) -> ClusterFacts:
         has_ingress=config.has_ingress,
         has_dns=config.has_dns,
         has_volumes=config.has_volumes,
+        has_pod_groups=has_pod_groups,
         joining=joining,
     )

@@ -28,6 +28,7 @@ ACCOUNTS = {
     "pod-garbage-collector-controller": "pod-garbage-collector",
     "pv-protection-controller": "pv-protection-controller",
     "pvc-protection-controller": "pvc-protection-controller",
+    "podgroup-protection-controller": "podgroup-protection-controller",
     "replicaset-controller": "replicaset-controller",
     "replication-controller": "replication-controller",
     "resource-claim-controller": "resource-claim-controller",

@@ -27,6 +27,7 @@ from kajitori.controllers.nodes.lifecycle import NodeLifecycleController
 from kajitori.controllers.nodes.pod_gc import PodGarbageCollector
 from kajitori.controllers.nodes.roles import NodeRoleController
 from kajitori.controllers.nodes.ttl import NodeTtlController
+from kajitori.controllers.pod_groups import PodGroupProtection
 from kajitori.controllers.replicaset import ReplicaSetController, ReplicationControllerController
 from kajitori.controllers.resource_claims import ClaimReleaseController, PodClaimController
 from kajitori.controllers.service_cidrs import ServiceCidrController
@@ -65,6 +66,7 @@ LOOPS: dict[str, tuple[Factory, ...]] = {
     "persistentvolume-protection-controller": (VolumeProtection,),
     "persistentvolumeclaim-protection-controller": (ClaimProtection,),
     "pod-garbage-collector-controller": (PodGarbageCollector,),
+    "podgroup-protection-controller": (PodGroupProtection,),
     "replicaset-controller": (ReplicaSetController,),
     "replicationcontroller-controller": (ReplicationControllerController,),
     "resourceclaim-controller": (PodClaimController, ClaimReleaseController),
@@ -82,9 +84,10 @@ LOOPS: dict[str, tuple[Factory, ...]] = {
 """Maps upstream's names, which `names` lists too, to the loops."""
 
 
-def chosen(choice: Choice) -> tuple[Factory, ...]:
+def chosen(choice: Choice, *, pod_groups: bool = False) -> tuple[Factory, ...]:
     """The loops to run. Discovery is always among them, because all others need the list of kinds."""
-    return (DiscoveryController, *(loop for name, loops in LOOPS.items() if choice.runs(name) for loop in loops))
+    wanted = (loop for name, loops in LOOPS.items() if choice.runs(name) for loop in loops)
+    return (DiscoveryController, *(loop for loop in wanted if pod_groups or loop is not PodGroupProtection))
 
 
 CONTROLLERS = chosen(Choice())

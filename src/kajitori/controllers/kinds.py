@@ -11,8 +11,9 @@ from typing import Any
 
 import orjson
 
+from kajitori.api import pod_groups
 from kajitori.api.meta import Object
-from kajitori.api.registry import Registry
+from kajitori.api.registry import BUILTIN, Registry
 from kajitori.api.resource import Resource
 from kajitori.client.cache import Cache
 from kajitori.client.informer import Informer
@@ -41,7 +42,7 @@ class Kinds:
         self._clock = clock
         self._informer = informer
         self._cache = cache
-        self._builtin = Registry()
+        self._builtin = Registry((*BUILTIN, *pod_groups.RESOURCES))
         self._by_kind: dict[tuple[str, str], Resource] = {}
         self._by_group_kind: dict[tuple[str, str], Resource] = {}
         self._watched: dict[tuple[str, str], tuple[Resource, Informer, Callable[[], None]]] = {}

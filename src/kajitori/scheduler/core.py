@@ -11,10 +11,15 @@ while attempts := core.schedule_next():
 
 import logging
 from collections.abc import Callable
+from functools import partial
 
+from kajitori.api.meta import ObjectKey
+from kajitori.api.pod_groups import POD_GROUP, min_count, pod_group_of
 from kajitori.scheduler.extender import Opinions
-from kajitori.scheduler.framework import Decision, Permit, PluginError, Remedy
+from kajitori.scheduler.framework import Decision, Permit, PluginError, PreEnqueue, Remedy
 from kajitori.scheduler.placements import Attempt
+from kajitori.scheduler.plugins.gangs import GangScheduling, PodGroups
+from kajitori.scheduler.pod_groups import UNSCHEDULABLE, try_gang
 from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.preemption import less_important_on
 from kajitori.scheduler.records import MESSAGE_MAX, REASONS_MAX, DecisionRecord, Result
@@ -31,7 +36,7 @@ class SchedulingCore(SchedulerState):
     """Takes pods from the queue, decides, and assumes or nominates them. The caller binds pods and evicts victims."""
 
     def schedule_next(self) -> list[Attempt]:
-        """Schedule the next pod of the queue. The list is empty if no pod is ready."""
+        """Schedule the next pod of the queue. The list is empty if no pod is ready, and longer for a gang."""
         pod = self.queue.pop()
         return self.schedule(pod) if pod else []
 
@@ -39,10 +44,41 @@ class SchedulingCore(SchedulerState):
         self, pod: PodView, opinions: Opinions | None = None, lap: Lap = lambda _: None, log: ScoreLog | None = None
     ) -> list[Attempt]:
         """Schedule a pod that was taken from the queue. `opinions` are the extenders' responses."""
+        key = pod_group_of(pod.document) if self.pod_groups else None
+        if key and self.is_in_gang(pod):
+            return self._schedule_gang(pod, key, partial(self.try_pod, lap=lap, log=log))
         attempt = self.try_pod(pod, opinions, lap, log)
+        if key:
+            attempt.group_result = key, "" if attempt.node else attempt.error or UNSCHEDULABLE
         # Without victims to choose from and without extenders, the result holds for all pods that are alike.
         self._commit(attempt, for_all=not attempt.searched and opinions is None and not attempt.remedy.node)
         return [attempt]
+
+    def is_in_gang(self, pod: PodView) -> bool:
+        key = pod_group_of(pod.document) if self.pod_groups else None
+        if key is None or not any(
+            isinstance(each, GangScheduling) for each in self.profiles[pod.scheduler].of(PreEnqueue)
+        ):
+            return False
+        group = self.cluster.objects(POD_GROUP).get(key)
+        return group is None or min_count(group) > 0
+
+    def _schedule_gang(self, first: PodView, key: ObjectKey, try_pod: Callable[[PodView], Attempt]) -> list[Attempt]:
+        group, members = self.cluster.objects(POD_GROUP).get(key), self.cluster.tracker(PodGroups).members[key]
+        if group is None:
+            return [self.fail(first, f'the PodGroup "{key.name}" no longer exists')]
+        pending = [uid for uid in members if not self.cluster.nodes.pod(uid)]
+        taken = (first if uid == first.uid else self.queue.take(uid) for uid in pending)
+        pods = sorted(filter(None, taken), key=lambda pod: -pod.priority)
+        if len(schedulers := sorted({pod.scheduler for pod in pods})) > 1:
+            error = f"all pods of a pod group must have the same spec.schedulerName, got: {', '.join(schedulers)}"
+            return [self.fail(pod, error) for pod in pods]
+        needed = min_count(group) - (len(members) - len(pending))
+        attempts, why = try_gang(pods, needed, try_pod, self.placements, self.cluster)
+        attempts[0].group_result = key, why
+        for attempt in attempts:
+            self._commit(attempt)
+        return attempts
 
     def fail(self, pod: PodView, error: str) -> Attempt:
         """End the attempt for a pod that was taken from the queue with an error."""

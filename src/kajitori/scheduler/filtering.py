@@ -227,3 +227,15 @@ def placed(pods: Sequence[PodView], node: str, cluster: Cluster) -> Iterator[Non
     finally:
         for pod in pods:
             cluster.nodes.remove_pod(pod.uid)
+
+
+@contextmanager
+def away(pods: Sequence[PodView], node: str, cluster: Cluster) -> Iterator[None]:
+    """Within this context the pods are not counted on the node."""
+    try:
+        for pod in pods:
+            cluster.nodes.remove_pod(pod.uid)
+        yield
+    finally:
+        for pod in pods:
+            cluster.nodes.put_pod(pod, node)

@@ -1,11 +1,13 @@
 """The one owner of where pods are: assumed, bound, or nominated for a node."""
 
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 
-from kajitori.api.meta import Object, is_deleting
+from kajitori.api.meta import Object, ObjectKey, is_deleting
 from kajitori.scheduler.cluster import Change, Cluster, Event, Nomination
 from kajitori.scheduler.decide import Profile
-from kajitori.scheduler.filtering import availability
+from kajitori.scheduler.filtering import availability, away, placed
 from kajitori.scheduler.framework import (
     Decision,
     Permit,
@@ -47,6 +49,8 @@ class Attempt:
     """The plugin that writes the binding, set when it begins. From then on the pod may be bound on the server."""
     searched: int = 0
     """The number of nodes with pods that this one could preempt."""
+    group_result: tuple[ObjectKey, str] | None = None
+    """On the first attempt of a pod group's cycle: the group, and why it does not start (empty if it does)."""
 
     @property
     def node(self) -> str:
@@ -156,6 +160,22 @@ class Placements:
     def end_nomination(self, uid: str) -> None:
         """The pod got a node, so its nomination frees nothing."""
         self._cluster.nominated.pop(uid, None)
+
+    @contextmanager
+    def nomination_hidden(self, uid: str) -> Iterator[None]:
+        """Within this context the pod's nomination does not count, because the pod itself is on a node."""
+        nomination = self._cluster.nominated.pop(uid, None)
+        try:
+            yield
+        finally:
+            if nomination:
+                self._cluster.nominated[uid] = nomination
+
+    @contextmanager
+    def pretending(self, pod: PodView, node: str, victims: Sequence[PodView]) -> Iterator[None]:
+        """Within this context the pod counts on the node instead of its victims."""
+        with self.nomination_hidden(pod.uid), away(victims, node, self._cluster), placed([pod], node, self._cluster):
+            yield
 
     def vacate(self, uid: str) -> None:
         """Stop counting a pod on the node that it had or was nominated for."""

@@ -7,14 +7,13 @@ as possible, disruption budgets broken only when there is no other way.
 import random
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 
 import numpy as np
 
 from kajitori.api.meta import Object, condition_of, namespace_of
 from kajitori.api.selectors import LabelSelector, from_label_selector
-from kajitori.scheduler.filtering import availability, nominated_before, placed
+from kajitori.scheduler.filtering import availability, away, nominated_before, placed
 from kajitori.scheduler.framework import Cluster, Decision, Filtering, Remedy
 from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.resource_fit import FreeResources, free_resources
@@ -130,7 +129,7 @@ class _Search:
         """The same by applying the filters again, for pods to which others matter by more than room."""
         cluster = self.cluster
         node = cluster.nodes.names[row]
-        with placed(promised, node, cluster), _away(lower, node, cluster):
+        with placed(promised, node, cluster), away(lower, node, cluster):
             if not self.profile.fits(self.pod, row, cluster):
                 self.reasons.update(self.profile.reasons(self.pod, row, cluster))
                 return None
@@ -268,15 +267,3 @@ def _first_start(candidate: _Candidate) -> str:
 def _rank(pod: PodView) -> tuple[int, str]:
     """A sort key with the more important pod first: by priority, then by how long it has run."""
     return -pod.priority, (pod.document.get("status") or {}).get("startTime") or _NOT_STARTED
-
-
-@contextmanager
-def _away(pods: Sequence[PodView], node: str, cluster: Cluster) -> Iterator[None]:
-    """Within this context the pods are not counted on the node."""
-    try:
-        for pod in pods:
-            cluster.nodes.remove_pod(pod.uid)
-        yield
-    finally:
-        for pod in pods:
-            cluster.nodes.put_pod(pod, node)

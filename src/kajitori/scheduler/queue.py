@@ -212,6 +212,21 @@ class SchedulingQueue:
         self._deciding, self._missed = uid, Change(0)
         return self._known[uid].pod
 
+    def take(self, uid: str) -> PodView | None:
+        """Take a pod out of turn, whatever it waits for; None if it is not queued or a gate holds it back."""
+        waiting = self._known.get(uid)
+        if waiting is None or self._gate(waiting.pod) is not None:
+            return None
+        waiting.gated = False
+        self._leave(uid)
+        self._is_tried(uid)
+        return waiting.pod
+
+    def activate(self, uid: str, event: str) -> None:
+        """Retry an unschedulable pod after its backoff."""
+        if uid in self._unschedulable:
+            self._retry(uid, event)
+
     def _next(self) -> str:
         for tenant, heap in list(self._ready.items()):
             while heap and heap[0][1] not in self._is_ready:

@@ -3,8 +3,9 @@
 from collections.abc import Sequence
 
 from kajitori.api import core
-from kajitori.api.errors import NotFound
-from kajitori.api.meta import Object, condition_of
+from kajitori.api.errors import Conflict, NotFound
+from kajitori.api.meta import Object, condition_is, condition_of, name_of, namespace_of, set_condition
+from kajitori.api.pod_groups import POD_GROUP, SCHEDULED
 from kajitori.api.times import timestamp
 from kajitori.client.events import NORMAL, WARNING, EventRecorder
 from kajitori.client.interface import Client, PatchType
@@ -67,6 +68,24 @@ class Reporter:
         """Write into the pod's status which node it is meant for, or that there is none any more."""
         if ((pod.document.get("status") or {}).get("nominatedNodeName") or "") != node:
             pod.renew(await self._patch(pod, {"nominatedNodeName": node or None}))
+
+    async def group_attempted(self, group: Object, reason: str, message: str) -> None:
+        """Set a PodGroup's condition. Once true, it stays so. `group` may be older than the server's version."""
+        wanted = {"type": SCHEDULED, "status": "False" if message else "True", "reason": reason, "message": message}
+        for is_last in (False, False, True):
+            conditions = [dict(each) for each in (group.get("status") or {}).get("conditions") or ()]
+            if condition_is(group, SCHEDULED) or not set_condition(conditions, wanted, timestamp(self._clock.now())):
+                return
+            try:
+                await self._client.update(
+                    POD_GROUP, {**group, "status": {"conditions": conditions}}, subresource="status"
+                )
+            except Conflict:
+                if is_last:
+                    raise
+                group = await self._client.get(POD_GROUP, name_of(group), namespace_of(group))
+            else:
+                return
 
     def _condition(self, pod: PodView, kind: str, status: str, reason: str, message: str, before: Object) -> Object:
         since = before.get("lastTransitionTime") if before.get("status") == status else None

@@ -8,6 +8,8 @@ from typing import Any
 import numpy as np
 
 from kajitori.api.errors import Conflict, NotFound, StatusError
+from kajitori.api.meta import ObjectKey
+from kajitori.api.pod_groups import POD_GROUP
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected
@@ -89,6 +91,8 @@ class Scheduler:
         """Tasks that write the result of an attempt. The next attempt waits while there are too many."""
         self._may_continue = asyncio.Event()
         self._paused = False
+        self._group_status = asyncio.Lock()
+        """Keeps the status writes of pod groups in order."""
 
     def metrics(self) -> Iterator[Family]:
         return self._metrics.families()
@@ -141,6 +145,9 @@ class Scheduler:
     async def _consult(self, pod: PodView, extenders: Sequence[Extender]) -> None:
         """Decide with extenders, one pod after the other as upstream does: each takes as long as the extenders take."""
         profile = self.core.profiles[pod.scheduler]
+        if self.core.is_in_gang(pod):
+            self._carry_out(self.core.fail(pod, "gang scheduling does not support pods that an extender manages"))
+            return
         try:
             nodes = profile.feasible_nodes(pod, self._cluster)
             opinions = await consult(extenders, pod, nodes, self._handle)
@@ -164,6 +171,8 @@ class Scheduler:
 
     def _carry_out(self, attempt: Attempt) -> None:
         pod = attempt.pod
+        if attempt.group_result:
+            self._start(self._report_group(attempt, *attempt.group_result))
         if attempt.error:
             self._metrics.attempted("error", pod.scheduler, attempt.began_s)
             self._start(self._report(pod, attempt.error, SCHEDULER_ERROR))
@@ -285,6 +294,15 @@ class Scheduler:
             elif not victim.deleting:
                 deleted.append(victim)
         return deleted
+
+    async def _report_group(self, attempt: Attempt, key: ObjectKey, why: str) -> None:
+        reason = SCHEDULER_ERROR if attempt.error else UNSCHEDULABLE if why else "Scheduled"
+        try:
+            async with self._group_status:
+                if group := self._cluster.objects(POD_GROUP).get(key):
+                    await self._reporters[attempt.pod.scheduler].group_attempted(group, reason, why)
+        except (StatusError, Disconnected) as error:
+            logger.info("failed to write the status of pod group %s: %s", key, error)
 
     async def _report(self, pod: PodView, message: str, reason: str) -> None:
         nomination = self._cluster.nominated.get(pod.uid)

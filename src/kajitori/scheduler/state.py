@@ -14,6 +14,7 @@ from kajitori.scheduler.default_selectors import DefaultSelectors
 from kajitori.scheduler.match_counts import MatchCounts
 from kajitori.scheduler.node_table import NodeTable
 from kajitori.scheduler.placements import Placements
+from kajitori.scheduler.plugins.gangs import PodGroups
 from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER, PodView, needs_of
 from kajitori.scheduler.queue import BACKOFF, UNSCHEDULABLE_MAX_S, SchedulingQueue
 from kajitori.scheduler.queue_hints import QueueHints
@@ -79,6 +80,7 @@ class SchedulerState:
         cluster.wake = self.queue.something_changed
         for kind in trackers:
             cluster.tracker(kind, replay=False)
+        self.pod_groups: PodGroups | None = cluster.trackers.get(PodGroups)
         cluster.default_selector = cluster.tracker(DefaultSelectors).selector
 
     def put_node(self, node: Object, old: Object | None = None) -> None:
@@ -97,6 +99,8 @@ class SchedulerState:
     def put_pod(self, pod: Object, old: Object | None = None) -> None:
         """Add or update a pod: pending, bound or finished."""
         uid = uid_of(pod)
+        if self.pod_groups:
+            self._note_member(uid, pod if self.concerns(pod) else None)
         if is_terminal(pod):
             self.placements.remove(uid)
         elif node := node_name(pod):
@@ -109,6 +113,7 @@ class SchedulerState:
     def remove_pod(self, uid: str) -> None:
         self.placements.remove(uid)
         self.records.discard(uid)
+        self._note_member(uid, None)
 
     def put_object(self, resource: Resource, obj: Object) -> None:
         """Add or update an object of any other kind."""
@@ -131,6 +136,14 @@ class SchedulerState:
         if is_terminal(pod):
             return False
         return bool(node_name(pod)) or (self._is_ours(pod) and not is_deleting(pod))
+
+    def _note_member(self, uid: str, pod: Object | None) -> None:
+        if self.pod_groups and pod:
+            self.pod_groups.join(uid, pod)
+        elif self.pod_groups and (key := self.pod_groups.leave(uid)):
+            # This may have been the pod that waited for events on behalf of its gang.
+            members = self.pod_groups.members.get(key, ())
+            self.queue.activate(next((each for each in members if each in self.queue), ""), "UnscheduledPodDelete")
 
     def _own_store(self, resource: Resource) -> MutableMapping[ObjectKey, Object]:
         store = self.cluster.objects(resource)

@@ -34,13 +34,14 @@ async def secured_server(
     storage: Storage | None = None,
     rng: random.Random | None = None,
     config: ApiServerConfig | None = None,
+    registry: Registry | None = None,
     **settings: Any,
 ) -> AsyncIterator[Secured]:
     """Run the server and close its storage afterwards.
 
     Its keys are in `folder`; `rng` generates uids and names; `settings` are those of `wiring.SecurityConfig`.
     """
-    registry = Registry()
+    registry = registry or Registry()
     storage = storage or MemoryStorage()
     server = ApiServer(storage, registry, clock, config, rng)
     await server.start()

@@ -8,18 +8,24 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+from kajitori.api import pod_groups
 from kajitori.api.core import NODE
 from kajitori.api.manifests import Manifests, objects_in
 from kajitori.api.meta import Object
+from kajitori.api.registry import BUILTIN, Registry
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.server import ApiServer, ApiServerConfig
 from kajitori.app.test_cluster.kubelets import SimulatedKubelets
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import PatchType
+from kajitori.configuration.feature_gates import GENERIC_WORKLOAD, HPA_TOLERANCE, enabled_gates
+from kajitori.controllers.catalogue import chosen
+from kajitori.controllers.names import Choice
 from kajitori.controllers.run import ControllerManager
-from kajitori.controllers.settings import Settings
+from kajitori.controllers.settings import AutoscalingSettings, Settings
 from kajitori.kit.clock import VirtualClock
+from kajitori.scheduler.configuration.document import configuration_of
 from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.sim.groups import Nodes, shapes_of
 from kajitori.sim.node import UNREACHABLE, failure_patch
@@ -94,11 +100,14 @@ class SimulatedCluster:
 
 
 @asynccontextmanager
-async def simulated_cluster(nodes: Nodes = 3, heartbeat_s: float = 10.0) -> AsyncIterator[SimulatedCluster]:
+async def simulated_cluster(
+    nodes: Nodes = 3, heartbeat_s: float = 10.0, feature_gates: str = ""
+) -> AsyncIterator[SimulatedCluster]:
     """Run an API server with RBAC and every admission plugin, all control loops, the scheduler, and simulated nodes,
     whose pods are running at once and do nothing. Each run gives the same uids and names.
 
-    `nodes` is a number, a list of node groups, or the path of a file with them.
+    `nodes` is a number, a list of node groups, or the path of a file with them. `feature_gates` is written as for
+    `--feature-gates`.
 
     Nodes renew their leases every `heartbeat_s` and count as lost after five times as long. With 600 a day passes ten
     times as fast.
@@ -108,14 +117,26 @@ async def simulated_cluster(nodes: Nodes = 3, heartbeat_s: float = 10.0) -> Asyn
         await cluster.advance(5)
     """
     clock, rng, shapes = VirtualClock(), random.Random(0), shapes_of(nodes)
+    gates = enabled_gates(filter(None, feature_gates.split(",")))
+    has_groups = GENERIC_WORKLOAD in gates
+    registry = Registry((*BUILTIN, *(pod_groups.RESOURCES if has_groups else ())))
     with TemporaryDirectory() as keys:
-        async with secured_server(Path(keys), clock, rng=rng, config=_CONFIG, simulation=SimulatedKubelets) as secured:
+        async with secured_server(
+            Path(keys), clock, rng=rng, config=_CONFIG, registry=registry, simulation=SimulatedKubelets
+        ) as secured:
             cluster = SimulatedCluster(secured.server, clock)
             client = cluster.client
             root_ca_pem = secured.keys.authority.certificate.decode()
-            settings = Settings(root_ca_pem=root_ca_pem, node_grace_s=5 * heartbeat_s)
-            loops = ControllerManager(client, clock, rng=rng, settings=settings)
-            scheduler = Scheduler(client, loops.cache, clock, EventRecorder(client, clock, NAME))
+            settings = Settings(
+                root_ca_pem=root_ca_pem,
+                node_grace_s=5 * heartbeat_s,
+                autoscaling=AutoscalingSettings(own_tolerances=HPA_TOLERANCE in gates),
+            )
+            loops = ControllerManager(
+                client, clock, chosen(Choice(), pod_groups=has_groups), rng=rng, settings=settings
+            )
+            profiles = configuration_of({}, gates).profiles
+            scheduler = Scheduler(client, loops.cache, clock, EventRecorder(client, clock, NAME), profiles=profiles)
             simulation = SimulatedNodes(
                 SimConfig(nodes=shapes, workers=1, heartbeat_s=heartbeat_s, in_test_cluster=True),
                 client,

@@ -3,6 +3,7 @@
 from kajitori.api import core
 from kajitori.api.errors import NotFound, ServiceUnavailable, StatusError
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of, namespace_of
+from kajitori.api.pod_groups import pod_group_of
 from kajitori.api.pods import is_ready, is_terminal, node_name, phase
 from kajitori.client.interface import Client
 from kajitori.why.claims import claim_causes, device_claim_causes
@@ -73,6 +74,8 @@ async def _pending(pod: Object, reader: Reader, found: Explanation) -> None:
         found.causes.append(Cause("scheduling", "SchedulingGated", f"the pod has scheduling gates: {gates}", fix))
         return
     found.causes += await claim_causes(pod, reader) + await device_claim_causes(pod, reader)
+    if group := pod_group_of(pod):
+        reader.note(f"the pod belongs to the PodGroup {group.name}; a gang starts only if minCount of its pods fit")
     condition = condition_of(pod, "PodScheduled") or {}
     reported = Cause("scheduling", condition.get("reason") or "Unschedulable", condition.get("message") or "")
     try:

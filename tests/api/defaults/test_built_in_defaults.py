@@ -317,7 +317,3 @@ def test_a_claim_without_requests_says_so():
 
 def test_a_node_without_storage_drivers_says_so():
     assert created(storage.CSI_NODE, spec={"drivers": []})["spec"] == {"drivers": None}
-
-
-def test_the_disabled_scheduling_group_is_dropped():
-    assert "schedulingGroup" not in pod(schedulingGroup={"podGroupName": "a"})["spec"]

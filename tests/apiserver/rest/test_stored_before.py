@@ -23,9 +23,9 @@ def stored_pod() -> Object:
     return pod
 
 
-def test_a_field_that_a_default_removes_is_no_change_by_the_client() -> None:
+def test_a_field_that_a_default_adds_is_no_change_by_the_client() -> None:
     old = stored_pod()
-    old["spec"]["schedulingGroup"] = {"podGroupName": "a"}
+    del old["spec"]["dnsPolicy"]
     new = deepcopy(old)
     new["metadata"]["finalizers"] = []
     assert POD.default is not None
@@ -35,7 +35,7 @@ def test_a_field_that_a_default_removes_is_no_change_by_the_client() -> None:
     new["spec"]["hostNetwork"] = True
     with pytest.raises(Invalid, match="pod updates may not change fields") as refused:
         check_update(POD, new, old)
-    assert "podGroupName" not in str(refused.value)
+    assert "ClusterFirst" not in str(refused.value)
 
 
 def test_a_value_that_is_refused_now_holds_up_neither_the_status_nor_the_end() -> None:

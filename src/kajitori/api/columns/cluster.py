@@ -2,7 +2,7 @@
 
 from kajitori.api.columns.cells import AGE, NAME, NONE, UNKNOWN, at, column, joined
 from kajitori.api.durations import human_duration, time_since
-from kajitori.api.meta import Object, is_deleting
+from kajitori.api.meta import Object, condition_of, is_deleting
 from kajitori.api.resource import Column
 
 _ROLE_PREFIX = "node-role.kubernetes.io/"
@@ -160,6 +160,22 @@ PRIORITY_CLASS = (
     column("Global-Default", "globalDefault", type="boolean", default=False),
     AGE,
     column("PreemptionPolicy", "preemptionPolicy"),
+)
+
+
+def _pod_group_status(group: Object) -> str:
+    if disrupted := condition_of(group, "DisruptionTarget"):
+        return str(disrupted.get("reason"))
+    scheduled = condition_of(group, "PodGroupScheduled")
+    return "Pending" if scheduled is None else "Scheduled" if scheduled.get("status") == "True" else "Unschedulable"
+
+
+POD_GROUP = (
+    NAME,
+    column("Policy", lambda group: "Gang" if at(group, "spec.schedulingPolicy.gang") else "Basic"),
+    column("Workload", "spec.podGroupTemplateRef.workload.workloadName", default=NONE),
+    column("Status", _pod_group_status),
+    AGE,
 )
 
 LEASE = (NAME, column("Holder", "spec.holderIdentity"), AGE)

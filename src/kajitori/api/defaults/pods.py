@@ -21,7 +21,6 @@ def default_pod_spec(spec: Object) -> None:
     if account := spec.get("serviceAccountName") or spec.get("serviceAccount"):
         # serviceAccount is the older name of the same field
         spec["serviceAccountName"] = spec["serviceAccount"] = account
-    spec.pop("schedulingGroup", None)  # disabled in v1.36
     round_amounts(spec, "overhead")
     round_amounts(spec.get("resources") or {}, "limits", "requests")
     for volume in each(spec, "volumes"):

@@ -147,6 +147,11 @@ def pod_spec(path: str, spec: Object, pod_name: str = "") -> Errors:
             yield required(f"{path}.os.name")
         else:
             yield from one_of(f"{path}.os", system["name"], ("linux", "windows"))
+    if (group := spec.get("schedulingGroup")) is not None:
+        at = f"{path}.schedulingGroup.podGroupName"
+        if group.get("podGroupName") is None:
+            yield invalid(at, None, "must specify one of: `podGroupName`")
+        yield from when_present(at, group.get("podGroupName"), subdomain_errors)
     yield from _env_files(path, spec)
 
 

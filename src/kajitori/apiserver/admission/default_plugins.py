@@ -28,6 +28,7 @@ from kajitori.apiserver.admission.placement import (
 )
 from kajitori.apiserver.admission.plugin import Chain
 from kajitori.apiserver.admission.plugin_settings import PluginSettings
+from kajitori.apiserver.admission.pod_groups import PodGroupProtection, PodGroupWorkloadExists
 from kajitori.apiserver.admission.pod_security import PodSecurity
 from kajitori.apiserver.admission.pods import DefaultTolerationSeconds, Priority
 from kajitori.apiserver.admission.quotas import QuotaLedger, ResourceQuota
@@ -102,6 +103,7 @@ def default_plugins(
             ExtendedResourceToleration(),
             DefaultStorageClass(objects),
             StorageObjectInUseProtection(),
+            PodGroupProtection(),
             OwnerReferencesPermissionEnforcement(authorizer, around.registry),
             PersistentVolumeClaimResize(objects),
             RuntimeClass(objects),
@@ -111,6 +113,7 @@ def default_plugins(
             DefaultIngressClass(objects),
             DenyServiceExternalIPs(),
             PodTopologyLabels(objects),
+            PodGroupWorkloadExists(objects),
             PodResizeValidator(objects),
             MutatingPolicies(around),
             MutatingWebhooks(around, mutating),

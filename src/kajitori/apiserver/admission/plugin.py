@@ -30,8 +30,6 @@ _DORMANT = (
     "ClusterTrustBundleAttest",
     "JobValidation",
     "NodeDeclaredFeatureValidator",
-    "PodGroupProtection",
-    "PodGroupWorkloadExists",
 )
 """Upstream's plugins for features that this server lacks. They can be enabled, but do nothing."""
 

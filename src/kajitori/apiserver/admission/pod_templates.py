@@ -1,6 +1,7 @@
 """The path of the pod template in each kind of workload."""
 
-from kajitori.apiserver.admission.plugin import Kind
+from kajitori.api.meta import Object
+from kajitori.apiserver.admission.plugin import PODS, Kind
 
 TEMPLATES: dict[Kind, tuple[str, ...]] = {
     ("", "replicationcontrollers"): ("spec", "template"),
@@ -12,3 +13,11 @@ TEMPLATES: dict[Kind, tuple[str, ...]] = {
     ("batch", "jobs"): ("spec", "template"),
     ("batch", "cronjobs"): ("spec", "jobTemplate", "spec", "template"),
 }
+SPECS: dict[Kind, tuple[str, ...]] = {PODS: ("spec",)} | {kind: (*path, "spec") for kind, path in TEMPLATES.items()}
+"""The path of the pod spec in pods and workloads."""
+
+
+def spec_at(obj: Object, path: tuple[str, ...]) -> Object:
+    for step in path:
+        obj = obj.get(step) or {}
+    return obj

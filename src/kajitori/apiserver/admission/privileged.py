@@ -5,17 +5,16 @@ from collections.abc import Iterator
 from kajitori.api.errors import Invalid
 from kajitori.api.field_errors import FieldError, forbidden
 from kajitori.api.meta import Object
-from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, RestsOn, kind_of, subject
-from kajitori.apiserver.admission.pod_templates import TEMPLATES
+from kajitori.apiserver.admission.plugin import PODS, Plugin, RestsOn, kind_of, subject
+from kajitori.apiserver.admission.pod_templates import SPECS, spec_at
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 
 _DETAIL = "disallowed by cluster policy"
 _LISTS = ("containers", "initContainers", "ephemeralContainers")
-_SPECS: dict[Kind, tuple[str, ...]] = {PODS: ("spec",)} | {kind: (*path, "spec") for kind, path in TEMPLATES.items()}
 
 
 class PrivilegedContainers(Plugin):
-    kinds = frozenset(_SPECS)
+    kinds = frozenset(SPECS)
 
     async def validate(self, request: AdmissionRequest) -> None:
         kind = kind_of(request)
@@ -23,19 +22,13 @@ class PrivilegedContainers(Plugin):
             return
         if kind == PODS and request.operation is Operation.UPDATE and not request.subresource:
             return  # the fields that could make it privileged are immutable
-        obj, path = subject(request), _SPECS[kind]
-        if errors := list(_errors(_at(obj, path), ".".join(path))):
+        obj, path = subject(request), SPECS[kind]
+        if errors := list(_errors(spec_at(obj, path), ".".join(path))):
             resource = request.resource
             raise Invalid.of(resource.group, resource.kind, obj["metadata"].get("name", ""), errors)
 
     def rests_on(self, request: AdmissionRequest) -> RestsOn:
         return ()
-
-
-def _at(obj: Object, path: tuple[str, ...]) -> Object:
-    for step in path:
-        obj = obj.get(step) or {}
-    return obj
 
 
 def _errors(spec: Object, path: str) -> Iterator[FieldError]:

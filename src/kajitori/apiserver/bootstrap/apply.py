@@ -26,7 +26,7 @@ async def bootstrap(objects: Objects, facts: ClusterFacts) -> None:
     # Without nodes it is a loopback address, and no pod needs it. Servers of one store publish each other (`presence`).
     publishes = not objects.shared and not ip_address(facts.address).is_loopback
     await asyncio.gather(
-        ensure(objects, policy.policy(), policy.reconciled),
+        ensure(objects, policy.policy(pod_groups=facts.has_pod_groups), policy.reconciled),
         ensure(objects, flowcontrol.flow_control(), flowcontrol.reconciled),
         ensure(objects, cluster.defaults(facts), _as_it_is),
         ensure(objects, cluster.volume_classes(facts, objects.cached_list(STORAGE_CLASS)), _as_it_is),

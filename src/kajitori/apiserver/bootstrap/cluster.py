@@ -51,6 +51,8 @@ class ClusterFacts:
     """Whether there is a Service kube-dns; an API server that runs alone has none."""
     has_volumes: bool = True
     """Whether our nodes provide local-path volumes."""
+    has_pod_groups: bool = False
+    """Whether Workloads and PodGroups are served, so that the default roles include them."""
     joining: JoiningFacts | None = None
     """Facts for joining machines; None if no other machine reaches this server."""
 

@@ -120,9 +120,11 @@ def is_ours(found: Object) -> bool:
     return annotations_of(found).get(_AUTOUPDATE) == "true"
 
 
-def policy() -> Iterator[tuple[Resource, Object]]:
+def policy(*, pod_groups: bool = False) -> Iterator[tuple[Resource, Object]]:
     """All default roles and bindings, roles first."""
     table = orjson.loads((files(__package__) / "roles.json").read_bytes())
+    if pod_groups:
+        _add_pod_groups(table)
     for name, rules in _OWN_ROLES.items():
         table["clusterRoles"][name] = {"rules": list(rules)}
         table["clusterRoleBindings"][name] = {"role": name, "subjects": [f"User {name}"]}
@@ -157,6 +159,21 @@ def policy() -> Iterator[tuple[Resource, Object]]:
         yield rbac.CLUSTER_ROLE_BINDING, _binding("ClusterRoleBinding", "ClusterRole", name, entry)
     for name, entry in table["roleBindings"].items():
         yield rbac.ROLE_BINDING, _binding("RoleBinding", "Role", name, entry)
+
+
+def _add_pod_groups(table: Object) -> None:
+    account = "podgroup-protection-controller"
+    table["clusterRoles"][_UPSTREAM + account] = {"rules": ["get,list,watch core pods"]}
+    subjects = [f"ServiceAccount kube-system/{account}"]
+    table["clusterRoleBindings"][_UPSTREAM + account] = {"role": _UPSTREAM + account, "subjects": subjects}
+    for role, verbs, resources in (
+        ("system:aggregate-to-view", "get,list,watch", "podgroups,podgroups/status,workloads"),
+        ("system:aggregate-to-edit", "create,delete,deletecollection,patch,update", "podgroups,workloads"),
+        ("system:kube-scheduler", "get,list,watch", "podgroups"),
+        ("system:kube-scheduler", "patch,update", "podgroups/status"),
+        (_UPSTREAM + account, "get,list,update,watch", "podgroups"),
+    ):
+        table["clusterRoles"][role]["rules"].append(f"{verbs} scheduling.k8s.io {resources}")
 
 
 def _rules_of_loops(cluster_roles: Object) -> dict[str, list[str]]:

@@ -28,7 +28,7 @@ def claim_values(pod: Object) -> list[str]:
     return [str(key) for key in claims_of(pod)]
 
 
-class _Protection(Controller):
+class Protection(Controller):
     resource: Resource
     finalizer: str
 
@@ -52,7 +52,7 @@ class _Protection(Controller):
         await self.writes.patch(self.resource, obj, {"metadata": meta})
 
 
-class ClaimProtection(_Protection):
+class ClaimProtection(Protection):
     name = "pvc-protection-controller"
     resource = PERSISTENT_VOLUME_CLAIM
     finalizer = CLAIM_FINALIZER
@@ -75,7 +75,7 @@ class ClaimProtection(_Protection):
         return any(node_name(pod) and not is_terminal(pod) for pod in users)
 
 
-class VolumeProtection(_Protection):
+class VolumeProtection(Protection):
     name = "pv-protection-controller"
     resource = PERSISTENT_VOLUME
     finalizer = VOLUME_FINALIZER
@@ -99,7 +99,7 @@ def _attributes_keys(holder: Object) -> list[ObjectKey]:
     return [ObjectKey("", name) for name in attributes_of(holder)]
 
 
-class AttributesProtection(_Protection):
+class AttributesProtection(Protection):
     name = "volumeattributesclass-protection-controller"
     resource = VOLUME_ATTRIBUTES_CLASS
     finalizer = ATTRIBUTES_FINALIZER

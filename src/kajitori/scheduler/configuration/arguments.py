@@ -12,6 +12,7 @@ from kajitori.configuration.section import Section
 from kajitori.scheduler.framework import Plugin
 from kajitori.scheduler.plugins import PLUGINS
 from kajitori.scheduler.plugins.devices import DynamicResources
+from kajitori.scheduler.plugins.gangs import GangScheduling, GenericWorkload
 from kajitori.scheduler.plugins.node import NodeAffinity
 from kajitori.scheduler.plugins.pod_affinity import InterPodAffinity
 from kajitori.scheduler.plugins.preemption import DefaultPreemption
@@ -25,7 +26,10 @@ from kajitori.scheduler.tie_break import TieBreak
 GROUP_VERSION = "kubescheduler.config.k8s.io/v1"
 TIE_BREAK = "TieBreak"
 """Configured in `pluginConfig` like a plugin, because upstream's format has no field for it."""
-_BY_NAME = {kind.name: kind for kind in PLUGINS}
+GATED = (GenericWorkload.name, GangScheduling.name)
+"""Plugins that are enabled by the feature gate of the same name."""
+_KNOWN: tuple[type[Plugin], ...] = (*PLUGINS, GenericWorkload, GangScheduling)
+_BY_NAME = {kind.name: kind for kind in _KNOWN}
 
 
 def make(name: str, arguments: Section | None, ignored: frozenset[str], place: Section) -> Plugin:

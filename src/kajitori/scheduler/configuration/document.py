@@ -15,13 +15,13 @@ profiles:
     args: {shade: dark}
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 from kajitori.configuration.section import Section
 from kajitori.kit.backoff import Backoff
-from kajitori.scheduler.configuration.arguments import TIE_BREAK, check_kind, make, tie_break
+from kajitori.scheduler.configuration.arguments import GATED, TIE_BREAK, check_kind, make, tie_break
 from kajitori.scheduler.configuration.extenders import read_extenders
 from kajitori.scheduler.configuration.plugin_sets import OTHER_POINTS, POINTS, at_point, merged, read_set
 from kajitori.scheduler.decide import STEPS, Profile
@@ -76,8 +76,8 @@ class SchedulerConfiguration:
         return DEFAULT_SCHEDULER if DEFAULT_SCHEDULER in self.profiles else next(iter(self.profiles))
 
 
-def read_document(document: Section) -> SchedulerConfiguration:
-    """Raises BadConfiguration.
+def read_document(document: Section, gates: Collection[str] = ()) -> SchedulerConfiguration:
+    """`gates` are the feature gates that are on. Raises BadConfiguration.
 
     All nodes are always scored, on one thread: `percentageOfNodesToScore` and `parallelism` change nothing.
     """
@@ -92,7 +92,7 @@ def read_document(document: Section) -> SchedulerConfiguration:
     connection = document.section("clientConnection")
     connection.only("kubeconfig", "acceptContentTypes", "contentType", "qps", "burst")
     return SchedulerConfiguration(
-        _profiles(document, ignored),
+        _profiles(document, ignored, gates),
         extenders,
         _backoff(document),
         _leader_election(document.section("leaderElection")),
@@ -132,7 +132,7 @@ def _leader_election(section: Section) -> LeaderElection:
     return found
 
 
-def _profiles(document: Section, ignored: frozenset[str]) -> dict[str, Profile]:
+def _profiles(document: Section, ignored: frozenset[str], gates: Collection[str]) -> dict[str, Profile]:
     sections = list(document.sections("profiles"))
     found: dict[str, Profile] = {}
     for section in sections or [Section(document.file, "profiles", {})]:
@@ -143,14 +143,14 @@ def _profiles(document: Section, ignored: frozenset[str]) -> dict[str, Profile]:
         )
         if name in found:
             raise section.error("schedulerName", f"{name}: two profiles have this name: give each its own")
-        found[name] = _profile(section, ignored)
+        found[name] = _profile(section, ignored, gates)
     sorting = {tuple(plugin.name for plugin in profile.of(QueueSort)) for profile in found.values()}
     if len(sorting) > 1:
         raise document.error("profiles", "queueSort: must be the same in all profiles, for they share one queue")
     return found
 
 
-def _profile(section: Section, ignored: frozenset[str]) -> Profile:
+def _profile(section: Section, ignored: frozenset[str], gates: Collection[str]) -> Profile:
     plugins, arguments = section.section("plugins"), _arguments(section)
     plugins.only("multiPoint", *POINTS, *OTHER_POINTS)
     sets = {point: read_set(plugins.section(point)) for point in ("multiPoint", *POINTS, *OTHER_POINTS)}
@@ -163,9 +163,12 @@ def _profile(section: Section, ignored: frozenset[str]) -> Profile:
 
     for chosen in sets.values():
         for name, place in chosen.places.items():
+            if name in GATED and name in chosen.enabled and name not in gates:
+                raise place.error("name", f"{name} needs --feature-gates GenericWorkload=true,GangScheduling=true")
             if name != "*":
                 plugin(name, place)
     usual = {kind.name: getattr(kind, "weight", 0) for kind in PLUGINS}
+    usual |= {name: 0 for name in GATED if name in gates}
     weights = merged(usual, sets["multiPoint"])
     everywhere = {name: plugin(name, section) for name in weights}
     steps: dict[type[Plugin], list[Plugin]] = {}
@@ -213,8 +216,8 @@ def _arguments(section: Section) -> dict[str, Section]:
     return found
 
 
-def configuration_of(document: Mapping[str, Any]) -> SchedulerConfiguration:
+def configuration_of(document: Mapping[str, Any], gates: Collection[str] = ()) -> SchedulerConfiguration:
     """Read a document that does not come from a file. Raises BadConfiguration."""
     from pathlib import Path
 
-    return read_document(Section(Path("configuration"), "", document))
+    return read_document(Section(Path("configuration"), "", document), gates)

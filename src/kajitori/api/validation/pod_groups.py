@@ -1,0 +1,81 @@
+"""Validates Workloads and PodGroups."""
+
+from kajitori.api.field_errors import FieldError, forbidden, invalid, required
+from kajitori.api.formats import label_errors, path_segment_errors, subdomain_errors
+from kajitori.api.meta import Object
+from kajitori.api.validation.checks import Errors, distinct, each, limited, must_be_given, same_as_before, when_given
+from kajitori.api.validation.statuses import conditions
+
+_TEMPLATES_MAX = 8
+_UNSUPPORTED = {
+    "schedulingConstraints": "TopologyAwareWorkloadScheduling",
+    "resourceClaims": "DRAWorkloadResourceClaims",
+    "disruptionMode": "WorkloadAwarePreemption",
+    "priorityClassName": "WorkloadAwarePreemption",
+    "priority": "WorkloadAwarePreemption",
+}
+"""Fields of further alpha features, with their gates. Upstream drops them silently while the gate is off."""
+
+
+def validate_workload(workload: Object) -> list[FieldError]:
+    return list(_workload(workload.get("spec") or {}))
+
+
+def _workload(spec: Object) -> Errors:
+    if (controller := spec.get("controllerRef")) is not None:
+        yield from when_given("spec.controllerRef.apiGroup", controller.get("apiGroup"), subdomain_errors)
+        for field in ("kind", "name"):
+            yield from must_be_given(f"spec.controllerRef.{field}", controller.get(field), path_segment_errors)
+    templates = list(each(spec, "podGroupTemplates", "spec"))
+    if not templates:
+        yield required("spec.podGroupTemplates")
+    yield from limited("spec.podGroupTemplates", templates, _TEMPLATES_MAX)
+    yield from distinct((path, template.get("name")) for template, path in templates)
+    for template, path in templates:
+        yield from must_be_given(f"{path}.name", template.get("name"), label_errors)
+        yield from _group_spec(path, template)
+
+
+def validate_pod_group(group: Object) -> list[FieldError]:
+    spec = group.get("spec") or {}
+    return [
+        *_template_reference("spec.podGroupTemplateRef", spec.get("podGroupTemplateRef")),
+        *_group_spec("spec", spec),
+    ]
+
+
+def _template_reference(path: str, reference: Object | None) -> Errors:
+    if reference is None:
+        return
+    if (workload := reference.get("workload")) is None:
+        yield invalid(path, "", "must specify one of: `workload`")
+        return
+    for field, form in (("workloadName", subdomain_errors), ("podGroupTemplateName", label_errors)):
+        yield from must_be_given(f"{path}.workload.{field}", workload.get(field), form)
+
+
+def _group_spec(path: str, spec: Object) -> Errors:
+    policy, at = spec.get("schedulingPolicy") or {}, f"{path}.schedulingPolicy"
+    given = [name for name in ("basic", "gang") if policy.get(name) is not None]
+    if not given:
+        yield invalid(at, "", "must specify one of: `basic`, `gang`")
+    elif len(given) > 1:
+        yield invalid(at, "{basic, gang}", "must specify exactly one of: `basic`, `gang`")
+    if "gang" in given:
+        if not (count := policy["gang"].get("minCount")):
+            yield required(f"{at}.gang.minCount")
+        elif count < 1:
+            yield invalid(f"{at}.gang.minCount", count, "must be greater than or equal to 1")
+    for field, gate in _UNSUPPORTED.items():
+        if spec.get(field) not in (None, "", []):
+            yield forbidden(f"{path}.{field}", f"needs the feature gate {gate}, which Kajitori does not implement")
+
+
+def validate_unchanged_spec(new: Object, old: Object) -> list[FieldError]:
+    spec, before = new.get("spec") or {}, old.get("spec") or {}
+    fields = sorted(spec.keys() | before.keys())
+    return [error for field in fields for error in same_as_before(f"spec.{field}", spec.get(field), before.get(field))]
+
+
+def validate_pod_group_status(new: Object, _old: Object) -> list[FieldError]:
+    return list(conditions(new.get("status") or {}))

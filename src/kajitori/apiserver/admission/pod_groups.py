@@ -1,0 +1,68 @@
+"""Admission for Workloads, PodGroups, and the field `schedulingGroup` of pods."""
+
+from kajitori.api.errors import NotFound
+from kajitori.api.meta import Object, is_deleting
+from kajitori.api.pod_groups import FINALIZER, POD_GROUP, WORKLOAD
+from kajitori.apiserver.admission.plugin import Plugin, RestsOn, kind_of, refusal, subject
+from kajitori.apiserver.admission.pod_templates import SPECS, spec_at
+from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
+
+_POD_GROUPS = frozenset({(POD_GROUP.group, POD_GROUP.plural)})
+_FIELD = "schedulingGroup"
+
+
+class PodGroupProtection(Plugin):
+    """Adds the finalizer that keeps a PodGroup while it has active pods. A controller removes it."""
+
+    kinds = _POD_GROUPS
+
+    async def mutate(self, request: AdmissionRequest) -> None:
+        if request.operation is Operation.CREATE and not request.subresource:
+            metadata = subject(request)["metadata"]
+            metadata["finalizers"] = list(dict.fromkeys([*(metadata.get("finalizers") or ()), FINALIZER]))
+
+
+class PodGroupWorkloadExists(Plugin):
+    """Rejects a new PodGroup that refers to a missing Workload or template."""
+
+    kinds = _POD_GROUPS
+
+    def __init__(self, objects: Objects) -> None:
+        self._objects = objects
+
+    async def validate(self, request: AdmissionRequest) -> None:
+        if request.operation is not Operation.CREATE or request.subresource:
+            return
+        reference = ((subject(request).get("spec") or {}).get("podGroupTemplateRef") or {}).get("workload")
+        if reference and (problem := await self._problem(reference, request.namespace)):
+            raise refusal(request, f"PodGroup rejected: {problem}")
+
+    async def _problem(self, reference: Object, namespace: str) -> str:
+        name, template = reference.get("workloadName") or "", reference.get("podGroupTemplateName")
+        try:
+            workload = await self._objects.get(WORKLOAD, name, namespace)
+        except NotFound:
+            return f'Workload "{name}" not found'
+        if is_deleting(workload):
+            return f'Workload "{name}" is being deleted'
+        if all(each["name"] != template for each in workload["spec"]["podGroupTemplates"]):
+            return f'PodGroupTemplate "{template}" not found in Workload "{name}"'
+        return ""
+
+
+class DropSchedulingGroup(Plugin):
+    """While the gate GenericWorkload is off, drops the field unless the stored object already has it."""
+
+    kinds = frozenset(SPECS)
+
+    async def mutate(self, request: AdmissionRequest) -> None:
+        if request.object is None or request.subresource:
+            return
+        path = SPECS[kind_of(request)]
+        spec = spec_at(request.object, path)
+        if _FIELD in spec and _FIELD not in spec_at(request.old or {}, path):
+            del spec[_FIELD]
+            request.warnings.append(f"{'.'.join(path)}.{_FIELD}: ignored, because the gate GenericWorkload is off")
+
+    def rests_on(self, request: AdmissionRequest) -> RestsOn:
+        return None if request.warnings else ()

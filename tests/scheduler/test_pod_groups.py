@@ -1,0 +1,130 @@
+"""Gang scheduling: the cycle in the core, and the whole way through the API."""
+
+import asyncio
+
+import pytest
+
+from kajitori.api import core as kinds
+from kajitori.api.errors import Forbidden, Invalid, NotFound
+from kajitori.api.meta import condition_of
+from kajitori.api.pod_groups import POD_GROUP, WORKLOAD
+from kajitori.scheduler.plugins.gangs import GangScheduling
+from kajitori.testing.simulated import simulated_cluster
+from kajitori.why.objects import explain
+from tests.scheduler.conftest import make_node, make_pod
+from tests.support.scheduler.core import core_with, drain, placed
+from tests.support.why import pod, workload
+
+IN_GANG = {"schedulingGroup": {"podGroupName": "gang"}}
+
+
+def group(count, **spec):
+    return {
+        "apiVersion": POD_GROUP.api_version,
+        "kind": "PodGroup",
+        "metadata": {"name": "gang", "namespace": "default"},
+        "spec": {"schedulingPolicy": {"gang": {"minCount": count}}, **spec},
+    }
+
+
+def gang_core(count, nodes="ab"):
+    core = core_with(GangScheduling(), nodes=nodes)
+    core.put_object(POD_GROUP, group(count))
+    return core
+
+
+def members(names, **spec):
+    return [make_pod(name, cpu="3", **IN_GANG, **spec) for name in names]
+
+
+def test_pods_wait_for_their_group_and_for_min_count():
+    core = core_with(GangScheduling())
+    assert drain(core, *members("x")) == []
+    core.put_object(POD_GROUP, group(2))
+    assert drain(core) == []
+    assert placed(drain(core, *members("y"))).keys() == {"x", "y"}
+
+
+def test_a_gang_that_does_not_fit_holds_no_capacity_and_starts_when_it_fits():
+    core = gang_core(3)
+    attempts = drain(core, *members("xyz"))
+    assert [each.message[:35] for each in attempts] == [
+        *["pod group is unschedulable, waiting"] * 2,
+        "0/2 nodes are available: 2 Insuffic",
+    ]
+    assert not any(core.cluster.nodes.pods)
+    core.put_node(make_node("c"))
+    assert placed(drain(core)).keys() == set("xyz")
+
+
+def test_pods_beyond_min_count_wait_alone():
+    core = gang_core(2)
+    assert placed(drain(core, *members("xyz"))).keys() == {"x", "y"}
+    core.put_node(make_node("c"))
+    assert placed(drain(core)) == {"z": "c"}
+
+
+def test_the_gang_is_retried_when_the_pod_that_waited_for_it_is_deleted():
+    core, pods = gang_core(3), members("wxyz")
+    drain(core, *pods)
+    core.remove_pod(pods[2]["metadata"]["uid"])
+    drain(core)
+    core.put_node(make_node("c"))
+    assert placed(drain(core)).keys() == set("wxz")
+
+
+@pytest.mark.parametrize(("size", "victims"), [(2, 2), (3, 0)])
+def test_victims_are_evicted_only_if_the_whole_gang_then_fits(size, victims):
+    core = gang_core(size)
+    drain(core, make_pod("low-1", cpu="3"), make_pod("low-2", cpu="3"))
+    attempts = drain(core, *members("xyz"[:size], priority=5))
+    evicted = [victim.uid for each in attempts for victim in each.remedy.victims]
+    assert (len(set(evicted)), len(core.cluster.nominated), placed(attempts)) == (victims, victims, {})
+    for uid in evicted:
+        assert not placed(drain(core))
+        core.remove_pod(uid)
+    assert len(placed(drain(core))) == victims
+
+
+def test_a_deployment_starts_as_a_gang_and_its_group_is_protected():
+    async def run():
+        async with simulated_cluster(2, feature_gates="GenericWorkload=true,GangScheduling=true") as cluster:
+            client = cluster.client
+            templated = group(2, podGroupTemplateRef={"workload": {"workloadName": "w", "podGroupTemplateName": "t"}})
+            with pytest.raises(Forbidden, match='PodGroup rejected: Workload "w" not found'):
+                await client.create(POD_GROUP, templated)
+            with pytest.raises(Invalid, match=r"spec\.priority: Forbidden: needs the feature gate WorkloadAware"):
+                await client.create(POD_GROUP, group(2, priority=1))
+            spec = {"podGroupTemplates": [{"name": "t", "schedulingPolicy": {"basic": {}}}]}
+            await client.create(WORKLOAD, {"metadata": {"name": "w"}, "spec": spec}, "default")
+            await cluster.apply(
+                [pod("other", cpu="3"), templated, workload("Deployment", "web", 2, cpu="3", **IN_GANG)]
+            )
+            await cluster.advance(2)
+            assert (
+                condition_of(await client.get(POD_GROUP, "gang", "default"), "PodGroupScheduled")["status"] == "False"
+            )
+            assert (await explain(client, "deploy", "web", "default")).summary == "has 0 of 2 pods ready"
+            with pytest.raises(Invalid, match="field is immutable"):
+                await cluster.apply(group(1, podGroupTemplateRef=templated["spec"]["podGroupTemplateRef"]))
+
+            await client.delete(kinds.POD, "other", "default")
+            await cluster.advance(5)
+            await client.delete(POD_GROUP, "gang", "default")
+            await cluster.advance(1)
+            assert (await explain(client, "deploy", "web", "default")).ok
+            assert condition_of(await client.get(POD_GROUP, "gang", "default"), "PodGroupScheduled")["status"] == "True"
+            await cluster.apply(workload("Deployment", "web", 0, cpu="3", **IN_GANG))
+            await cluster.advance(5)
+            with pytest.raises(NotFound):
+                await client.get(POD_GROUP, "gang", "default")
+
+    asyncio.run(run())
+
+
+def test_without_the_gate_the_field_is_dropped():
+    async def run():
+        async with simulated_cluster(0) as cluster:
+            return await cluster.apply([pod("p", **IN_GANG), workload("Deployment", "web", 0, **IN_GANG)])
+
+    assert "schedulingGroup" not in str([each["spec"] for each in asyncio.run(run())])
