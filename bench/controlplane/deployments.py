@@ -32,7 +32,7 @@ _DEPLOYMENTS = f"/apis/apps/v1/namespaces/{NAMESPACE}/deployments"
 async def measure(target: Target, pids: Mapping[str, int], count: int) -> Outcome:
     """Create `count` Deployments in a namespace of their own, which must not exist yet."""
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}
-    await _create(target, "/api/v1/namespaces", [orjson.dumps(namespace)])
+    await create_all(target, "/api/v1/namespaces", [orjson.dumps(namespace)])
     bodies = [
         orjson.dumps({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": f"bench-{number}"}} | made)
         for number, made in enumerate(deployment(REPLICAS, number) for number in range(count))
@@ -52,7 +52,7 @@ async def measure(target: Target, pids: Mapping[str, int], count: int) -> Outcom
         return int((await first_page())["metadata"]["resourceVersion"])
 
     async def create() -> None:
-        await _create(target, _DEPLOYMENTS, bodies)
+        await create_all(target, _DEPLOYMENTS, bodies)
         await until(all_exist)
 
     try:
@@ -61,7 +61,7 @@ async def measure(target: Target, pids: Mapping[str, int], count: int) -> Outcom
         await client.close()
 
 
-async def _create(target: Target, path: str, bodies: Sequence[bytes]) -> None:
+async def create_all(target: Target, path: str, bodies: Sequence[bytes]) -> None:
     requests = iter([target.request("POST", path, body) for body in bodies])
     clients = Clients(target, min(CLIENTS, len(bodies)))
     await clients.run(lambda: next(requests, None))

@@ -36,19 +36,19 @@ def _term(key: str) -> Spec:
     return {"labelSelector": {"matchLabels": {"app": "bench"}}, "topologyKey": key}
 
 
-def _spread() -> Spec:
+def spread() -> Spec:
     return {"topologySpreadConstraints": [{"maxSkew": 5, "whenUnsatisfiable": "DoNotSchedule", **_term(ZONE)}]}
 
 
-def _affinity(kind: str, key: str) -> Spec:
+def affinity(kind: str, key: str) -> Spec:
     return {"affinity": {kind: {"requiredDuringSchedulingIgnoredDuringExecution": [_term(key)]}}}
 
 
 WORKLOADS = (
     Workload("plain", dict, 336),
-    Workload("zone spread", _spread, 122),
-    Workload("hostname anti-affinity", lambda: _affinity("podAntiAffinity", HOSTNAME), 147, per_node_max=1),
-    Workload("zone affinity", lambda: _affinity("podAffinity", ZONE), 101),
+    Workload("zone spread", spread, 122),
+    Workload("hostname anti-affinity", lambda: affinity("podAntiAffinity", HOSTNAME), 147, per_node_max=1),
+    Workload("zone affinity", lambda: affinity("podAffinity", ZONE), 101),
 )
 
 

@@ -23,6 +23,7 @@ TOKEN = "upstream"
 STARTED_MAX_S = 300.0
 _UNLIMITED = {"kube-api-qps": 10_000, "kube-api-burst": 10_000, "leader-elect": "false", "secure-port": 0}
 _LOOPS = ("deployment", "replicaset", "job", "gc", "namespace")
+_NEED_CONTROLLERS = "ServiceAccount,TaintNodesByCondition"
 _WORKERS = 20
 """Our loops have as many workers; upstream's default is 5."""
 
@@ -43,6 +44,21 @@ def own(*, schedules: bool) -> Iterator[ControlPlane]:
         yield ControlPlane(cluster.target(), cluster.data_dir / "kubeconfig", pids)
 
 
+@contextmanager
+def own_server() -> Iterator[ControlPlane]:
+    """Only the API server."""
+    options = (
+        "--nodes=0",
+        f"--port={free_port()}",
+        "--disable=scheduler,controllers",
+        f"--disable-admission-plugins={_NEED_CONTROLLERS}",
+    )
+    with running(options) as (cluster, _):
+        yield ControlPlane(
+            cluster.target(), cluster.data_dir / "kubeconfig", {"apiserver": cluster.pid_of("apiserver")}
+        )
+
+
 def server_options(folder: Path) -> dict[str, object]:
     """The options of kube-apiserver for rights and tokens. Their files are written into `folder`."""
     (folder / "sa.key").write_bytes(create_signing_key())
@@ -58,8 +74,8 @@ def server_options(folder: Path) -> dict[str, object]:
 
 
 @contextmanager
-def upstream(programs: Path, *, schedules: bool) -> Iterator[ControlPlane]:
-    """`programs` is the folder of PROGRAMS. The limits of their clients are lifted."""
+def upstream(programs: Path, *, schedules: bool, controls: bool = True) -> Iterator[ControlPlane]:
+    """`programs` is the folder of PROGRAMS. Client rate limits are lifted. `controls` starts the controllers."""
     with tempfile.TemporaryDirectory(prefix="kajitori-upstream-") as temporary, ExitStack() as ends:
         folder, port = Path(temporary), free_port()
         store, url = f"http://127.0.0.1:{free_port()}", f"https://127.0.0.1:{port}"
@@ -88,13 +104,17 @@ def upstream(programs: Path, *, schedules: bool) -> Iterator[ControlPlane]:
         start("etcd", {"data-dir": folder / "etcd", "advertise-client-urls": store, **listening})
         # Without a default route, the API server finds no address to advertise.
         address = {"bind-address": "127.0.0.1", "secure-port": port, "advertise-address": "192.0.2.1"}
-        start("kube-apiserver", {"etcd-servers": store, "cert-dir": folder, **address, **server_options(folder)})
+        options = server_options(folder) | ({} if controls else {"disable-admission-plugins": _NEED_CONTROLLERS})
+        start("kube-apiserver", {"etcd-servers": store, "cert-dir": folder, **address, **options})
         wait_for("/readyz", lambda answer: answer == b"ok")
         workers = {f"concurrent-{loop}-syncs": _WORKERS for loop in _LOOPS}
-        start("kube-controller-manager", {"kubeconfig": kubeconfig, **_UNLIMITED, **workers})
+        if controls:
+            start("kube-controller-manager", {"kubeconfig": kubeconfig, **_UNLIMITED, **workers})
         if schedules:
             start("kube-scheduler", {"kubeconfig": kubeconfig, **_UNLIMITED})
-        wait_for("/api/v1/namespaces/default/serviceaccounts/default", lambda answer: b'"uid"' in answer)
+        wait_for(
+            f"/api/v1/namespaces/default{'/serviceaccounts/default' * controls}", lambda answer: b'"uid"' in answer
+        )
         yield ControlPlane(target, kubeconfig, {name: process.pid for name, process in processes.items()})
 
 

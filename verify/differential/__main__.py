@@ -1,9 +1,9 @@
-"""python -m verify.differential dns|ingress [OPTIONS]"""
+"""python -m verify.differential dns|ingress|scheduler [OPTIONS]"""
 
 import importlib
 import sys
 
-SUBJECTS = ("dns", "ingress")
+SUBJECTS = ("dns", "ingress", "scheduler")
 
 
 def main(argv: list[str]) -> int:
