@@ -103,3 +103,18 @@ def test_labels_of_the_pod_narrow_what_is_counted(world, pod):
     asking = {"labels": {"app": "x", "version": "2"}, "topologySpreadConstraints": [constraint]}
     mask = PodTopologySpread().filter(world.view(pod(**asking)), world.cluster)
     assert mask[world.nodes.row("a")]
+
+
+def test_preemption_may_help_on_a_node_that_fails_by_skew_before_it_lacks_a_label(world, pod):
+    selector = {"matchLabels": {"app": "x"}}
+    hard = [
+        {"topologyKey": key, "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule", "labelSelector": selector}
+        for key in ("zone", "rack")
+    ]
+    world.node("labelled", labels={"zone": "1", "rack": "1"})
+    world.node("no-rack", labels={"zone": "1"})
+    world.node("no-zone", labels={"rack": "1"})
+    world.node("cordoned", labels={"zone": "2", "rack": "2"}, unschedulable=True)
+    world.run(pod(labels={"app": "x"}), "labelled")
+    decision = world.decide(pod(labels={"app": "x"}, topologySpreadConstraints=hard))
+    assert [world.nodes.names[row] for row in decision.preemptible] == ["labelled", "no-rack"]

@@ -119,9 +119,12 @@ class PodTopologySpread(Filter, Score):
         return first_reasons(refused, allowed, self.refusal)
 
     def helped_by_preemption(self, pod: PodView, refused: Mask, cluster: Cluster) -> Mask:
-        return refused & _having(
-            [constraint.term.topology_key for constraint in self._constraints(pod, cluster, hard=True)], cluster.nodes
-        )
+        """The nodes whose first failing constraint fails by its skew, not by a missing label."""
+        helped, left = np.zeros_like(refused), refused
+        for constraint, within_skew in self._allowed(pod, cluster):
+            left = left & (cluster.nodes.label_column(constraint.term.topology_key) != ABSENT)
+            helped |= left & ~within_skew
+        return helped
 
     def _allowed(self, pod: PodView, cluster: Cluster) -> list[tuple[SpreadConstraint, Mask]]:
         hard = self._constraints(pod, cluster, hard=True)
