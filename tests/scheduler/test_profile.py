@@ -75,5 +75,5 @@ def test_weights_decide_between_preferences(world, pod):
 
 
 def test_an_unknown_plugin_is_named(world):
-    with pytest.raises(ValueError, match=r"no such scheduler plugin: Nope; there are .*NodeResourcesFit"):
+    with pytest.raises(ValueError, match=r"no such scheduler plugin: Nope; available plugins: .*NodeResourcesFit"):
         Profile().without("Nope")

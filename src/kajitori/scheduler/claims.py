@@ -75,7 +75,7 @@ def bound_volumes(pod: PodView, cluster: Cluster) -> Iterator[Object]:
 
 
 def claims_to_place(pod: PodView, cluster: Cluster) -> list[Object]:
-    """The pod's unbound claims: they must be told the chosen node before the pod is bound to it."""
+    """The pod's unbound claims: they must be annotated with the chosen node before the pod is bound to it."""
     claims = [cluster.claims.get(ObjectKey(pod.namespace, name)) for name in pod.claims]
     return [claim for claim in claims if claim is not None and not is_bound(claim)]
 

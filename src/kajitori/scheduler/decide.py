@@ -124,7 +124,7 @@ class Profile:
     def _check(self, names: Sequence[str] | Mapping[str, int]) -> None:
         if unknown := sorted(set(names) - self._names()):
             known = ", ".join(sorted(self._names()))
-            raise ValueError(f"no such scheduler plugin: {', '.join(unknown)}; there are {known}")
+            raise ValueError(f"no such scheduler plugin: {', '.join(unknown)}; available plugins: {known}")
 
     def _names(self) -> set[str]:
         return {plugin.name for plugin in self.plugins()}
@@ -192,7 +192,7 @@ class Profile:
         return next((reasons for _, reasons in self.filtering.rejecting(pod, row, cluster)), Counter())
 
     def remedy(self, pod: PodView, refusal: Decision, cluster: Cluster, rng: random.Random) -> Remedy:
-        """A way to make room for a pod that the decision refused."""
+        """A way to free capacity for a pod that the decision rejected."""
         if not len(cluster.nodes):
             return Remedy(node="")
         messages: list[str] = []

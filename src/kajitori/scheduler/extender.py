@@ -48,18 +48,18 @@ Proposals = Mapping[str, tuple[Sequence[PodView], int]]
 
 
 class ExtenderFailed(Exception):
-    """An extender failed or refused to answer; the message names it."""
+    """An extender failed or returned an error; the message names it."""
 
 
 @dataclass(slots=True)
 class Opinions:
-    """The extenders' answers about the nodes that the plugins left."""
+    """The extenders' responses about the nodes that the plugins left."""
 
     kept: list[str]
     refused: dict[str, str] = field(default_factory=dict)
-    """Maps a refused node to the reason."""
+    """Maps a rejected node to the reason."""
     hopeless: dict[str, str] = field(default_factory=dict)
-    """The same for nodes that will not do even when pods leave."""
+    """The same for nodes that stay infeasible even when pods leave."""
     scores: dict[str, float] = field(default_factory=dict)
     victims: dict[str, tuple[list[str], int]] | None = None
     """Maps a node to the uids of the pods to evict and the number of broken budgets; None if no extender was asked."""

@@ -203,7 +203,7 @@ def unschedulable(pod: PodView, cluster: Cluster, verdict: Verdict) -> Decision:
 
 
 def availability(nodes: int, reasons: Mapping[str, int]) -> str:
-    """Upstream's summary: the number of nodes refused for each reason."""
+    """Upstream's summary: the number of nodes rejected for each reason."""
     listed = ", ".join(sorted(f"{count} {reason}" for reason, count in reasons.items()))
     return f"0/{nodes} nodes are available: {listed}."
 

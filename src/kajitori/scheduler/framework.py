@@ -1,6 +1,6 @@
-"""The interface of plugins. A filter answers for all nodes at once with a mask, a score with an array.
+"""The interface of plugins. A filter returns a mask for all nodes at once, a score an array.
 
-The other steps of a pod on its way to a node are plugins too, one class each, in this order: PreEnqueue, QueueSort,
+The other extension points are plugins too, one class each, in this order: PreEnqueue, QueueSort,
 Filter, PostFilter (when no node is left), Score, Reserve, Permit, PreBind, Bind, PostBind. A plugin may be several.
 
 class OnlyGreen(Filter):
@@ -9,7 +9,7 @@ class OnlyGreen(Filter):
 
     def filter(self, pod, cluster):
         nodes = cluster.nodes
-        return nodes.label_column("colour") == nodes.value_id("colour", "green")
+        return nodes.label_column("color") == nodes.value_id("color", "green")
 
 Scheduler(client, cache, clock, recorder, profile=Profile().with_plugins(OnlyGreen())), or in a configuration document:
 see `configuration.document`.
@@ -46,7 +46,7 @@ SCORE_MAX = 100
 
 
 class Unschedulable(Exception):
-    """No node will do, whatever it is like; the message says why, in upstream's words."""
+    """The pod is rejected for all nodes; the message says why, in upstream's words."""
 
 
 class Plugin:
@@ -109,12 +109,12 @@ class PreEnqueue(Plugin):
 
 
 class Filter(Plugin):
-    """Selects the nodes that will do for a pod."""
+    """Selects the feasible nodes for a pod."""
 
     refusal: ClassVar[str] = ""
-    """The reason for refusing a node, in upstream's words, without a number; override `reason` when it varies."""
+    """The reason for rejecting a node, in upstream's words, without a number; override `reason` when it varies."""
     wakes_on: ClassVar[Change] = Change.ANY
-    """Changes after which it may accept a node that it refused."""
+    """Changes after which it may accept a node that it rejected."""
     yields_to_preemption: ClassVar[bool] = False
     """Whether it may accept a node after all once pods have left."""
 
@@ -127,29 +127,29 @@ class Filter(Plugin):
         return None
 
     def reason(self, pod: PodView, row: int, cluster: Cluster) -> list[str]:
-        """The reasons why that node was refused."""
+        """The reasons why that node was rejected."""
         return [self.refusal]
 
     def reasons(self, pod: PodView, refused: Mask, cluster: Cluster) -> Counter[str]:
-        """How many of the refused nodes were refused for each reason."""
+        """How many of the rejected nodes were rejected for each reason."""
         rows = np.flatnonzero(refused)
         if type(self).reason is Filter.reason:
             return Counter({self.refusal: len(rows)})
         return Counter(reason for row in rows.tolist() for reason in self.reason(pod, row, cluster))
 
     def helped_by(self, pod: PodView, event: Event, cluster: Cluster) -> bool:
-        """Whether the event may make a refused node acceptable to this plugin. Asked only for changes in `wakes_on`."""
+        """Whether the event may make a rejected node acceptable to this plugin. Asked only for changes in `wakes_on`."""
         return True
 
     def alike(self, pod: PodView) -> Hashable | None:
-        """A key for pods that the same nodes refuse and the same events help; None for a pod that is like no other.
+        """A key for pods that the same nodes reject and the same events help; None for a pod that is like no other.
 
         `helped_by` is then asked about one pod on behalf of all with that key.
         """
         return None
 
     def helped_by_preemption(self, pod: PodView, refused: Mask, cluster: Cluster) -> Mask:
-        """The refused nodes that may do once pods have left."""
+        """The rejected nodes that may become feasible when pods leave."""
         return refused if self.yields_to_preemption else np.zeros_like(refused)
 
 
@@ -189,7 +189,7 @@ def passes_now(plugin: Filter, pod: PodView, event: Event, cluster: Cluster) -> 
 
 
 def first_reasons(refused: Mask, allowed: Iterable[tuple[str, Mask]], otherwise: str) -> Counter[str]:
-    """Counts refused nodes by the first reason that applies; each reason comes with a mask of the nodes it accepts."""
+    """Counts rejected nodes by the first reason that applies; each reason comes with a mask of the nodes it accepts."""
     found: Counter[str] = Counter()
     left = refused
     for reason, mask in allowed:
@@ -261,7 +261,7 @@ class Remedy:
 
 
 class PostFilter(Plugin):
-    """Looks for a way to make room when no node will do."""
+    """Looks for a way to free capacity when no node is feasible."""
 
     def remedy(
         self, pod: PodView, refusal: Decision, cluster: Cluster, profile: Filtering, rng: random.Random
@@ -278,7 +278,7 @@ class Reserve(Plugin):
         raise NotImplementedError
 
     def unreserve(self, pod: PodView, node: str, cluster: Cluster) -> None:
-        """Called when the pod does not come to that node after all, and when `reserve` refused."""
+        """Called when the pod does not come to that node after all, and when `reserve` rejected."""
         raise NotImplementedError
 
 

@@ -12,7 +12,7 @@ from kajitori.scheduler.terms import Anchor, Term, anchors_of
 _LabelSet = tuple[object, ...]
 """Namespace, whether the pods are being deleted, and labels with their values."""
 LABELS_MAX = 64
-"""Labels that have an index of label sets; the oldest index is dropped, and built anew if asked for again."""
+"""Labels that have an index of label sets; the oldest index is dropped, and built again if asked for again."""
 
 
 @dataclass(slots=True)

@@ -1,4 +1,4 @@
-"""How many pods on each node match a term, kept current instead of counted anew for every pod.
+"""How many pods on each node match a term, kept current instead of counted again for every pod.
 
 A term is counted when it is first asked for, and adjusted from then on as pods come and go. The affinity terms of pods
 on the nodes (their anti-affinity keeps other pods away) are counted in the same way.
@@ -18,7 +18,7 @@ from kajitori.scheduler.terms import Term, TermIndex, selects_namespaces
 K = TypeVar("K", bound=Hashable)
 
 TERMS_MAX = 2048
-"""Terms counted; beyond this number the one asked for longest ago is dropped, and counted anew if asked for again."""
+"""Terms counted; beyond this number the one asked for longest ago is dropped, and counted again if asked for again."""
 
 
 def per_domain(counts: Column, domains: Column) -> Column:

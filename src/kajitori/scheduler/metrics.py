@@ -29,16 +29,16 @@ class SchedulerMetrics:
         )
         self._latency = Histogram(
             "scheduler_scheduling_attempt_duration_seconds",
-            "Time of an attempt, binding included.",
+            "Latency of an attempt, including binding.",
             by_result,
             _doubling(0.001, 15),
         )
         self._algorithm = Histogram(
-            "scheduler_scheduling_algorithm_duration_seconds", "Time of a decision.", "", _doubling(0.001, 15)
+            "scheduler_scheduling_algorithm_duration_seconds", "Latency of the scheduling algorithm.", "", _doubling(0.001, 15)
         )
         self._steps = Histogram(
             "scheduler_framework_extension_point_duration_seconds",
-            "Time of all plugins of an extension point.",
+            "Latency of all plugins of an extension point.",
             "extension_point status profile",
             _doubling(0.0001, 12),
         )
@@ -58,10 +58,10 @@ class SchedulerMetrics:
             _doubling(0.01, 20),
         )
         self._preemptions = Counter(
-            "scheduler_preemption_attempts_total", "Attempts to evict pods for another one.", ""
+            "scheduler_preemption_attempts_total", "Preemption attempts.", ""
         )
         self._victims = Histogram(
-            "scheduler_preemption_victims", "Pods that were evicted for another one.", "", _doubling(1, 7)
+            "scheduler_preemption_victims", "Victims of each preemption.", "", _doubling(1, 7)
         )
 
     def stopwatch(self, profile: str) -> Callable[[str], None]:
@@ -104,12 +104,12 @@ class SchedulerMetrics:
         yield self._permissions.family
         yield self._preemptions.family
         yield self._victims.family
-        yield Family("scheduler_pending_pods", "gauge", "Waiting pods by part of the queue.", self._pending)
-        yield Family("scheduler_unschedulable_pods", "gauge", "Pods that each plugin refused.", self._refused)
+        yield Family("scheduler_pending_pods", "gauge", "Pending pods by queue.", self._pending)
+        yield Family("scheduler_unschedulable_pods", "gauge", "Pods that each plugin rejected.", self._refused)
         yield Family("scheduler_cache_size", "gauge", "Nodes and pods in the scheduler's cache.", self._known)
-        help_ = "Pods that came to a part of the queue, and why."
+        help_ = "Pods added to each queue, by event."
         yield Family("scheduler_queue_incoming_pods_total", "counter", help_, self._incoming)
-        help_ = "Work under way beside the decisions."
+        help_ = "Bindings in progress."
         yield Family("scheduler_goroutines", "gauge", help_, lambda: [({"operation": "binding"}, self._binding())])
 
     def _pending(self) -> list[Sample]:

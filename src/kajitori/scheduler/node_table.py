@@ -26,9 +26,9 @@ NO_PODS = 2**31
 _FIRST_ROWS = 64
 _UNLIMITED = 2**62
 _SPARE_IDS = 1024
-"""Ids of values that no node has any more; beyond this number the values of a label are numbered anew."""
+"""Ids of values that no node has any more; beyond this number the values of a label are numbered again."""
 LABELS_MAX = 256
-"""Labels that have a column; the oldest column is dropped, and made anew if asked for again."""
+"""Labels that have a column; the oldest column is dropped, and made again if asked for again."""
 BASIC_RESOURCES = ("cpu", "memory", "ephemeral-storage", "pods")
 
 Taint = tuple[str, str, str]
@@ -124,7 +124,7 @@ class NodeTable:
     def remember(
         self, key: Hashable, compute: Callable[[Rows], Answer], at: Callable[[int], Any] | None = None
     ) -> Answer:
-        """The answer of `compute(rows)`, computed anew only for rows whose node or pods changed since the last time.
+        """The answer of `compute(rows)`, computed again only for rows whose node or pods changed since the last time.
 
         `at(row)`, if given, computes the same for one row in plain numbers.
         """
@@ -132,7 +132,7 @@ class NodeTable:
         return answer
 
     def while_nodes_stay(self, key: Hashable, compute: Callable[[], Any]) -> Any:
-        """The answer of `compute()`, computed anew only when a node (not its pods) changed since the last time."""
+        """The answer of `compute()`, computed again only when a node (not its pods) changed since the last time."""
         return self._answers.whole(key, self._node_log, compute)
 
     @property
@@ -281,7 +281,7 @@ class NodeTable:
         return self._taint_class_ids[found]
 
     def _forget_taint_classes(self) -> None:
-        """Drop the classes of taints that no node has any more, and number the others anew."""
+        """Drop the classes of taints that no node has any more, and number the others again."""
         used = [self.taint_classes[number] for number in self.taint_class]
         self.taint_classes = list(dict.fromkeys([(), *used]))
         self._taint_class_ids = {taints: number for number, taints in enumerate(self.taint_classes)}

@@ -126,7 +126,7 @@ class _Search:
         return victims
 
     def _by_trying(self, row: int, lower: Sequence[PodView], promised: Sequence[PodView]) -> set[str] | None:
-        """The same by applying the filters again, for pods to which others matter by more than room."""
+        """The same by applying the filters again, for pods to which others matter by more than their requests."""
         cluster = self.cluster
         node = cluster.nodes.names[row]
         with placed(promised, node, cluster), away(lower, node, cluster):
@@ -183,7 +183,7 @@ def preempt(
     rng: random.Random,
     enough: Enough = Enough(),
 ) -> Remedy:
-    """Find a node and victims for a pod that the decision refused. `budgets` are all PodDisruptionBudgets."""
+    """Find a node and victims for a pod that the decision rejected. `budgets` are all PodDisruptionBudgets."""
     if why := _ineligible(pod, cluster, refusal):
         return Remedy(f"preemption: {why}")
     search = _Search(pod, profile, cluster, [budget_of(document) for document in budgets])

@@ -27,7 +27,7 @@ Rank = Callable[[PodView], float]
 Gate = Callable[[PodView], Change | None]
 """Returns None when a pod may be tried; otherwise the changes that may alter that."""
 Helps = Callable[[PodView, tuple[Filter, ...], Event], bool]
-"""Whether an event may help a pod that these plugins refused."""
+"""Whether an event may help a pod that these plugins rejected."""
 Alike = Callable[[PodView, tuple[Filter, ...]], Hashable | None]
 """A key shared by pods that the same events help; None for a pod that is like no other."""
 
@@ -132,7 +132,7 @@ class SchedulingQueue:
         return (waiting.attempts + 1, self._clock.monotonic() - waiting.since_s) if waiting else (1, 0.0)
 
     def refusing(self) -> Counter[tuple[str, str]]:
-        """The number of unschedulable pods by refusing plugin and by the name of the pods' scheduler."""
+        """The number of unschedulable pods by rejecting plugin and by the name of the pods' scheduler."""
         found: Counter[tuple[str, str]] = Counter()
         for uid in self._unschedulable:
             waiting = self._known[uid]
@@ -252,8 +252,8 @@ class SchedulingQueue:
     ) -> None:
         """Put a pod aside that did not fit, and will not before such a change.
 
-        A change that makes room for one pod wakes all that wait for the same. With `for_all`, the first pod that finds
-        the room taken sends the others of its group back to wait.
+        A change that frees capacity for one pod wakes all that wait for the same. With `for_all`, the first pod that finds
+        the capacity taken sends the others of its group back to wait.
         """
         before = self._known[pod.uid].order if pod.uid in self._known else None
         waiting = self._failed(pod, error=False)

@@ -69,7 +69,7 @@ class ResourceFilter(Filter):
         return found
 
     def helped_by_preemption(self, pod: PodView, refused: Mask, cluster: Cluster) -> Mask:
-        """Every refused node except those that are too small even when empty."""
+        """Every rejected node except those that are too small even when empty."""
         helped = refused.copy()
         for resource, asked in self.asked(pod):
             if resource != "pods":

@@ -1,4 +1,4 @@
-"""Rows of the node table that changed since an answer was computed, so that only they are computed anew."""
+"""Rows of the node table that changed since an answer was computed, so that only they are computed again."""
 
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass
@@ -57,7 +57,7 @@ class Answers:
         compute: Callable[[Rows], Answer],
         at: Callable[[int], Any] | None = None,
     ) -> Any:
-        """The answer for every row, computed anew only for changed rows.
+        """The answer for every row, computed again only for changed rows.
 
         `compute(rows)` answers for some rows; a row's answer may depend on nothing but that row. `at(row)` does the
         same for a single row, as after placing one pod: plain numbers take a tenth of the time that short arrays take.
@@ -77,7 +77,7 @@ class Answers:
         return self._keep(key, known)
 
     def whole(self, key: Hashable, log: ChangeLog, compute: Callable[[], Any]) -> Any:
-        """One answer for the whole table, computed anew after any change."""
+        """One answer for the whole table, computed again after any change."""
         known = self._known.pop(key, None)
         if known is None or known.revision != log.revision:
             known = _Remembered(compute(), log.revision)

@@ -38,7 +38,7 @@ def make(name: str, arguments: Section | None, ignored: frozenset[str], place: S
         return _own(name, arguments, place)
     if name not in _BY_NAME:
         known = ", ".join(sorted(_BY_NAME))
-        raise place.error("name", f"no such scheduler plugin: {name}; there are {known}")
+        raise place.error("name", f"no such scheduler plugin: {name}; available plugins: {known}")
     given = arguments or Section(place.file, place.place, {})
     if name == ResourcesFit.name:
         return _resources_fit(given, ignored)
@@ -69,7 +69,7 @@ def _own(name: str, arguments: Section | None, place: Section) -> Plugin:
     except TypeError as error:
         raise place.error("name", f"scheduler plugin {name!r} does not take these arguments: {error}") from None
     if not isinstance(plugin, Plugin):
-        raise place.error("name", f"scheduler plugin {name!r} is none: derive it from a class of the framework")
+        raise place.error("name", f"scheduler plugin {name!r} is not a plugin: derive it from a class of the framework")
     return plugin
 
 
@@ -110,7 +110,7 @@ def _resources(section: Section, weight_max: int) -> Resources:
         if not 0 < weight <= weight_max:
             raise each.error("weight", f"{weight}: must be " + ("1" if weight_max == 1 else f"from 1 to {weight_max}"))
         if name in found:
-            raise each.error("name", f"{name} is there twice")
+            raise each.error("name", f"{name} is listed twice")
         found[name] = weight
     return tuple(found.items()) or CPU_AND_MEMORY
 
@@ -122,7 +122,7 @@ def _shape(section: Section) -> Shape:
         point.only("utilization", "score")
         utilization = _within(point, "utilization", 0, 0, 100)
         if points and utilization <= points[-1][0]:
-            raise point.error("utilization", f"{utilization}: must be more than that of the point before")
+            raise point.error("utilization", f"{utilization}: must be greater than that of the previous point")
         # Scores go from 0 to 10 in the file and from 0 to 100 among plugins.
         points.append((utilization, _within(point, "score", 0, 0, 10) * 10))
     if not points:
@@ -145,7 +145,7 @@ def _preemption(section: Section) -> DefaultPreemption:
     percent = _within(section, "minCandidateNodesPercentage", 10, 0, 100)
     least = _within(section, "minCandidateNodesAbsolute", 100, 0, 2**31 - 1)
     if not percent and not least:
-        raise section.error("minCandidateNodesPercentage", "0, as minCandidateNodesAbsolute: one must be more")
+        raise section.error("minCandidateNodesPercentage", "must not be 0 when minCandidateNodesAbsolute is 0")
     return DefaultPreemption(Enough(percent, least))
 
 
@@ -220,13 +220,13 @@ def _default_constraints(section: Section) -> Iterator[Object]:
     seen = set()
     for constraint in section.sections("defaultConstraints"):
         if constraint.has("labelSelector"):
-            raise constraint.error("labelSelector", "not here: it follows from the Services and the owner of each pod")
+            raise constraint.error("labelSelector", "must not be set: it is derived from each pod's Services and owner")
         constraint.only(*_SPREAD_FIELDS)
         _within(constraint, "maxSkew", 0, 1, 2**31 - 1)
         key = constraint.text("topologyKey", required=True)
         when = constraint.text("whenUnsatisfiable", required=True, one_of=("DoNotSchedule", "ScheduleAnyway"))
         if (key, when) in seen:
-            raise constraint.error("topologyKey", f"{key} with {when} is there twice")
+            raise constraint.error("topologyKey", f"{key} with {when} is listed twice")
         seen.add((key, when))
         yield constraint.document()
 

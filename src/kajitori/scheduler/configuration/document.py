@@ -128,7 +128,7 @@ def _leader_election(section: Section) -> LeaderElection:
         section.seconds("retryPeriod", 2.0),
     )
     if not found.duration_s > found.renew_s > found.retry_s > 0:
-        raise section.error("leaseDuration", "must be more than renewDeadline, and that more than retryPeriod")
+        raise section.error("leaseDuration", "must be more than renewDeadline, which must be more than retryPeriod")
     return found
 
 
@@ -146,7 +146,7 @@ def _profiles(document: Section, ignored: frozenset[str], gates: Collection[str]
         found[name] = _profile(section, ignored, gates)
     sorting = {tuple(plugin.name for plugin in profile.of(QueueSort)) for profile in found.values()}
     if len(sorting) > 1:
-        raise document.error("profiles", "queueSort: must be the same in all profiles, for they share one queue")
+        raise document.error("profiles", "queueSort: must be the same in all profiles, because they share one queue")
     return found
 
 
@@ -176,7 +176,7 @@ def _profile(section: Section, ignored: frozenset[str], gates: Collection[str]) 
         own = {name: made[name] for name in sets[point].enabled}
         for name, each in own.items():
             if not isinstance(each, kind):
-                raise sets[point].places[name].error("name", f"plugin {name} has no part in {point}")
+                raise sets[point].places[name].error("name", f"plugin {name} does not implement {point}")
         steps[kind] = list(at_point(kind, everywhere, own, sets[point].disabled))
     if len(steps[QueueSort]) > 1:
         # A plugin that the user names takes the place of the default one.

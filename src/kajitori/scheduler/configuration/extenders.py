@@ -19,7 +19,7 @@ def read_extenders(document: Section) -> tuple[ExtenderSettings, ...]:
         raise document.error("extenders", "only one extender can have a bindVerb")
     names = [name for extender in found for name in extender.managed_resources]
     if twice := next((name for name in names if names.count(name) > 1), None):
-        raise document.error("extenders", f"managedResources: {twice} is there twice")
+        raise document.error("extenders", f"managedResources: {twice} is listed twice")
     return found
 
 

@@ -1,6 +1,6 @@
 """The plugins that a profile has at each extension point, by upstream's rules.
 
-`multiPoint` applies to all points. Plugins that a point enables itself come first there, or are given anew; plugins
+`multiPoint` applies to all points. Plugins that a point enables itself come first there, or are given again; plugins
 that it disables are disabled only there. preFilter and preScore belong to filter and score here: their settings are
 read, and have no effect.
 """

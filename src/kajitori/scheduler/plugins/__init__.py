@@ -1,4 +1,4 @@
-"""The plugins of the default profile, in upstream's order: the first that refuses a node gives the reason."""
+"""The plugins of the default profile, in upstream's order: the first that rejects a node gives the reason."""
 
 from kajitori.scheduler.framework import Plugin
 from kajitori.scheduler.plugins.binder import DefaultBinder

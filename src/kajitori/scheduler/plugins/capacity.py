@@ -21,7 +21,7 @@ def limit_of(capacity: Object) -> int | None:
 
 
 def rows_with_space(claim: Object, cluster: Cluster) -> Mask | None:
-    """The nodes that reach storage with room for the claim; None when its driver reports no capacity."""
+    """The nodes that reach storage with capacity for the claim; None when its driver reports no capacity."""
     driver = cluster.csi_drivers.get(ObjectKey("", claims.provisioner_of(claim, cluster)))
     asked = claims.size_asked(claim)
     if not asked or driver is None or not driver["spec"].get("storageCapacity"):

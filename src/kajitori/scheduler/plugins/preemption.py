@@ -1,4 +1,4 @@
-"""Evicts less important pods to make room for a more important one."""
+"""Evicts pods of lower priority so that a pod of higher priority fits."""
 
 import random
 

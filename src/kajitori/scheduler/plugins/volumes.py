@@ -53,7 +53,7 @@ class VolumeBinding(Filter, Reserve, PreBind):
         return event.claim is None or (event.claim.namespace == pod.namespace and event.claim.name in pod.claims)
 
     def reasons(self, pod: PodView, refused: Mask, cluster: Cluster) -> Counter[str]:
-        """Counts every reason that a node was refused for; it may have several."""
+        """Counts every reason that a node was rejected for; it may have several."""
         lacking: dict[str, Mask] = {}
         for reason, allowed in self._verdicts(pod, cluster):
             lacking[reason] = lacking.get(reason, False) | (refused & ~allowed)
@@ -118,7 +118,7 @@ def _placeable(waiting: list[Object], cluster: Cluster) -> Iterator[tuple[str, M
 
 
 def _made(claim: Object, matched: Mask, among: Mask, cluster: Cluster) -> Iterator[tuple[str, Mask]]:
-    """Where no volume matched, one must be made: by a class that can, on a node in `among`, and with room for it."""
+    """Where no volume matched, one must be made: by a class that can, on a node in `among`, and with capacity for it."""
     provisionable = _provisionable(claim, cluster) & among
     yield NOTHING_TO_BIND, matched | provisionable
     space = rows_with_space(claim, cluster)
