@@ -9,10 +9,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from kajitori.cli.interface import ComponentOptions, JoinOptions, UpOptions
+from kajitori.cli.interface import ComponentOptions, JoinOptions, UpOptions, WhyOptions
 
 if TYPE_CHECKING:
     from kajitori.cli import reports
+    from kajitori.why.explanation import Explanation
 
 
 class Kajitori:
@@ -173,6 +174,16 @@ class Kajitori:
         from kajitori.app.test_cluster.envtest import write_programs
 
         return write_programs()
+
+    def why(self, options: WhyOptions, kind: str, name: str) -> Explanation:
+        from kajitori.app.commands.why import why
+
+        return why(options, kind, name)
+
+    def why_manifests(self, options: WhyOptions, files: Sequence[Path]) -> list[Explanation]:
+        from kajitori.app.commands.why import why_manifests
+
+        return why_manifests(options, files)
 
     def revision(self, data_dir: Path, kubeconfig: Path | None) -> str:
         from kajitori.app.commands.history import current_revision

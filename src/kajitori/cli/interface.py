@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
     from kajitori.cli import reports
+    from kajitori.why.explanation import Explanation
 
 
 class CommandError(Exception):
@@ -87,6 +88,18 @@ class ComponentOptions:
         return bool(self.kubeconfig or self.master)
 
 
+@dataclass(frozen=True, slots=True)
+class WhyOptions:
+    """Empty values are taken from the kubeconfig. An explicit data directory takes precedence over $KUBECONFIG."""
+
+    data_dir: Path
+    is_data_dir_explicit: bool
+    kubeconfig: Path | None
+    context: str
+    user: str
+    namespace: str
+
+
 class Application(Protocol):
     """The implementation of the commands. Every method may raise CommandError, and report progress to `console`."""
 
@@ -161,6 +174,11 @@ class Application(Protocol):
         """Returns the command's exit code."""
 
     def envtest(self) -> Path: ...
+
+    def why(self, options: WhyOptions, kind: str, name: str) -> Explanation: ...
+
+    def why_manifests(self, options: WhyOptions, files: Sequence[Path]) -> list[Explanation]:
+        """One explanation per workload in the files; `-` is standard input."""
 
     def revision(self, data_dir: Path, kubeconfig: Path | None) -> str:
         """The cluster's current revision."""

@@ -26,6 +26,7 @@ SECTIONS = {
     },
     "Troubleshooting": {
         "status": "status",
+        "why": "why",
         "logs": "logs",
         "doctor": "status",
         "history": "history",

@@ -151,4 +151,5 @@ def _symptoms(pod: Object) -> Hashable:
     status = pod.get("status") or {}
     containers = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
     states = [(kind, state.get("reason")) for each in containers for kind, state in (each.get("state") or {}).items()]
-    return phase(pod), status.get("reason"), bool(pod["spec"].get("nodeName")), *states
+    waits_for_gang = ((condition_of(pod, "PodScheduled") or {}).get("message") or "").startswith("pod group")
+    return phase(pod), status.get("reason"), bool(pod["spec"].get("nodeName")), waits_for_gang, *states

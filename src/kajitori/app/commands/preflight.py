@@ -31,9 +31,16 @@ def check_settings(layout: Layout, record: ClusterRecord) -> None:
     """Check the options and the files that they name."""
     before = stored_record(layout) or ClusterRecord()
     if record.scheduler_config:
-        from kajitori.app.settings.scheduler import check_configuration
+        from kajitori.app.settings.scheduler import check_configuration, gates_in
 
-        check_configuration(Path(record.scheduler_config), in_use=before.scheduler_config == record.scheduler_config)
+        in_use = before.scheduler_config == record.scheduler_config
+        check_configuration(Path(record.scheduler_config), in_use=in_use, gates=gates_in(record.controllers))
+    if record.decision_log:
+        from kajitori.app.settings.scheduler import open_decision_log
+        from kajitori.kit.clock import SystemClock
+
+        if not Path(record.decision_log).is_relative_to(layout.root):  # the data directory may not exist yet
+            open_decision_log(Path(record.decision_log), SystemClock())
     if record.kubelet_config and record.nodes:
         _check_kubelet_config(layout, record, in_use=before.kubelet_config == record.kubelet_config)
     if record.apiserver:

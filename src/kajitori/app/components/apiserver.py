@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlencode
 
+from kajitori.api import pod_groups
 from kajitori.api.registry import Registry
 from kajitori.apiserver import wiring
 from kajitori.apiserver.audit.settings import build_auditor
@@ -32,6 +33,7 @@ from kajitori.app.state.record import ETCD, MASTERS, ClusterRecord, require_reco
 from kajitori.app.wiring.component_status import component_checks
 from kajitori.app.wiring.prepare import alternative_names
 from kajitori.cli.interface import CommandError, ComponentOptions
+from kajitori.configuration.feature_gates import GENERIC_WORKLOAD, enabled_gates
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock, SystemClock
@@ -146,7 +148,8 @@ async def _serve(
     clock: Clock,
     stopping: asyncio.Event,
 ) -> None:
-    registry = Registry(settings.versions.resources)
+    has_groups = GENERIC_WORKLOAD in enabled_gates(Flags(record.controllers).list("feature-gates"))
+    registry = Registry((*settings.versions.resources, *(pod_groups.RESOURCES if has_groups else ())))
     keys = pki_files.ensure(layout.pki, alternative_names(record), clock.now())
     tls = _tls(settings.tls.settings(layout, settings.authentication.trust))
     encrypted = await encrypted_storage(storage, settings.encryption_file, clock)

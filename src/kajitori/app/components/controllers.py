@@ -98,7 +98,7 @@ async def run_controllers(options: ComponentOptions, stopping: asyncio.Event) ->
         settings, given = _settings(options)
         status = Status(client, "kube-controller-manager", given)
         elected = partial(keep_leading, options, client, clock, settings.lease, figures=status.figures)
-        loops = chosen(settings.choice)
+        loops = chosen(settings.choice, pod_groups=settings.pod_groups)
         manager = ControllerManager(client, clock, loops, lead=elected, settings=settings.loops, trim=_trim(options))
         status.figures.register(*manager.context.figures)
         status.health.ready |= {loop.name: partial(manager.trouble, loop.name) for loop in manager.controllers}

@@ -8,7 +8,9 @@ from typing import Any
 
 from kajitori.app.settings.scheduler import (
     configuration_of,
+    decision_log_of,
     document_of,
+    gates_of,
     leading_options,
     read_serving,
     warn_about_ignored,
@@ -42,7 +44,9 @@ class Scheduling:
         self._options = options
         self._client = client_of(options, SCHEDULER, clock)
         self._document = document_of(options)
-        self._settings = configuration_of(self._document)
+        self._gates = gates_of(options)
+        self._decision_log = decision_log_of(options, clock)
+        self._settings = configuration_of(self._document, self._gates)
         warn_about_ignored(self._document)
         self._port, self._lease = read_serving(options.scheduler, self._settings)
         self._status = Status(self._client, "kube-scheduler", options.scheduler)
@@ -65,7 +69,7 @@ class Scheduling:
 
     def _make(self) -> Scheduler:
         """A scheduler with new plugins, which must not remember anything from before another process led."""
-        settings = configuration_of(self._document)
+        settings = configuration_of(self._document, self._gates)
         made = Scheduler(
             self._client,
             self._cache,
@@ -76,6 +80,8 @@ class Scheduling:
             backoff=settings.backoff,
             extenders=settings.extenders,
         )
+        if self._decision_log:
+            made.core.records.listeners.append(self._decision_log)
         self._status.figures.register(*made.metrics())
         return made
 
@@ -85,6 +91,8 @@ class Scheduling:
             await scheduler.run()
         finally:
             scheduler.close()
+            if self._decision_log:
+                self._decision_log.flush()
             self._scheduler = None
 
     async def _tell_when_asked(self) -> None:

@@ -13,14 +13,12 @@ from kajitori.app.wiring.leader_election import CONTROLLER_MANAGER, LeaseSetting
 from kajitori.app.wiring.status_port import PortSettings
 from kajitori.cli.interface import CommandError
 from kajitori.cli.options.controllers import CONCURRENT
+from kajitori.configuration.feature_gates import GENERIC_WORKLOAD, HPA_TOLERANCE, enabled_gates, ignored_gates
 from kajitori.configuration.section import BadConfiguration
 from kajitori.controllers.names import Choice
 from kajitori.controllers.settings import AutoscalingSettings, EvictionRates, Settings, Starting
 
 log = logging.getLogger("kajitori.app")
-
-_GATES = {"HPAConfigurableTolerance": True}
-"""Feature gates that have an effect here, with their defaults."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -30,6 +28,7 @@ class ControllersSettings:
     """The loops' settings, without those that only the cluster's record contains."""
     port: PortSettings
     lease: LeaseSettings
+    pod_groups: bool
 
 
 def read_settings(arguments: Sequence[str], pod_cidrs: Sequence[str] = ()) -> ControllersSettings:
@@ -69,21 +68,17 @@ def _read(flags: Flags, pod_cidrs: tuple[str, ...]) -> ControllersSettings:
     return ControllersSettings(
         choice=choice_of(flags),
         loops=loops,
+        pod_groups=GENERIC_WORKLOAD in gates,
         port=port_of(flags, CONTROLLERS_PORT),
         lease=lease_of(flags, LeaseSettings(CONTROLLER_MANAGER)),
     )
 
 
-def _gates(flags: Flags) -> dict[str, bool]:
-    found = dict(_GATES)
-    for text in flags.list("feature-gates"):
-        name, _, value = text.partition("=")
-        if value.lower() not in ("true", "false"):
-            raise BadConfiguration(f"--feature-gates {text}: must be NAME=true or NAME=false")
-        if name not in _GATES:
-            log.warning("--feature-gates %s: ignored by the controllers", text)
-        found[name] = value.lower() == "true"
-    return found
+def _gates(flags: Flags) -> frozenset[str]:
+    gates = enabled_gates(flags.list("feature-gates"))
+    for text in ignored_gates(flags.list("feature-gates")):
+        log.warning("--feature-gates %s: ignored, because Kajitori does not implement this gate", text)
+    return gates
 
 
 def _endpoints(flags: Flags, name: str, usual: int) -> int:
@@ -94,13 +89,13 @@ def _endpoints(flags: Flags, name: str, usual: int) -> int:
     return found
 
 
-def _autoscaling(flags: Flags, usual: AutoscalingSettings, gates: dict[str, bool]) -> AutoscalingSettings:
+def _autoscaling(flags: Flags, usual: AutoscalingSettings, gates: frozenset[str]) -> AutoscalingSettings:
     prefix = "horizontal-pod-autoscaler"
     found = AutoscalingSettings(
         period_s=flags.seconds(f"{prefix}-sync-period", usual.period_s),
         stabilization_s=flags.seconds(f"{prefix}-downscale-stabilization", usual.stabilization_s),
         tolerance=flags.share(f"{prefix}-tolerance", usual.tolerance),
-        own_tolerances=gates["HPAConfigurableTolerance"],
+        own_tolerances=HPA_TOLERANCE in gates,
         starting=Starting(
             flags.seconds(f"{prefix}-cpu-initialization-period", usual.starting.cpu_s),
             flags.seconds(f"{prefix}-initial-readiness-delay", usual.starting.first_ready_s),

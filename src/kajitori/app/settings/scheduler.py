@@ -1,7 +1,7 @@
 """Reads the scheduler's configuration file: its pods, its plugins, and its leader election."""
 
 import logging
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -11,17 +11,22 @@ from kajitori.api.yaml_documents import dump_yaml
 from kajitori.app.settings.component import lease_of, port_of, tell_what_has_no_effect
 from kajitori.app.state.flags import Flags
 from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import read_record
+from kajitori.app.state.record import ClusterRecord, read_record
 from kajitori.app.wiring.component_status import SCHEDULER_PORT
 from kajitori.app.wiring.leader_election import LeaseSettings, has_equals, scheduler_lease
 from kajitori.app.wiring.status_port import PortSettings
 from kajitori.cli.interface import CommandError, ComponentOptions
+from kajitori.cli.options.option import renewed
 from kajitori.cli.options.scheduler import WITHOUT_EFFECT
 from kajitori.client.leader import LeaseTiming
+from kajitori.configuration.feature_gates import enabled_gates, ignored_gates
 from kajitori.configuration.section import BadConfiguration, Section
+from kajitori.kit.clock import Clock
+from kajitori.scheduler.configuration.arguments import GATED
 from kajitori.scheduler.configuration.document import SchedulerConfiguration, read_document
 from kajitori.scheduler.configuration.fields import ignored_fields
 from kajitori.scheduler.configuration.whole import whole
+from kajitori.scheduler.decision_log import DecisionLog
 
 logger = logging.getLogger(__name__)
 
@@ -47,10 +52,44 @@ def document_of(options: ComponentOptions) -> Section:
     return load_document(path, in_use=record is not None and Path(record.scheduler_config) == path)
 
 
-def check_configuration(path: Path, *, in_use: bool) -> None:
+def _record_of(options: ComponentOptions) -> ClusterRecord | None:
+    """The record of the cluster, unless the scheduler runs for another one."""
+    return None if options.elsewhere else read_record(Layout(options.data_dir))
+
+
+def gates_of(options: ComponentOptions) -> frozenset[str]:
+    """The feature gates of the command line, or else those of the cluster. Raises CommandError."""
+    record = _record_of(options)
+    for text in ignored_gates(Flags(options.scheduler).list("feature-gates")):
+        logger.warning("--feature-gates %s: ignored, because Kajitori does not implement this gate", text)
+    return gates_in(renewed(record.controllers if record else (), (*options.controllers, *options.scheduler)))
+
+
+def gates_in(arguments: Sequence[str]) -> frozenset[str]:
+    try:
+        return enabled_gates(Flags(arguments).list("feature-gates"))
+    except BadConfiguration as error:
+        raise CommandError(str(error)) from error
+
+
+def decision_log_of(options: ComponentOptions, clock: Clock) -> DecisionLog | None:
+    """Raises CommandError."""
+    record = _record_of(options)
+    path = Flags(options.scheduler).text("decision-log") or (record.decision_log if record else "")
+    return open_decision_log(Path(path), clock) if path else None
+
+
+def open_decision_log(path: Path, clock: Clock) -> DecisionLog:
+    try:
+        return DecisionLog(path, clock)
+    except OSError as error:
+        raise CommandError(f"--decision-log {path}: {error.strerror}: name a file that can be written") from error
+
+
+def check_configuration(path: Path, *, in_use: bool, gates: Collection[str] = ()) -> None:
     """Raises CommandError, and warns about fields without effect."""
     document = load_document(path, in_use=in_use)
-    configuration_of(document)
+    configuration_of(document, gates)
     warn_about_ignored(document)
 
 
@@ -59,10 +98,10 @@ def warn_about_ignored(document: Section) -> None:
         logger.warning("warning: %s: ignored fields: %s", document.file, fields)
 
 
-def configuration_of(document: Section) -> SchedulerConfiguration:
+def configuration_of(document: Section, gates: Collection[str] = ()) -> SchedulerConfiguration:
     """A configuration with its own plugin instances and upstream's defaults. Raises CommandError."""
     try:
-        return read_document(document)
+        return read_document(document, gates)
     except BadConfiguration as error:
         raise CommandError(str(error)) from error
 
@@ -89,13 +128,13 @@ def read_serving(arguments: Sequence[str], settings: SchedulerConfiguration) -> 
 
 def reaching(options: ComponentOptions) -> ComponentOptions:
     """The options of a scheduler that runs alone: without a kubeconfig in them, the one named in the file is used."""
-    kubeconfig = configuration_of(document_of(options)).kubeconfig
+    kubeconfig = configuration_of(document_of(options), GATED).kubeconfig
     return replace(options, kubeconfig=Path(kubeconfig)) if kubeconfig and not options.kubeconfig else options
 
 
 def whole_configuration(options: ComponentOptions, document: Section) -> Object:
     """The configuration with upstream's defaults and the settings from the command line. Raises CommandError."""
-    settings = configuration_of(document)
+    settings = configuration_of(document, GATED)
     _, lease = read_serving(options.scheduler, settings)
     election = {
         "leaderElect": has_equals(leading_options(options, settings)),

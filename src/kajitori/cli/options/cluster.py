@@ -77,6 +77,7 @@ class ClusterOptions:
         choices=DISABLEABLE,
     )
     scheduler_config: str = _option("", _ALL_SERVERS, "KubeSchedulerConfiguration file.", "file")
+    decision_log: str = _option("", Scope.SERVER | Scope.MACHINE, "Write scheduling decisions as JSON lines.", "file")
     kubelet_config: str = _option("", Scope.MACHINE, "KubeletConfiguration file for real nodes.", "file")
     log_level: str = _option(
         "info", Scope.MACHINE, "debug, info, warning or error.", metavar="LEVEL", choices=LOG_LEVELS

@@ -105,7 +105,7 @@ _CLUSTER = (
         metavar="DURATION",
         default="8760h",
     ),
-    Option("feature-gates", "Feature gates of the controllers.", "list", "NAME=BOOL,..."),
+    Option("feature-gates", "GenericWorkload, GangScheduling and HPAConfigurableTolerance.", "list", "NAME=BOOL,..."),
 )
 
 CONCURRENT = {

@@ -7,7 +7,7 @@ from kajitori.cli.options.table import OptionTable
 _UNNEEDED = """
     authentication-kubeconfig authentication-skip-lookup authentication-token-webhook-cache-ttl
     authentication-tolerate-lookup-failure authorization-kubeconfig authorization-webhook-cache-authorized-ttl
-    authorization-webhook-cache-unauthorized-ttl cert-dir contention-profiling feature-gates kube-api-burst
+    authorization-webhook-cache-unauthorized-ttl cert-dir contention-profiling kube-api-burst
     kube-api-content-type kube-api-qps leader-elect-resource-lock logging-format permit-port-sharing
     pod-max-in-unschedulable-pods-duration profiling requestheader-allowed-names requestheader-client-ca-file
     requestheader-extra-headers-prefix requestheader-group-headers requestheader-uid-headers
@@ -21,6 +21,8 @@ SCHEDULER = OptionTable(
     "Scheduler flags",
     (
         Option("write-config-to", "Write the configuration with all its defaults to this file, and exit.", "file"),
+        Option("decision-log", "Write every scheduling decision to this file, as JSON lines.", "file"),
+        Option("feature-gates", "GenericWorkload and GangScheduling.", "list", "NAME=BOOL,..."),
         Option("v", "Log verbosity; 10 logs each plugin's score for each node.", "number", default="0"),
         *component_options(10259, "kube-scheduler"),
         *(Option(name, "", hidden=True) for name in WITHOUT_EFFECT),

@@ -1,0 +1,84 @@
+"""Runs `kajitori why` with the user's kubeconfig, which may be that of any cluster."""
+
+import asyncio
+import os
+import sys
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import TypeVar
+
+from kajitori.api.errors import StatusError, Unauthorized
+from kajitori.api.manifests import objects_in
+from kajitori.api.meta import Object
+from kajitori.api.yaml_documents import YamlError
+from kajitori.app.state.layout import Layout
+from kajitori.cli.interface import CommandError, WhyOptions
+from kajitori.client.http import HttpClient
+from kajitori.client.interface import Client, Disconnected
+from kajitori.client.kubeconfig import Impersonation, KubeconfigError, read_user_kubeconfig
+from kajitori.kit.clock import SystemClock
+from kajitori.why.explanation import Explanation, WhyError
+from kajitori.why.manifests import explain_manifests
+from kajitori.why.objects import explain
+
+T = TypeVar("T")
+
+
+def why(options: WhyOptions, kind: str, name: str) -> Explanation:
+    return _run(options, lambda client, namespace: explain(client, kind, name, namespace))
+
+
+def why_manifests(options: WhyOptions, files: Sequence[Path]) -> list[Explanation]:
+    objects = [obj for file in files for obj in _read(file)]
+    for obj in objects:
+        if options.namespace and (own := obj["metadata"].get("namespace")) and own != options.namespace:
+            raise CommandError(f"{obj['kind']} {obj['metadata']['name']} is in the namespace {own}: leave out -n")
+    return _run(options, lambda client, namespace: explain_manifests(client, objects, namespace))
+
+
+def _read(file: Path) -> list[Object]:
+    try:
+        return list(objects_in(sys.stdin.read() + "\n" if str(file) == "-" else file))
+    except (ValueError, YamlError) as error:
+        raise CommandError(f"{file}: {error}") from error
+
+
+def _kubeconfigs(options: WhyOptions) -> list[Path]:
+    if options.kubeconfig:
+        return [options.kubeconfig]
+    own, listed = Layout(options.data_dir).kubeconfig, os.environ.get("KUBECONFIG", "")
+    if options.is_data_dir_explicit:
+        candidates = [own]
+    elif listed:
+        candidates = [Path(each) for each in listed.split(os.pathsep) if each]
+    else:
+        candidates = [own if os.access(own, os.R_OK) else Path.home() / ".kube" / "config"]
+    if found := [path for path in candidates if os.access(path, os.F_OK)]:
+        return found
+    missing = ", ".join(map(str, candidates))
+    raise CommandError(f"found no kubeconfig ({missing}): give --kubeconfig, or start a cluster with `kajitori up`")
+
+
+def _run(options: WhyOptions, question: Callable[[Client, str], Awaitable[T]]) -> T:
+    async def ask(client: Client, namespace: str) -> T:
+        try:
+            return await question(client, namespace)
+        finally:
+            await client.close()
+
+    try:
+        access = read_user_kubeconfig(_kubeconfigs(options), options.context)
+        if options.user:
+            access = replace(access, impersonated=Impersonation(options.user))
+        client = HttpClient(access, SystemClock())
+    except (KubeconfigError, ValueError) as error:
+        raise CommandError(str(error)) from error
+    try:
+        return asyncio.run(ask(client, options.namespace or access.namespace))
+    except Unauthorized as error:
+        raise CommandError(f"{access.server} rejected the kubeconfig's credentials: renew them") from error
+    except (WhyError, StatusError) as error:
+        raise CommandError(str(error)) from error
+    except Disconnected as error:
+        raise CommandError(f"{error}: check that the cluster is running (`kajitori status`)") from error
