@@ -95,14 +95,20 @@ async def measure(plane: ControlPlane, scheduler: Sequence[str], case: Case, sca
     placed: set[str] = set()
     began: list[float] = []
     try:
-        with _running(scheduler) as pid:
+        with _running(scheduler) as process:
+            pid = process.pid
 
             def meters() -> list[float]:
                 return [time.perf_counter(), cpu_s(pid), sum(map(cpu_s, plane.pids.values()))]
 
             async with asyncio.timeout(TIMEOUT_S):
                 while len(placed) < pending:
-                    async for event in client.watch(core.POD, resource_version=revision, label_selector="role=pending"):
+                    if process.poll() is not None:
+                        sys.exit(f"bench: {' '.join(scheduler)} exited with code {process.returncode}")
+                    watch = client.watch(
+                        core.POD, resource_version=revision, label_selector="role=pending", timeout_s=20
+                    )
+                    async for event in watch:
                         revision = event.object["metadata"]["resourceVersion"]
                         if event.type is not WatchEventType.BOOKMARK:
                             began = began or meters()
@@ -116,10 +122,10 @@ async def measure(plane: ControlPlane, scheduler: Sequence[str], case: Case, sca
 
 
 @contextmanager
-def _running(command: Sequence[str]) -> Iterator[int]:
+def _running(command: Sequence[str]) -> Iterator["subprocess.Popen[bytes]"]:
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
         try:
-            yield process.pid
+            yield process
         finally:
             process.kill()
 

@@ -286,11 +286,12 @@ def test_arguments_are_read_strictly(name, arguments, message):
 def test_the_examples_of_the_manual_are_right(world, pod, tmp_path, monkeypatch):
     page = (Path(__file__).parents[2] / "docs" / "scheduler.md").read_text()
     blocks = [block.partition("\n") for block in page.split("```")[1::2]]
-    plugin, (whole, part) = blocks[2][2], (load_yaml(blocks[number][2].encode()) for number in (1, 3))
+    at = next(number for number, block in enumerate(blocks) if block[0] == "python")
+    plugin, (whole, part) = blocks[at][2], (load_yaml(blocks[number][2].encode()) for number in (1, at + 1))
     assert list(configuration_of(whole).profiles) == ["default-scheduler", "packing"]
-    (tmp_path / "colours.py").write_text(plugin)
+    (tmp_path / "colors.py").write_text(plugin)
     monkeypatch.syspath_prepend(tmp_path)
     world.profile = configuration_of({"profiles": [part]}).profiles["default-scheduler"]
-    world.node("a", labels={"colour": "green"})
-    world.node("b", labels={"colour": "blue"})
+    world.node("a", labels={"color": "green"})
+    world.node("b", labels={"color": "blue"})
     assert world.decide(pod()).node == "b"

@@ -42,9 +42,9 @@ class Comparison:
         self._sides = sides
 
     def add(self, obj: Object) -> None:
+        if obj["kind"] == "Pod":  # a scheduler may write before the response arrives
+            self._pods[name_of(obj)] = obj | {"metadata": obj["metadata"] | {"namespace": "default"}}
         stored = self._client.create(obj)
-        if obj["kind"] == "Pod":
-            self._pods[name_of(obj)] = stored
         if "status" in obj and obj["kind"] != "Node":
             patch = {"status": obj["status"]}
             stored = self._client.request("PATCH", f"{self._path(obj)}/status", patch, "application/merge-patch+json")

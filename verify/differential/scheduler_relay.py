@@ -41,7 +41,7 @@ class Outcome:
 
 
 class Side:
-    """What one scheduler has written. `pods` are the stored pods by name, for the responses to status writes."""
+    """The writes of one scheduler. `pods` are the stored pods by name, for the responses to status writes."""
 
     def __init__(self, log: Path, pods: Mapping[str, Object]) -> None:
         self.victims: set[str] = set()

@@ -77,7 +77,7 @@ class Binder:
         return False
 
     async def node_of(self, pod: PodView) -> str:
-        """The pod's node on the server, retried until it responds: a binding may exist although its response was lost."""
+        """The pod's node on the server, retried until it responds: the response to a binding may have been lost."""
         failures = 0
         while True:
             try:

@@ -138,7 +138,7 @@ class Filter(Plugin):
         return Counter(reason for row in rows.tolist() for reason in self.reason(pod, row, cluster))
 
     def helped_by(self, pod: PodView, event: Event, cluster: Cluster) -> bool:
-        """Whether the event may make a rejected node acceptable to this plugin. Asked only for changes in `wakes_on`."""
+        """Whether the event may make a rejected node acceptable to this plugin. Called for changes in `wakes_on`."""
         return True
 
     def alike(self, pod: PodView) -> Hashable | None:

@@ -34,7 +34,10 @@ class SchedulerMetrics:
             _doubling(0.001, 15),
         )
         self._algorithm = Histogram(
-            "scheduler_scheduling_algorithm_duration_seconds", "Latency of the scheduling algorithm.", "", _doubling(0.001, 15)
+            "scheduler_scheduling_algorithm_duration_seconds",
+            "Latency of the scheduling algorithm.",
+            "",
+            _doubling(0.001, 15),
         )
         self._steps = Histogram(
             "scheduler_framework_extension_point_duration_seconds",
@@ -57,12 +60,8 @@ class SchedulerMetrics:
             "attempts",
             _doubling(0.01, 20),
         )
-        self._preemptions = Counter(
-            "scheduler_preemption_attempts_total", "Preemption attempts.", ""
-        )
-        self._victims = Histogram(
-            "scheduler_preemption_victims", "Victims of each preemption.", "", _doubling(1, 7)
-        )
+        self._preemptions = Counter("scheduler_preemption_attempts_total", "Preemption attempts.", "")
+        self._victims = Histogram("scheduler_preemption_victims", "Victims of each preemption.", "", _doubling(1, 7))
 
     def stopwatch(self, profile: str) -> Callable[[str], None]:
         """Returns a function to be called with the name of each extension point when that is done."""

@@ -25,7 +25,7 @@ class AffinityTerm:
     """Pods in these namespaces that match the selector, counted per domain of a label. Equal terms share counts.
 
     `namespaces` is None for all; `namespace_selector` (on the labels of namespaces) adds to it. Terms of spread
-    constraints have `skips_deleting`: a pod that is being deleted frees its place for the next. With it, a selector that
+    constraints have `skips_deleting`: a pod that is being deleted does not count. With it, a selector that
     selects everything counts nothing, as upstream's does.
     """
 

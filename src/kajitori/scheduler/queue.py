@@ -252,8 +252,8 @@ class SchedulingQueue:
     ) -> None:
         """Put a pod aside that did not fit, and will not before such a change.
 
-        A change that frees capacity for one pod wakes all that wait for the same. With `for_all`, the first pod that finds
-        the capacity taken sends the others of its group back to wait.
+        A change that frees capacity for one pod wakes all that wait for the same. With `for_all`, the first pod that
+        finds the capacity taken sends the others of its group back to wait.
         """
         before = self._known[pod.uid].order if pod.uid in self._known else None
         waiting = self._failed(pod, error=False)

@@ -118,7 +118,7 @@ def _placeable(waiting: list[Object], cluster: Cluster) -> Iterator[tuple[str, M
 
 
 def _made(claim: Object, matched: Mask, among: Mask, cluster: Cluster) -> Iterator[tuple[str, Mask]]:
-    """Where no volume matched, one must be made: by a class that can, on a node in `among`, and with capacity for it."""
+    """Where no volume matched, one must be provisioned: by a class that can, on a node in `among`, with capacity."""
     provisionable = _provisionable(claim, cluster) & among
     yield NOTHING_TO_BIND, matched | provisionable
     space = rows_with_space(claim, cluster)
