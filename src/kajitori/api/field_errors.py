@@ -1,4 +1,4 @@
-"""One wrong field: its path, the reason and the value, in the words of upstream's field.Error."""
+"""A field validation error: its path, reason and value, with the wording of upstream's field.Error."""
 
 import re
 from dataclasses import dataclass, replace

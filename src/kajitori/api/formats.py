@@ -1,4 +1,4 @@
-"""Formats of strings: each function returns what is wrong with a text, in upstream's wording, or nothing."""
+"""String formats. Each function returns upstream's error message for an invalid text, or nothing."""
 
 import ipaddress
 import re

@@ -1,4 +1,4 @@
-"""Names by which the parts of a cluster speak of its machines."""
+"""The labels and annotations that describe a cluster's machines."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""The parts that plug into the server: authorization, admission, and endpoints beside the generic path."""
+"""The server's extension points: authorization, admission, and endpoints outside the generic path."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

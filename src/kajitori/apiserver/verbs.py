@@ -1,4 +1,4 @@
-"""From an authorized request for a resource to the verb that answers it."""
+"""Dispatches an authorized resource request to its verb."""
 
 from collections.abc import Awaitable, Callable
 

@@ -1,4 +1,4 @@
-"""One HTTP/1.1 connection over TCP or TLS: a request at a time, its response as headers and then pieces of body."""
+"""One HTTP/1.1 connection over TCP or TLS: one request at a time, with a streamed response body."""
 
 import asyncio
 import socket

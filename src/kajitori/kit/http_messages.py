@@ -1,4 +1,4 @@
-"""Requests and answers of small servers (the node API, health and metrics): HTTP/1.1, one request per connection."""
+"""Requests and responses of small servers (kubelet API, health, metrics): HTTP/1.1, one request per connection."""
 
 import asyncio
 from collections.abc import Mapping

@@ -1,4 +1,4 @@
-"""A question that many ask at the same time, answered with few requests."""
+"""Coalesces concurrent calls for the latest value into few requests."""
 
 import asyncio
 from collections.abc import Awaitable, Callable

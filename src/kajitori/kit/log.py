@@ -1,4 +1,4 @@
-"""The log: one line per record with time, level, part and message. Callers log names, never the values of secrets."""
+"""Logging: one line per record, with time, level, component and message. Callers never log the values of secrets."""
 
 import logging
 import logging.handlers

@@ -1,4 +1,4 @@
-"""workqueue_*: metrics of a part's queues, under upstream's names."""
+"""The workqueue_* metrics of a component, with upstream's names."""
 
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any

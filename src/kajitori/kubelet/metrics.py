@@ -1,4 +1,4 @@
-"""Metrics of the agent's own work, under the names that dashboards and alerts for upstream's kubelet look for."""
+"""The kubelet's metrics, with the names that upstream's dashboards and alerts use."""
 
 from collections.abc import Iterator, Sequence
 

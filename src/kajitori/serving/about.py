@@ -1,5 +1,4 @@
-"""Pages that a part serves about itself to people and tools: its start time (/statusz) and its flags (/flagz, KEP-4827
-and KEP-4828)."""
+"""The /statusz and /flagz pages of a component (KEP-4827 and KEP-4828)."""
 
 import json
 from collections.abc import Callable, Mapping, Sequence

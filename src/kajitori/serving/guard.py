@@ -1,4 +1,4 @@
-"""Decides who may read the pages of a part: upstream's "delegated" authentication and authorization.
+"""Delegated authentication and authorization for a component's endpoints, as in upstream.
 
 A client certificate of the cluster or a bearer token identifies the caller; without either, the caller is
 `system:anonymous`. The API server says whether the caller may read the path. The paths for probes are open to all.

@@ -1,4 +1,4 @@
-"""A TLS context to listen with that follows its files: certificates are renewed while a part runs."""
+"""A server TLS context that reloads its files, because certificates are renewed while a component runs."""
 
 import ssl
 from collections.abc import Callable, Sequence

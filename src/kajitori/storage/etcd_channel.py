@@ -1,4 +1,4 @@
-"""gRPC to the members of an etcd cluster: one member at a time, and the next one when it does not respond."""
+"""The gRPC channel to an etcd cluster: one member at a time, with failover when it does not respond."""
 
 import asyncio
 import os

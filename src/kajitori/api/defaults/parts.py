@@ -1,4 +1,4 @@
-"""Merging a write to one part of an object: the `merge` of subresources that only one kind has."""
+"""Merges a write to a subresource into its object, for subresources that only one kind has."""
 
 from kajitori.api.meta import Object
 

@@ -1,4 +1,4 @@
-"""Errors for rejected patches, in upstream's (partly odd) words."""
+"""Errors for rejected patches, with upstream's exact wording."""
 
 from typing import Any
 

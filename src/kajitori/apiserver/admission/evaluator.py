@@ -1,5 +1,4 @@
-"""Evaluates expressions on a scene. It provides the values of their variables and answers their authorization
-checks."""
+"""Evaluates admission expressions: provides their variables and resolves their authorization checks."""
 
 import asyncio
 from collections.abc import Mapping

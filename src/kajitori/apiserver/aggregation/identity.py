@@ -1,4 +1,4 @@
-"""The X-Remote headers that tell an API server behind this one which user asks. Pure.
+"""The X-Remote headers that pass the user's identity to an aggregated API server. Pure.
 
 Source: "Configure the aggregation layer" and "Authenticating proxy" of the Kubernetes documentation.
 """

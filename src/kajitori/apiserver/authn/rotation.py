@@ -1,4 +1,4 @@
-"""Replaces a CA in steps, between which everybody can follow.
+"""Rotates a CA in steps, so that every component can catch up between them.
 
 1. `begin`: a new CA exists and is trusted beside the old one, which still signs.
 2. `switch`: the new one signs, and the old one is still trusted.

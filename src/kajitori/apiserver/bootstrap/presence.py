@@ -1,4 +1,4 @@
-"""Tells the cluster that this API server is there, and which others are.
+"""Registers this API server in the cluster, and discovers the other servers.
 
 Each server keeps an identity lease, as upstream's do: it is renewed every ten seconds, and holds for an hour. Two
 annotations say where other machines and where pods reach the server. Servers that share a store publish each other

@@ -1,4 +1,4 @@
-"""apiextensions.k8s.io ConversionReview: the question to a conversion webhook, and how its response is read. Pure."""
+"""apiextensions.k8s.io ConversionReview: builds the request to a conversion webhook, and parses its response. Pure."""
 
 from collections.abc import Sequence
 from typing import Any

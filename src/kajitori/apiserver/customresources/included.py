@@ -1,4 +1,4 @@
-"""Installs definitions that come with the cluster, while it already serves requests.
+"""Installs the CRDs that come with the cluster, in the background.
 
 One that a user changed, or brought himself, stays as it is: an annotation tells which content was written here.
 """

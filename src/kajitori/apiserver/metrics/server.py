@@ -1,4 +1,4 @@
-"""Registers the metrics of the server's parts, under upstream's names."""
+"""Registers the API server's metrics, with upstream's names."""
 
 from collections.abc import Callable, Iterator
 

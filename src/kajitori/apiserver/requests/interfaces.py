@@ -1,4 +1,4 @@
-"""The interfaces between the API server's parts: users and their permissions, admission, and access to objects."""
+"""The internal interfaces of the API server: users, authorization, admission and object access."""
 
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field

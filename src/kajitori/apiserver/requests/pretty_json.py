@@ -1,4 +1,4 @@
-"""JSON for people: `pretty=true` asks for it, and what people use to look (curl, wget, browsers) gets it unasked."""
+"""Indented JSON, for `pretty=true` and by default for curl, wget and browsers."""
 
 from dataclasses import replace
 

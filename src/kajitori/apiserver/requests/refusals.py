@@ -1,4 +1,4 @@
-"""Rejections of requests without the right for them, and of requests for things that do not exist."""
+"""The Forbidden and NotFound errors for requests."""
 
 from typing import Any
 

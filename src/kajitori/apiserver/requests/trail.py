@@ -1,4 +1,4 @@
-"""The audit trail of a request, as the parts on its way see it."""
+"""The audit context of a request, as handlers see it."""
 
 from typing import Protocol
 

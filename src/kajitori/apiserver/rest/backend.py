@@ -1,4 +1,4 @@
-"""The parts of the server that every verb uses, and the way of an object into the store and out of it."""
+"""The dependencies of every verb, and the encoding of objects to and from the datastore."""
 
 import random
 from collections.abc import Collection, Mapping, Sequence

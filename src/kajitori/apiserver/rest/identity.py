@@ -1,5 +1,4 @@
-"""Whether a document means the object that the path names, in the state that the client saw. Rejections have upstream's
-words."""
+"""Checks a body's name and preconditions against the request path and the stored object, with upstream's errors."""
 
 from kajitori.api.errors import BadRequest, Conflict, Invalid, StatusError
 from kajitori.api.field_errors import invalid

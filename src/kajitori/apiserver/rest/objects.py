@@ -1,4 +1,4 @@
-"""The `Objects` protocol: decoded objects for the server's own parts, without authentication and admission."""
+"""The `Objects` protocol: internal access to decoded objects, without authentication and admission."""
 
 from collections.abc import Callable, Iterable
 

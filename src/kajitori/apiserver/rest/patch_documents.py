@@ -1,4 +1,4 @@
-"""The body of a PATCH as a document. Rejections have the words of Go's decoder."""
+"""Decodes the body of a PATCH, with the error messages of Go's decoder."""
 
 import re
 from typing import Any

@@ -1,5 +1,4 @@
-"""The response with an object or a list, in the form that the client wants: as stored, as a table, or metadata
-alone."""
+"""Renders an object or a list in the requested form: as stored, as a table, or as metadata only."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass

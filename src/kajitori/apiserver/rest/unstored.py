@@ -1,4 +1,4 @@
-"""Read a request's document and answer with one, for handlers outside the generic path."""
+"""Decodes requests and encodes responses for handlers outside the generic path."""
 
 from collections.abc import Callable, Sequence
 

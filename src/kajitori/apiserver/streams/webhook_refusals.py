@@ -1,4 +1,4 @@
-"""Describes an unsuccessful HTTP status in the words of upstream's client. Pure."""
+"""Describes an HTTP error status with the wording of upstream's client. Pure."""
 
 import orjson
 

@@ -1,4 +1,4 @@
-"""Applies an autoscaler's decisions. It looks every 15 s, but only at existing autoscalers: metrics send no events."""
+"""Reconciles HorizontalPodAutoscalers. Each one is polled every 15 s, because metrics cannot be watched."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field

@@ -1,5 +1,4 @@
-"""Reads one metric of an autoscaler, turns it into a proposal, and describes it for the status in upstream's
-wording."""
+"""Reads one metric of an autoscaler, computes a replica proposal, and describes it for the status as upstream does."""
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field

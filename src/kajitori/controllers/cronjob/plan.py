@@ -1,4 +1,4 @@
-"""Whether a CronJob must start a Job now, and when to look again. Pure."""
+"""Decides whether a CronJob must start a Job now, and when to requeue it. Pure."""
 
 import copy
 from collections.abc import Iterable, Sequence

@@ -1,4 +1,4 @@
-"""Tells kubelets how long they may cache Secrets and ConfigMaps: the longer, the more nodes there are."""
+"""Sets how long kubelets may cache Secrets and ConfigMaps. The TTL grows with the number of nodes."""
 
 from collections.abc import Iterable
 

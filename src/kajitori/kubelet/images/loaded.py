@@ -1,4 +1,4 @@
-"""Images that were loaded from archives, which no registry has: tells them from pulled ones, and hands them out."""
+"""Images that were loaded from archives: distinguishes them from pulled images, and exports them to other nodes."""
 
 import asyncio
 import contextlib

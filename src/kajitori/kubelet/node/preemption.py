@@ -1,5 +1,4 @@
-"""Chooses the pods that make room for a critical pod which does not fit on its node (upstream's preemption by the
-kubelet)."""
+"""Chooses the pods to preempt for a critical pod that does not fit on its node, as upstream's kubelet does."""
 
 from collections.abc import Callable, Sequence
 

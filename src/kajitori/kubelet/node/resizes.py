@@ -1,4 +1,4 @@
-"""Grants resizes of pods while the node has room for them (KEP-1287), and keeps the others waiting."""
+"""Admits in-place pod resizes (KEP-1287) while the node has capacity, and defers the others."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 

@@ -1,4 +1,4 @@
-"""Tells the workers of pods what changes in the runtime.
+"""Notifies pod workers of changes in the container runtime.
 
 The runtime sends events. Some may be lost, so its containers are also compared now and then with those that the workers
 know.

@@ -1,4 +1,4 @@
-"""The metrics and statistics of the node's API: collects the figures, and reads files in threads."""
+"""Collects the metrics and statistics of the kubelet API, reading files in threads."""
 
 import asyncio
 import os

@@ -1,4 +1,4 @@
-"""The parts of the node agent that its own API uses."""
+"""The interface through which the kubelet API accesses the node agent."""
 
 import asyncio
 from collections.abc import Iterable, Mapping

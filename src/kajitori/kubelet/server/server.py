@@ -1,4 +1,4 @@
-"""Routes of the node's API, and the handlers that answer them."""
+"""The routes and handlers of the kubelet API."""
 
 import asyncio
 import contextlib

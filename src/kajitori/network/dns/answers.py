@@ -1,4 +1,4 @@
-"""Answers as sets of records, before they become messages."""
+"""DNS answers as record sets, before they are encoded."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field

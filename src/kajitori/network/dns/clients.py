@@ -1,4 +1,4 @@
-"""Decides which clients the DNS server of a joined machine answers: those of this cluster.
+"""Restricts the DNS server of a joined machine to the cluster's clients.
 
 It listens on the machine's own addresses, perhaps in sight of the whole internet. A DNS server that answers everybody
 there is soon used for attacks on others.

@@ -1,4 +1,4 @@
-"""Follows the ConfigMaps with rules for names, and reports to their owner which parts are ignored or rejected."""
+"""Watches the ConfigMaps with custom DNS rules, and reports ignored or rejected directives as events."""
 
 import logging
 from collections.abc import Callable

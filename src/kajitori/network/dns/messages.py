@@ -1,4 +1,4 @@
-"""Answers as messages: rotated, cut to size, and rejections."""
+"""Builds DNS responses: rotation, truncation and error responses."""
 
 import dns.exception
 import dns.flags

@@ -1,4 +1,4 @@
-"""Logs questions and their answers, in the form of CoreDNS's plugin `log`, if the owner asks for it."""
+"""Logs queries and responses in the format of CoreDNS's `log` plugin, if enabled."""
 
 import logging
 from collections.abc import Callable, Mapping

@@ -1,4 +1,4 @@
-"""Finished answers as bytes, dropped when an object changes on which they depend."""
+"""A cache of encoded responses, invalidated when an object that they depend on changes."""
 
 import math
 from collections import OrderedDict

@@ -1,4 +1,4 @@
-"""Answers questions: bytes in, bytes out. Finished answers are cached as bytes."""
+"""Responds to DNS queries, from bytes to bytes. Encoded responses are cached."""
 
 import logging
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""The DNS server of a node: UDP and TCP on the node's addresses, answers from memory."""
+"""The DNS server of a node: UDP and TCP listeners on the node's addresses."""
 
 import asyncio
 import contextlib

@@ -1,4 +1,4 @@
-"""Answers as bytes (RFC 1035, 4.1): how long they may be cached, and the same answer with other TTLs."""
+"""Encoded DNS responses (RFC 1035, 4.1): their cache lifetime, and the rewriting of their TTLs."""
 
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -1,4 +1,4 @@
-"""Gives each Gateway an address of its own in each family, from the end of the node network that nodes do not reach."""
+"""Allocates a dedicated address per IP family to each Gateway, from the unused end of the node network."""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,5 +1,5 @@
-"""Follows the objects of the Gateway API, hands Envoy's resources to the Ingress part, which owns Envoy, and tells the
-owners how their objects are served."""
+"""Watches the Gateway API objects, writes their statuses, and passes Envoy's resources to the Ingress controller, which
+runs Envoy."""
 
 import logging
 from collections.abc import Callable, Iterable, Mapping, Sequence

@@ -1,4 +1,4 @@
-"""Listeners, the Gateways to which they belong, and the conditions that tell their owners how they are served."""
+"""Listeners, their Gateways, and their status conditions."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,4 +1,4 @@
-"""Compiles one route. Whatever is wrong with it is told to its owner and touches no other."""
+"""Compiles one route. Its errors are reported in its status and never affect other routes."""
 
 import logging
 from collections.abc import Callable, Iterable, Sequence

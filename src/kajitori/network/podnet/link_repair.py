@@ -1,4 +1,4 @@
-"""Restores the cluster's links when somebody removes them, or takes them down, while the cluster runs."""
+"""Restores the cluster's links if another program removes them or takes them down."""
 
 import logging
 import os

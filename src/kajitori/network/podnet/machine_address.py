@@ -1,4 +1,4 @@
-"""Tells the other machines how to reach this one, and whether it serves Ingresses, by annotations of its Node."""
+"""Publishes this machine's address, and whether it serves Ingresses, as annotations of its Node."""
 
 import logging
 from contextlib import ExitStack

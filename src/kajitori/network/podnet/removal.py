@@ -1,4 +1,4 @@
-"""Removes everything that the network parts have made on this machine. It is found by name."""
+"""Removes all network configuration that Kajitori has created on this machine, which it finds by name."""
 
 import asyncio
 import contextlib

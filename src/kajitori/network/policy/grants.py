@@ -1,4 +1,4 @@
-"""Decides which of its wishes a NetworkPolicy gets, and tells its owner about the others.
+"""Decides which rules of a NetworkPolicy take effect, and reports the others as events.
 
 A policy that cannot be read, or that the kernel rejects, allows nothing. It still isolates the pods that it selects,
 and it changes nothing for others.

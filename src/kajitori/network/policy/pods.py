@@ -1,4 +1,4 @@
-"""The part of a Pod that policies ask for. Every node knows the pods of all nodes, so no more than that is kept."""
+"""The fields of a Pod that policies need. Every node caches all pods of the cluster, so it keeps nothing else."""
 
 from collections.abc import Iterator, Sequence
 

@@ -1,4 +1,4 @@
-"""Answers load balancers that ask whether this node has pods of a Service (`healthCheckNodePort`)."""
+"""Serves `healthCheckNodePort`, on which load balancers check whether this node has endpoints of a Service."""
 
 import asyncio
 import json

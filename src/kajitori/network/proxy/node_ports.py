@@ -1,4 +1,4 @@
-"""The addresses on which a node's node ports answer, by the rules of kube-proxy's `--nodeport-addresses`."""
+"""The addresses on which a node serves node ports, by the rules of kube-proxy's `--nodeport-addresses`."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import ip_network

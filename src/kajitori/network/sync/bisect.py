@@ -1,4 +1,4 @@
-"""Finds the parts to blame when a whole is rejected: halves are tried until single parts are left."""
+"""Finds the invalid items in a rejected batch by bisection."""
 
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TypeVar

@@ -1,4 +1,4 @@
-"""Tells the owners of Ingresses, classes, Secrets and ConfigMaps what is wrong with them, by events."""
+"""Reports problems with Ingresses, IngressClasses, Secrets and ConfigMaps as events."""
 
 import logging
 from collections.abc import Callable, Iterable, Mapping
