@@ -17,6 +17,15 @@ def with_stage(claim: Object, stage: str) -> Object:
     return {**claim, "status": {**claim["status"], "allocatedResourceStatuses": stages}}
 
 
+def with_resize_pending(claim: Object, now_s: float) -> Object:
+    conditions = list(claim["status"].get("conditions") or ())
+    if not any(each["type"] == "FileSystemResizePending" for each in conditions):
+        message = "Waiting for user to (re-)start a pod to finish file system resize of volume on node."
+        new = {"type": "FileSystemResizePending", "status": "True", "lastTransitionTime": timestamp(now_s)}
+        conditions.append({**new, "message": message})
+    return {**claim, "status": {**claim["status"], "conditions": conditions}}
+
+
 def with_resize_error(claim: Object, message: str, now_s: float) -> Object:
     conditions = {each["type"]: each for each in claim["status"].get("conditions") or ()}
     new = {"type": "NodeResizeError", "status": "True", "lastTransitionTime": timestamp(now_s)}

@@ -7,6 +7,7 @@ deleted, the provisioner takes it off.
 
 A directory is created once. A new volume has `NEW_ANNOTATION`; its node creates the directory for the first pod and
 removes the annotation before that pod starts. Without the annotation, a missing directory means lost data.
+Volumes for which `is_created_in_advance` holds are created by their node at once, and pods wait for that.
 
 The cluster's class is named `standard`, which leaves `local-path` to the add-on that is known by this name. Claims of
 the first releases named `local-path`: the provisioner makes that class when a claim asks for it and nobody else has.
@@ -20,6 +21,15 @@ NODE_ANNOTATION = "kajitori.io/local-path-node"
 """Name of the node that holds the directory."""
 NEW_ANNOTATION = "kajitori.io/local-path-new"
 """Present until the node has created the directory."""
+SIZED_ANNOTATION = "kajitori.io/local-path-sized"
+"""Present if the directory holds `IMAGE_FILE`, a file system of the volume's size, instead of the files themselves."""
+SOURCE_ANNOTATION = "kajitori.io/local-path-source"
+"""The directory of the volume that this one was cloned from."""
+SIZED_SOURCE_ANNOTATION = "kajitori.io/local-path-source-sized"
+IMAGE_FILE = "disk.img"
+ENFORCE_SIZE = "enforceSize"
+"""The parameter of a StorageClass whose volumes have an enforced size."""
+SHARED_MODES = frozenset(("ReadWriteMany", "ReadOnlyMany"))
 
 CLASS, FORMER_CLASS = "standard", "local-path"
 
@@ -36,6 +46,7 @@ def storage_class(name: str, *, is_default: bool) -> Object:
         "provisioner": PROVISIONER,
         "reclaimPolicy": "Delete",
         "volumeBindingMode": "WaitForFirstConsumer",
+        "allowVolumeExpansion": True,
     }
 
 
@@ -45,6 +56,20 @@ def directory(volumes_dir: str, volume_name: str) -> str:
 
 def is_local_path(volume: Object) -> bool:
     return annotations_of(volume).get(PROVISIONED_BY_ANNOTATION) == PROVISIONER
+
+
+def enforces_size(storage_class: Object) -> bool:
+    return (storage_class.get("parameters") or {}).get(ENFORCE_SIZE) == "true"
+
+
+def is_sized(volume: Object) -> bool:
+    return is_local_path(volume) and SIZED_ANNOTATION in annotations_of(volume)
+
+
+def is_created_in_advance(volume: Object) -> bool:
+    """Whether creating the volume takes time, or its first pod may be on another node."""
+    is_shared = not SHARED_MODES.isdisjoint(volume["spec"].get("accessModes") or ())
+    return is_shared or is_sized(volume) or SOURCE_ANNOTATION in annotations_of(volume)
 
 
 def path_of(volume: Object) -> str:

@@ -99,10 +99,10 @@ class Kajitori:
 
         remove_node(data_dir, name, force=force)
 
-    def backup(self, data_dir: Path, archive: Path) -> int:
+    def backup(self, data_dir: Path, archive: Path, *, volumes: bool) -> int:
         from kajitori.app.commands.backup import back_up
 
-        return back_up(data_dir, archive)
+        return back_up(data_dir, archive, volumes=volumes)
 
     def restore(self, data_dir: Path, archive: Path, *, force: bool, yes: bool) -> str:
         from kajitori.app.commands.restore import restore

@@ -138,7 +138,7 @@ class Application(Protocol):
 
     def node_remove(self, data_dir: Path, name: str, *, force: bool) -> None: ...
 
-    def backup(self, data_dir: Path, archive: Path) -> int:
+    def backup(self, data_dir: Path, archive: Path, *, volumes: bool) -> int:
         """Returns the archive's size in bytes."""
 
     def restore(self, data_dir: Path, archive: Path, *, force: bool, yes: bool) -> str:

@@ -134,7 +134,7 @@ class Kubelet:
         machine = read_machine(self.config.root_dir)
         self._abilities = HostAbilities(machine.apparmor, self.config.allowed_unsafe_sysctls)
         events = EventRecorder(self._client, self._clock, "kubelet", self.config.node_name)
-        volumes = VolumeDuties(self._client, self._cache, self._clock, events, self.config.node_name, self.workers)
+        volumes = VolumeDuties(self._client, self._cache, self._clock, events, self.config, self.workers)
         self._context = self._new_context(events, machine, volumes)
         limits = pods_limits(machine, self.config)
         self._cgroups = NodeCgroups(self.config, limits, self._admitted_pods, self._clock)

@@ -250,3 +250,26 @@ def test_a_rejected_restore_changes_nothing(layout: Layout, archive: Path) -> No
     write_record(layout, ClusterRecord(joined_as="worker", control_plane=False))
     with pytest.raises(CommandError, match="on a server"):
         restore(layout.root, archive)
+
+
+def test_volumes_are_saved_on_request_and_replace_their_successors(layout: Layout, tmp_path: Path) -> None:
+    async def create_store() -> None:
+        await (await written(layout.store, "/a")).close()
+
+    asyncio.run(create_store())
+    volume = layout.volumes / "pvc-1"
+    volume.mkdir(parents=True)
+    (volume / "table").write_text("saved")
+    (volume / "table").chmod(0o640)
+    (volume / "link").symlink_to("/absent")
+    back_up(layout.root, tmp_path / "without.tar.gz")
+    back_up(layout.root, tmp_path / "with.tar.gz", volumes=True)
+    (volume / "table").write_text("newer")
+    (layout.volumes / "pvc-2").mkdir()
+    restore(layout.root, tmp_path / "without.tar.gz", yes=True)
+    assert (volume / "table").read_text() == "newer"
+    restore(layout.root, tmp_path / "with.tar.gz", yes=True)
+    assert ((volume / "table").read_text(), (volume / "table").stat().st_mode & 0o777) == ("saved", 0o640)
+    assert (volume / "link").readlink() == Path("/absent")
+    assert (layout.volumes / "pvc-2").is_dir()
+    assert [path.read_text() for path in layout.volumes.glob(".before-restore.*/pvc-1/table")] == ["newer"]

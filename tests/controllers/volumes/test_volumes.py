@@ -377,7 +377,6 @@ def test_a_volume_of_a_node_that_left_is_let_go(loops: Any) -> None:
 
 def test_what_a_directory_cannot_be_is_said() -> None:
     assert "block device" in unsupported(make_claim(volumeMode="Block"))
-    assert "ReadWriteMany cannot be had" in unsupported(make_claim(accessModes=["ReadWriteMany"]))
     assert unsupported(make_claim()) == ""
 
 
@@ -490,7 +489,7 @@ def test_a_claim_that_a_directory_cannot_honor_stays_pending(
     assert any(event.startswith("ProvisioningFailed") and named in event for event in loops.api.events())
 
 
-def test_topologies_choose_the_node_and_sizes_are_reported_as_ignored(loops: Any) -> None:
+def test_topologies_choose_the_node_and_limits_are_reported_as_ignored(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(NODE, NODE_A)
         loops.api.put(NODE, {"metadata": {"name": "b", "labels": {"zone": "east"}}, "spec": {}})
@@ -501,15 +500,51 @@ def test_topologies_choose_the_node_and_sizes_are_reported_as_ignored(loops: Any
         sizes = {"requests": {"storage": "2Gi"}, "limits": {"storage": "3Gi"}}
         loops.api.edit(PERSISTENT_VOLUME_CLAIM, "data", lambda claim: claim["spec"].update(resources=sizes))
         await loops.settle()
+        assert loops.api.one(PERSISTENT_VOLUME_CLAIM, "data")["status"]["capacity"] == {"storage": "2Gi"}
 
     loops.run(LOOPS, scenario)
-    assert {"LimitIgnored", "ExpansionIgnored"} <= {event.partition(":")[0] for event in loops.api.events()}
+    assert {"LimitIgnored", "VolumeResizeSuccessful"} <= {event.partition(":")[0] for event in loops.api.events()}
+
+
+def test_a_shared_volume_serves_the_nodes_of_one_machine_and_a_clone_stays_on_that_machine(loops: Any) -> None:
+    def put(name: str, node: str, **spec: Any) -> None:
+        claim = make_claim(name=name, storageClassName="local-path", **spec)
+        claim["metadata"]["annotations"] = {local_path.SELECTED_NODE_ANNOTATION: node}
+        loops.api.put(PERSISTENT_VOLUME_CLAIM, claim)
+
+    def volume_of(name: str) -> dict[str, Any]:
+        return loops.api.one(PERSISTENT_VOLUME, loops.api.one(PERSISTENT_VOLUME_CLAIM, name)["spec"]["volumeName"])
+
+    def created(volume: dict[str, Any]) -> None:
+        del volume["metadata"]["annotations"][local_path.NEW_ANNOTATION]
+
+    async def scenario() -> None:
+        for name in ("node-1", "node-2", "joined"):
+            loops.api.put(NODE, {"metadata": {"name": name}, "spec": {}})
+        loops.api.put(STORAGE_CLASS, local_class())
+        put("shared", "node-2", accessModes=["ReadWriteMany"])
+        await loops.settle()
+        source = volume_of("shared")
+        (term,) = source["spec"]["nodeAffinity"]["required"]["nodeSelectorTerms"]
+        assert term["matchExpressions"][0]["values"] == ["node-1", "node-2"]
+        loops.api.edit(PERSISTENT_VOLUME, source["metadata"]["name"], created)
+        put("clone", "joined", dataSource={"kind": "PersistentVolumeClaim", "name": "shared"})
+        await loops.settle()
+        assert local_path.node_of(volume_of("clone")) == "node-2"
+        await loops.api.delete(PERSISTENT_VOLUME_CLAIM, "shared", "default")
+        await loops.settle()
+        assert "deletionTimestamp" not in loops.api.one(PERSISTENT_VOLUME, source["metadata"]["name"])["metadata"]
+        loops.api.edit(PERSISTENT_VOLUME, volume_of("clone")["metadata"]["name"], created)
+        await loops.settle()
+        assert "deletionTimestamp" in loops.api.one(PERSISTENT_VOLUME, source["metadata"]["name"])["metadata"]
+
+    loops.run(LOOPS, scenario)
 
 
 def test_each_field_of_claims_and_classes_is_implemented_reported_or_rejected() -> None:
     table, schemas = local_path_fields, definitions()
     of_claims = [*table.CLAIM_IMPLEMENTED, *table.CLAIM_REJECTED]
     assert sorted(of_claims) == sorted(schemas["io.k8s.api.core.v1.PersistentVolumeClaimSpec"]["properties"])
-    of_classes = [*table.CLASS_IMPLEMENTED, *table.CLASS_REJECTED, *table.CLASS_REPORTED]
+    of_classes = [*table.CLASS_IMPLEMENTED, *table.CLASS_REJECTED]
     of_classes += ["apiVersion", "kind", "metadata"]
     assert sorted(of_classes) == sorted(schemas["io.k8s.api.storage.v1.StorageClass"]["properties"])

@@ -8,7 +8,7 @@ import pytest
 
 from kajitori.api import local_path
 from kajitori.api.core import PERSISTENT_VOLUME
-from kajitori.controllers.volumes.local_path import make_volume
+from kajitori.controllers.volumes.local_path_volume import make_volume
 from kajitori.kubelet.volumes.local_directory import create_directory, require_directory
 from kajitori.kubelet.volumes.payload import MissingPart
 from kajitori.testing.cluster import ControlPlane

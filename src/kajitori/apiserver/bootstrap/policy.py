@@ -97,7 +97,11 @@ _OWN_NAMESPACED_ROLES = {
 # Permissions that our control loops need beyond upstream's. They also have upstream's accounts and roles, see
 # `_as_good`.
 _OF_LOOPS = {
-    "local-path-provisioner": ("patch core persistentvolumes", "create storage.k8s.io storageclasses"),
+    "local-path-provisioner": (
+        "patch core persistentvolumes",
+        "update core persistentvolumeclaims/status",
+        "create storage.k8s.io storageclasses",
+    ),
 }
 _UPSTREAM, _OWN = "system:controller:", "system:kajitori:controller:"
 _PROVISIONER = "system:persistent-volume-provisioner"

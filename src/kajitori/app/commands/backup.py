@@ -1,6 +1,6 @@
 """Backup archives: `kajitori backup` saves a cluster's objects, keys, settings and record in one file.
 
-Images, logs and the data of volumes are not included.
+Images and logs are not included, and the data of volumes only on request.
 """
 
 import os
@@ -14,6 +14,7 @@ from pathlib import Path, PurePosixPath
 
 import apsw
 
+from kajitori.app.commands.backup_volumes import MEMBER, add_volumes
 from kajitori.app.state.failure import about_file
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ETCD, ClusterRecord, require_server
@@ -26,7 +27,7 @@ _COMPRESSION = 1
 """The level of gzip: objects are JSON, which even the lowest level reduces to a tenth."""
 
 
-def back_up(root: Path, archive: Path) -> int:
+def back_up(root: Path, archive: Path, *, volumes: bool = False) -> int:
     """Save a running or stopped cluster without downtime. Returns the archive's size in bytes. Raises CommandError."""
     layout = Layout(root)
     record = require_server(layout)
@@ -42,6 +43,8 @@ def back_up(root: Path, archive: Path) -> int:
             if record.store in ("sqlite", ETCD):
                 with _copy_of_store(layout, record, archive.parent) as copy:
                     file.add(copy, layout.store.name)
+            if volumes:
+                add_volumes(layout, file, archive.parent)
             # The record comes last, so that an incomplete archive is recognised.
             file.add(layout.record, layout.record.name)
         draft.replace(archive)
@@ -52,7 +55,7 @@ def back_up(root: Path, archive: Path) -> int:
 
 def unpack(layout: Layout, archive: Path) -> None:
     """Extract only a cluster's plain files and directories, readable by their owner alone."""
-    parts = (layout.pki.name, layout.settings.name, layout.store.name, layout.record.name)
+    parts = (layout.pki.name, layout.settings.name, layout.store.name, layout.record.name, MEMBER)
     try:
         with tarfile.open(archive, "r:gz") as file:
             for member in file:

@@ -1,6 +1,6 @@
 """`kajitori restore` puts a backup into a new data directory, or in place of a stopped cluster's objects.
 
-Volumes, images and logs are never touched. Replaced files are moved aside, not deleted.
+Images and logs are never touched, and volumes only if the backup has them. Replaced files are moved aside.
 """
 
 import asyncio
@@ -12,6 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from kajitori.app.commands.backup import as_command_error, unpack
+from kajitori.app.commands.backup_volumes import MEMBER, restore_volumes
 from kajitori.app.etcd.member import known_members, member_address
 from kajitori.app.etcd.membership import running_members
 from kajitori.app.etcd.move import RESTORED_SKIP
@@ -59,6 +60,8 @@ def restore(root: Path, archive: Path, *, force: bool = False, yes: bool = False
             if in_place:
                 _confirm(layout, archive, record, other_ca=not keeps_keys, force=force, yes=yes)
             others = _advice_for_others(layout, saved, keeps_keys=keeps_keys)
+            if (saved.root / MEMBER).is_file():
+                restore_volumes(layout, saved.root / MEMBER)
             _install(layout, saved, record, in_place=in_place, keeps_keys=keeps_keys)
         finally:
             shutil.rmtree(saved.root, ignore_errors=True)
@@ -133,7 +136,9 @@ def _confirm(layout: Layout, archive: Path, record: ClusterRecord, *, other_ca: 
             "rotation; --force restores it with its CA, and the other machines must then join again"
         )
     replaced = "all objects" if record.store in _OWN_STORES else "the keys and settings"
-    warning = f"This replaces {replaced} of the cluster in {layout.root} with those in {archive}. Volumes are kept."
+    has_volumes = (layout.restore_draft / MEMBER).exists()
+    volumes = "The volumes that it contains are replaced too" if has_volumes else "Volumes are kept"
+    warning = f"This replaces {replaced} of the cluster in {layout.root} with those in {archive}. {volumes}."
     confirm(warning, "Restore the backup?", yes=yes)
 
 

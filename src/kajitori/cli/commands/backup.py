@@ -13,13 +13,14 @@ from kajitori.cli.options.shared import EXISTING_FILE, NEW_FILE, data_dir_option
 @click.command(cls=Command, examples=("sudo kajitori backup cluster.tar.gz",))
 @data_dir_option
 @click.argument("archive", type=NEW_FILE)
+@click.option("--volumes", is_flag=True, help="Include this machine's volumes of the default StorageClass.")
 @click.pass_obj
-def backup(application: Application, data_dir: Path, archive: Path) -> None:
+def backup(application: Application, data_dir: Path, archive: Path, volumes: bool) -> None:
     """Save the cluster's objects, keys and settings to an archive.
 
-    The cluster may be running or stopped. ARCHIVE must not exist yet. Volumes and images are not included.
+    The cluster may be running or stopped. ARCHIVE must not exist yet. Images are not included.
     """
-    size = application.backup(data_dir, archive)
+    size = application.backup(data_dir, archive, volumes=volumes)
     progress(f"saved {data_dir} in {archive} ({size / (1 << 20):.1f} MiB)")
 
 
@@ -32,7 +33,7 @@ def backup(application: Application, data_dir: Path, archive: Path) -> None:
 def restore(application: Application, data_dir: Path, archive: Path, force: bool, yes: bool) -> None:
     """Restore a backup into a stopped or new cluster.
 
-    Volumes and images are kept.
+    Images are kept, and so are volumes unless the backup contains them.
     """
     on_others = application.restore(data_dir, archive, force=force, yes=yes)
     progress(f"restored {archive} in {data_dir}: start it with `kajitori up`")

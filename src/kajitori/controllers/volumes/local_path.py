@@ -3,61 +3,32 @@
 from collections.abc import Iterable
 
 from kajitori.api import local_path
+from kajitori.api.claim_resize import grown, with_resize_pending
 from kajitori.api.core import NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
-from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import (
+    Object,
+    ObjectKey,
+    annotations_of,
+    is_deleting,
+    key_of,
+    labels_of,
+    name_of,
+    namespace_of,
+    uid_of,
+)
+from kajitori.api.quantity import compare
 from kajitori.api.storage import STORAGE_CLASS
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped
 from kajitori.controllers.volumes.claims import BY_CLASS, REMINDED_S, looking_in
-from kajitori.controllers.volumes.local_path_fields import ignored, unsupported
+from kajitori.controllers.volumes.local_path_fields import ignored, source_of, unfit_source, unsupported
+from kajitori.controllers.volumes.local_path_volume import make_volume, share_machine
 from kajitori.controllers.volumes.matching import class_of, requested, selected_node, waits_for_consumer
-from kajitori.controllers.volumes.protection import VOLUME_FINALIZER
 
-HOSTNAME_LABEL = "kubernetes.io/hostname"
 # The keys of this loop: a claim has its own key, a volume one in a namespace that no claim can have.
 VOLUMES = "//volumes"
 BY_HOST = "node that has the directory"
-
-
-def make_volume(claim: Object, storage_class: Object, node: Object, volumes_dir: str) -> Object:
-    name = f"pvc-{uid_of(claim)}"
-    hostname = labels_of(node).get(HOSTNAME_LABEL, name_of(node))
-    return {
-        "apiVersion": "v1",
-        "kind": "PersistentVolume",
-        "metadata": {
-            "name": name,
-            "annotations": {
-                local_path.PROVISIONED_BY_ANNOTATION: local_path.PROVISIONER,
-                local_path.NODE_ANNOTATION: name_of(node),
-                local_path.NEW_ANNOTATION: "true",
-            },
-            "finalizers": [VOLUME_FINALIZER, local_path.CLEANUP_FINALIZER],
-        },
-        "spec": {
-            "capacity": {"storage": requested(claim)},
-            "accessModes": list(claim["spec"].get("accessModes") or ()),
-            "persistentVolumeReclaimPolicy": storage_class.get("reclaimPolicy") or "Delete",
-            "storageClassName": name_of(storage_class),
-            "volumeMode": "Filesystem",
-            # The type is for other kubelets, which do not know the annotation.
-            "hostPath": {"path": local_path.directory(volumes_dir, name), "type": "DirectoryOrCreate"},
-            "nodeAffinity": {
-                "required": {
-                    "nodeSelectorTerms": [
-                        {"matchExpressions": [{"key": HOSTNAME_LABEL, "operator": "In", "values": [hostname]}]}
-                    ]
-                }
-            },
-            "claimRef": {
-                "apiVersion": "v1",
-                "kind": "PersistentVolumeClaim",
-                "namespace": namespace_of(claim),
-                "name": name_of(claim),
-                "uid": uid_of(claim),
-            },
-        },
-    }
+BY_SOURCE = "directory that is being cloned"
 
 
 class LocalPathProvisioner(Controller):
@@ -72,6 +43,7 @@ class LocalPathProvisioner(Controller):
         self.events = context.recorder(self.name)
         self.claims.add_index(BY_CLASS, looking_in)
         self.volumes.add_index(BY_HOST, _host_of)
+        self.volumes.add_index(BY_SOURCE, _being_cloned)
 
     def sources(self) -> Iterable[Source]:
         return (
@@ -101,10 +73,31 @@ class LocalPathProvisioner(Controller):
             return None
         if not claim["spec"].get("volumeName"):
             return await self._provision(claim)
-        volume = self.volumes.get(ObjectKey("", claim["spec"]["volumeName"]))
-        for reason, message in ignored(claim) if volume and local_path.is_local_path(volume) else ():
-            self.events.event(claim, "Warning", reason, message)
+        volume = self._volume_of(claim)
+        if volume is not None and local_path.is_local_path(volume):
+            for reason, message in ignored(claim):
+                self.events.event(claim, "Warning", reason, message)
+            if _is_expanding(claim):
+                await self._expand(claim, volume)
         return None
+
+    def _volume_of(self, claim: Object | None) -> Object | None:
+        """The volume that is bound to the claim."""
+        volume = self.volumes.get(ObjectKey("", claim["spec"].get("volumeName") or "")) if claim else None
+        is_bound = claim and volume and (volume["spec"].get("claimRef") or {}).get("uid") == uid_of(claim)
+        return volume if is_bound else None
+
+    async def _expand(self, claim: Object, volume: Object) -> None:
+        """A plain directory only needs the new number. An image is grown by a node whose pods use it."""
+        size = requested(claim)
+        if compare(volume["spec"]["capacity"]["storage"], size) < 0:
+            await self.writes.patch(PERSISTENT_VOLUME, volume, {"spec": {"capacity": {"storage": size}}})
+        if local_path.is_sized(volume):
+            pending = with_resize_pending(claim, self.clock.now())
+            await self.writes.update_status(PERSISTENT_VOLUME_CLAIM, claim, pending["status"])
+        else:
+            await self.writes.update_status(PERSISTENT_VOLUME_CLAIM, claim, grown(claim, size)["status"])
+            self.events.event(claim, "Normal", "VolumeResizeSuccessful", f"Resized volume {name_of(volume)} to {size}")
 
     async def _provision(self, claim: Object) -> float | None:
         storage_class = self.classes.get(ObjectKey("", class_of(claim)))
@@ -121,16 +114,24 @@ class LocalPathProvisioner(Controller):
             and storage_class.get("allowedTopologies")
         ):
             why = "no node matches its allowedTopologies"
+        source = None
+        if not why and source_of(claim):
+            source = self._volume_of(self.claims.get(ObjectKey(namespace_of(claim), source_of(claim)["name"])))
+            why = unfit_source(claim, source)
+        if not why and source and node and not share_machine(name_of(node), local_path.node_of(source)):
+            # The scheduler notices that the volume is not on its node, and places the pod again.
+            node = self.nodes.get(ObjectKey("", local_path.node_of(source)))
+            why = "" if node else f"node {local_path.node_of(source)}, which has the dataSource, is not in the cluster"
         if why:
             message = f'failed to provision volume with StorageClass "{name_of(storage_class)}": {why}'
             self.events.event(claim, "Warning", "ProvisioningFailed", message)
             return REMINDED_S
         if node is not None:
-            await self._create(claim, storage_class, node)
+            await self._create(claim, storage_class, node, source)
         return None
 
-    async def _create(self, claim: Object, storage_class: Object, node: Object) -> None:
-        volume = make_volume(claim, storage_class, node, self.context.settings.volumes_dir)
+    async def _create(self, claim: Object, storage_class: Object, node: Object, source: Object | None) -> None:
+        volume = make_volume(claim, storage_class, node, self.context.settings.volumes_dir, self.nodes.list(), source)
         if self.volumes.get(key_of(volume)) is not None:
             return
         await self.writes.create(PERSISTENT_VOLUME, volume)
@@ -150,7 +151,8 @@ class LocalPathProvisioner(Controller):
             return
         released = (volume.get("status") or {}).get("phase") == "Released"
         if released and not is_deleting(volume) and local_path.removes_data(volume):
-            await self.writes.delete(PERSISTENT_VOLUME, volume)
+            if not self.volumes.by_index(BY_SOURCE, local_path.path_of(volume)):
+                await self.writes.delete(PERSISTENT_VOLUME, volume)
         elif local_path.awaits_cleanup(volume, local_path.node_of(volume)) and not self._node_exists(volume):
             meta = {"finalizers": None, "resourceVersion": volume["metadata"]["resourceVersion"]}
             await self.writes.patch(PERSISTENT_VOLUME, volume, {"metadata": meta})
@@ -167,7 +169,18 @@ def _is_allowed(node: Object, storage_class: Object) -> bool:
 
 
 def _claim_key(claim: Object) -> list[ObjectKey]:
-    return [key_of(claim)] if not claim["spec"].get("volumeName") or any(ignored(claim)) else []
+    return [key_of(claim)] if not claim["spec"].get("volumeName") or any(ignored(claim)) or _is_expanding(claim) else []
+
+
+def _is_expanding(claim: Object) -> bool:
+    size = ((claim.get("status") or {}).get("capacity") or {}).get("storage")
+    return bool(size) and compare(requested(claim), size or "0") > 0
+
+
+def _being_cloned(volume: Object) -> list[str]:
+    notes = annotations_of(volume)
+    is_pending = local_path.SOURCE_ANNOTATION in notes and local_path.NEW_ANNOTATION in notes
+    return [notes[local_path.SOURCE_ANNOTATION]] if is_pending else []
 
 
 def _host_of(volume: Object) -> list[str]:
@@ -175,4 +188,6 @@ def _host_of(volume: Object) -> list[str]:
 
 
 def _volume_key(volume: Object) -> list[ObjectKey]:
-    return [ObjectKey(VOLUMES, name_of(volume))] if local_path.is_local_path(volume) else []
+    """The volume itself, and the one that it is being cloned from, which is named like its directory."""
+    names = [name_of(volume), *(path.rpartition("/")[2] for path in _being_cloned(volume))]
+    return [ObjectKey(VOLUMES, name) for name in names] if local_path.is_local_path(volume) else []

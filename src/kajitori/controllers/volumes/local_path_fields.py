@@ -2,34 +2,56 @@
 
 from collections.abc import Iterator, Mapping
 
-from kajitori.api import quantity
-from kajitori.api.meta import Object
-from kajitori.controllers.volumes.matching import mode_of, modes_of, requested
+from kajitori.api import local_path
+from kajitori.api.meta import Object, annotations_of
+from kajitori.api.quantity import compare
+from kajitori.controllers.volumes.matching import mode_of, requested
 
-CLAIM_IMPLEMENTED = frozenset({"accessModes", "resources", "storageClassName", "volumeMode", "volumeName"})
+CLAIM_IMPLEMENTED = frozenset(
+    {"accessModes", "dataSource", "dataSourceRef", "resources", "storageClassName", "volumeMode", "volumeName"}
+)
 """Some of their values are rejected or reported below."""
 CLAIM_REJECTED = {
-    "dataSource": "a directory cannot start as a copy of a data source: remove it, and copy the data with a Job",
-    "dataSourceRef": "a directory cannot start as a copy of a data source: remove it, and copy the data with a Job",
     "selector": "remove it, or make the volume by hand",
     "volumeAttributesClassName": "a directory has no attributes to choose: remove it",
 }
-CLASS_IMPLEMENTED = frozenset({"allowedTopologies", "provisioner", "reclaimPolicy", "volumeBindingMode"})
-CLASS_REJECTED = {
-    "mountOptions": "a directory is not mounted with options of its own: use a class without them",
-    "parameters": "this provisioner has none: use a class without them",
-}
-CLASS_REPORTED = frozenset({"allowVolumeExpansion"})
+CLASS_IMPLEMENTED = frozenset(
+    {"allowedTopologies", "allowVolumeExpansion", "parameters", "provisioner", "reclaimPolicy", "volumeBindingMode"}
+)
+CLASS_REJECTED = {"mountOptions": "a directory is not mounted with options of its own: use a class without them"}
+_PARAMETERS = {(local_path.ENFORCE_SIZE, "true"), (local_path.ENFORCE_SIZE, "false")}
+
+
+def source_of(claim: Object) -> Object:
+    return claim["spec"].get("dataSourceRef") or claim["spec"].get("dataSource") or {}
 
 
 def unsupported(claim: Object, storage_class: Object | None = None) -> str:
     """The reason why a directory cannot serve this claim; empty when it can."""
     if mode_of(claim) == "Block":
         return "a directory cannot be a block device: use volumeMode Filesystem"
-    if shared := {"ReadWriteMany", "ReadOnlyMany"} & modes_of(claim):
-        return f"a directory belongs to one node, so {', '.join(sorted(shared))} cannot be had: use ReadWriteOnce"
+    source = source_of(claim)
+    if source and (source.get("apiGroup") or source["kind"] != "PersistentVolumeClaim" or source.get("namespace")):
+        why = "use a PersistentVolumeClaim in the same namespace, or a class of a CSI driver"
+        return f"claim.spec.dataSourceRef of kind {source['kind']} is not supported: {why}"
+    for key, value in ((storage_class or {}).get("parameters") or {}).items():
+        if (key, value) not in _PARAMETERS:
+            return f'StorageClass field parameters has {key}: "{value}": only enforceSize: "true" is supported'
     of_claim = _rejected("claim.spec.", claim["spec"], CLAIM_REJECTED)
     return of_claim or _rejected("StorageClass field ", storage_class or {}, CLASS_REJECTED)
+
+
+def unfit_source(claim: Object, volume: Object | None) -> str:
+    """The reason why `volume`, that of the claim's data source, cannot be cloned now; empty when it can."""
+    name = f'claim.spec.dataSource "{source_of(claim)["name"]}"'
+    if volume is None:
+        return f"{name} must be an existing, bound claim"
+    if not local_path.is_local_path(volume):
+        return f"{name} belongs to another provisioner: use its StorageClass"
+    if local_path.NEW_ANNOTATION in annotations_of(volume):
+        return f"{name} has no data yet: start a pod that uses it"
+    size = volume["spec"]["capacity"]["storage"]
+    return f"{name} has {size}: request at least as much" if compare(requested(claim), size) < 0 else ""
 
 
 def _rejected(place: str, fields: Object, table: Mapping[str, str]) -> str:
@@ -38,11 +60,10 @@ def _rejected(place: str, fields: Object, table: Mapping[str, str]) -> str:
 
 def ignored(claim: Object) -> Iterator[tuple[str, str]]:
     """The reason and message of an event for each wish of a claim that has no effect."""
-    no_limit = "a local-path volume has no size limit and may use its whole disk"
     if (claim["spec"].get("resources") or {}).get("limits"):
-        yield "LimitIgnored", f"claim.spec.resources.limits is ignored: {no_limit}"
-    size = ((claim.get("status") or {}).get("capacity") or {}).get("storage")
-    if size and quantity.compare(requested(claim), size) > 0:
-        yield "ExpansionIgnored", f"the claim's capacity stays {size}: {no_limit}"
+        yield (
+            "LimitIgnored",
+            "claim.spec.resources.limits is ignored: only a class with enforceSize limits volumes",
+        )
     if claim["spec"].get("volumeName") and claim["spec"].get("volumeAttributesClassName"):
         yield "AttributesIgnored", "claim.spec.volumeAttributesClassName is ignored: a directory has no attributes"

@@ -10,6 +10,7 @@ from kajitori.api.errors import NotFound
 from kajitori.api.meta import Object, name_of
 from kajitori.client.interface import Client
 from kajitori.kit.mounts import remove_tree
+from kajitori.kubelet.volumes.local_directory import draft_of
 
 logger = logging.getLogger(__name__)
 
@@ -26,6 +27,7 @@ class LocalPathCleanup:
         path, name = local_path.path_of(volume), name_of(volume)
         if local_path.removes_data(volume) and is_removable(path, name):
             await asyncio.to_thread(remove_tree, Path(path))
+            await asyncio.to_thread(remove_tree, draft_of(volume))
         finalizers = [f for f in volume["metadata"].get("finalizers") or () if f != local_path.CLEANUP_FINALIZER]
         patch = {
             "metadata": {"finalizers": finalizers, "resourceVersion": volume["metadata"]["resourceVersion"]},

@@ -14,7 +14,9 @@ from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock
 from kajitori.kit.keyed_tasks import KeyedTasks
+from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.local_path_cleanup import LocalPathCleanup
+from kajitori.kubelet.node.local_path_creation import LocalPathCreation
 from kajitori.kubelet.node.volume_growth import VolumeGrowth
 from kajitori.kubelet.pods.worker import PodWorker
 
@@ -36,13 +38,14 @@ class VolumeDuties:
         cache: Cache,
         clock: Clock,
         events: EventRecorder,
-        node_name: str,
+        config: KubeletConfig,
         workers: Mapping[str, PodWorker],
     ) -> None:
         """`workers` are those of all pods, by uid."""
         self._duties: tuple[Duty, ...] = (
-            LocalPathCleanup(client, node_name),
-            VolumeGrowth(client, clock, events, node_name, workers),
+            LocalPathCreation(client, events, config, workers),
+            LocalPathCleanup(client, config.node_name),
+            VolumeGrowth(client, clock, events, config.node_name, workers),
         )
         self._volumes = cache.informer(PERSISTENT_VOLUME)
         self._volumes.add_index(BY_CLAIM, _claim_of)

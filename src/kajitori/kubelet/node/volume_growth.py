@@ -1,7 +1,7 @@
 """Expands volumes on the node: the last step of a resize, after the PersistentVolume's capacity has grown.
 
-For a CSI volume the external-resizer raises the capacity; for a `local` volume an administrator does. A node whose
-pods use the volume then asks its plugin to grow the file system, and updates the claim.
+The external-resizer, the local-path provisioner or, for a `local` volume, an administrator raises the capacity. A node
+whose pods use the volume then asks its plugin to grow the file system, and updates the claim.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from kajitori.api.claim_resize import ON_NODE, grown, stage_of, with_resize_error, with_stage
 from kajitori.api.core import PERSISTENT_VOLUME_CLAIM
 from kajitori.api.errors import NotFound
+from kajitori.api.local_path import is_sized
 from kajitori.api.meta import Object, annotations_of, name_of, uid_of
 from kajitori.api.quantity import compare, value
 from kajitori.client.events import NORMAL, WARNING, EventRecorder
@@ -34,7 +35,8 @@ class VolumeGrowth:
         self._workers = workers
 
     def concerns(self, volume: Object) -> bool:
-        return not {"local", "csi"}.isdisjoint(volume["spec"]) and bool(volume["spec"].get("claimRef"))
+        is_expandable = "local" in volume["spec"] or "csi" in volume["spec"] or is_sized(volume)
+        return is_expandable and bool(volume["spec"].get("claimRef"))
 
     async def look(self, volume: Object) -> float | None:
         """Expand the volume if a pod uses it here; otherwise it waits for the next pod. Raises OSError when it cannot

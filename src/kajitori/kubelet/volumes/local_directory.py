@@ -1,5 +1,7 @@
 """Creates the directory of a local-path volume, once (contract: `kajitori.api.local_path`)."""
 
+import asyncio
+from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from kajitori.api import local_path
@@ -7,22 +9,39 @@ from kajitori.api.core import PERSISTENT_VOLUME
 from kajitori.api.errors import Forbidden
 from kajitori.api.meta import Object, annotations_of, name_of
 from kajitori.client.interface import Client
+from kajitori.kit.mounts import remove_tree
 from kajitori.kubelet.volumes.payload import MissingPart
 
+Fill = Callable[[Path], Awaitable[None]]
 
-async def create_directory(client: Client, volume: Object) -> None:
-    """Create a new volume's directory and record that in the API. Raises StatusError, Disconnected, OSError."""
+
+async def create_directory(client: Client, volume: Object, fill: Fill | None = None) -> None:
+    """Create a new volume's directory and record that in the API. Raises StatusError, Disconnected, OSError.
+
+    `fill` writes the initial content to a draft, so the directory appears only when it is complete.
+    """
     name = name_of(volume)
     # The given copy comes from a cache, which may be older than the first mount.
     if not await _is_new(client, name):
         return
-    _make(Path(local_path.path_of(volume)))
+    path, draft = Path(local_path.path_of(volume)), draft_of(volume)
+    if fill is None:
+        _make(path)
+    elif not await asyncio.to_thread(path.exists):
+        await asyncio.to_thread(remove_tree, draft)
+        _make(draft)
+        await fill(draft)
+        await asyncio.to_thread(draft.rename, path)
     try:
         await client.patch(PERSISTENT_VOLUME, name, {"metadata": {"annotations": {local_path.NEW_ANNOTATION: None}}})
     except Forbidden:
         # The permission ends with the annotation, which the mount for another pod may just have removed.
         if await _is_new(client, name):
             raise
+
+
+def draft_of(volume: Object) -> Path:
+    return Path(local_path.path_of(volume)).with_name(f".{name_of(volume)}.draft")
 
 
 async def _is_new(client: Client, name: str) -> bool:

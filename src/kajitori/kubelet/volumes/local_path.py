@@ -3,11 +3,14 @@
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
-from kajitori.api.local_path import NEW_ANNOTATION
+from kajitori.api import local_path
 from kajitori.api.meta import Object, annotations_of
+from kajitori.api.quantity import value
+from kajitori.kubelet.volumes.disk_image import grow_mounted_image, mount_image
 from kajitori.kubelet.volumes.interface import Placement, VolumePlugin, VolumeUse
 from kajitori.kubelet.volumes.local_directory import require_directory
 from kajitori.kubelet.volumes.payload import MissingPart
+from kajitori.kubelet.volumes.problems import VolumePending
 
 
 class LocalPathPlugin(VolumePlugin):
@@ -17,10 +20,21 @@ class LocalPathPlugin(VolumePlugin):
         self._create = create
 
     async def set_up(self, use: VolumeUse) -> Placement:
-        assert use.persistent is not None
+        volume, directory = use.persistent, Path(use.source["path"])
+        assert volume is not None
         if use.spec.get("mountOptions"):
             raise MissingPart("mount options are not supported for this volume type")
-        if NEW_ANNOTATION in annotations_of(use.persistent) and self._create is not None:
-            await self._create(use.persistent)
-        require_directory(use.persistent)
-        return Placement(Path(use.source["path"]), must_exist=True)
+        if local_path.NEW_ANNOTATION in annotations_of(volume):
+            if local_path.is_created_in_advance(volume):
+                raise VolumePending(use.name, f"node {local_path.node_of(volume)} has not created the volume yet")
+            if self._create is not None:
+                await self._create(volume)
+        require_directory(volume)
+        if not local_path.is_sized(volume):
+            return Placement(directory, must_exist=True)
+        target = use.directory("kajitori.io/local-path")
+        await mount_image(directory, target, value(use.spec["capacity"]["storage"]))
+        return Placement(target)
+
+    async def expand(self, use: VolumeUse, path: Path, size_bytes: int) -> None:
+        await grow_mounted_image(Path(use.source["path"]), size_bytes)

@@ -1,0 +1,78 @@
+"""The PersistentVolume that the local-path provisioner creates for a claim. Pure."""
+
+from collections.abc import Iterable
+
+from kajitori.api import local_path, quantity
+from kajitori.api.machines import OF_FIRST_MACHINE, SIMULATED
+from kajitori.api.meta import Object, labels_of, name_of, namespace_of, uid_of
+from kajitori.controllers.volumes.matching import modes_of, requested
+from kajitori.controllers.volumes.protection import VOLUME_FINALIZER
+
+HOSTNAME_LABEL = "kubernetes.io/hostname"
+SIZED_MIN = "16Mi"
+"""The smallest file system that is useful beside its journal."""
+
+
+def share_machine(one: str, other: str) -> bool:
+    """Whether two nodes, by name, see the same directories. Only the first machine has several nodes."""
+    return one == other or bool(OF_FIRST_MACHINE.fullmatch(one) and OF_FIRST_MACHINE.fullmatch(other))
+
+
+def make_volume(
+    claim: Object,
+    storage_class: Object,
+    node: Object,
+    volumes_dir: str,
+    nodes: Iterable[Object] = (),
+    source: Object | None = None,
+) -> Object:
+    """`nodes` are all nodes of the cluster; `source` is the volume to clone."""
+    name, size = f"pvc-{uid_of(claim)}", requested(claim)
+    annotations = {
+        local_path.PROVISIONED_BY_ANNOTATION: local_path.PROVISIONER,
+        local_path.NODE_ANNOTATION: name_of(node),
+        local_path.NEW_ANNOTATION: "true",
+    }
+    if local_path.enforces_size(storage_class):
+        annotations[local_path.SIZED_ANNOTATION] = "true"
+        size = max(size, SIZED_MIN, key=quantity.value)
+    if source is not None:
+        annotations[local_path.SOURCE_ANNOTATION] = local_path.path_of(source)
+        if local_path.is_sized(source):
+            annotations[local_path.SIZED_SOURCE_ANNOTATION] = "true"
+    return {
+        "apiVersion": "v1",
+        "kind": "PersistentVolume",
+        "metadata": {
+            "name": name,
+            "annotations": annotations,
+            "finalizers": [VOLUME_FINALIZER, local_path.CLEANUP_FINALIZER],
+        },
+        "spec": {
+            "capacity": {"storage": size},
+            "accessModes": list(claim["spec"].get("accessModes") or ()),
+            "persistentVolumeReclaimPolicy": storage_class.get("reclaimPolicy") or "Delete",
+            "storageClassName": name_of(storage_class),
+            "volumeMode": "Filesystem",
+            # The type is for other kubelets, which do not know the annotation.
+            "hostPath": {"path": local_path.directory(volumes_dir, name), "type": "DirectoryOrCreate"},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [_nodes(claim, node, nodes)]}]}},
+            "claimRef": {
+                "apiVersion": "v1",
+                "kind": "PersistentVolumeClaim",
+                "namespace": namespace_of(claim),
+                "name": name_of(claim),
+                "uid": uid_of(claim),
+            },
+        },
+    }
+
+
+def _nodes(claim: Object, node: Object, nodes: Iterable[Object]) -> Object:
+    """The requirement for the nodes that can use the volume. Simulated nodes count as one machine."""
+    is_shared = not local_path.SHARED_MODES.isdisjoint(modes_of(claim))
+    if is_shared and SIMULATED in labels_of(node):
+        return {"key": SIMULATED, "operator": "Exists"}
+    peers = [each for each in nodes if share_machine(name_of(each), name_of(node))] if is_shared else []
+    hostnames = {labels_of(each).get(HOSTNAME_LABEL, name_of(each)) for each in (node, *peers)}
+    return {"key": HOSTNAME_LABEL, "operator": "In", "values": sorted(hostnames)}

@@ -1,0 +1,57 @@
+"""The default StorageClass and the kubelet's directories, as real containers see them."""
+
+from collections.abc import Iterator
+
+import pytest
+
+from harness.cluster import Cluster
+from kajitori.kit.mounts import mount_tmpfs, unmount
+from tests.support.cluster.own_namespace import Space, container, namespace, obj, pod
+
+pytestmark = pytest.mark.e2e
+
+
+@pytest.fixture(scope="module")
+def space(notes: Cluster) -> Iterator[Space]:
+    with namespace(notes, "volumes") as found:
+        yield found
+
+
+def with_claim(name: str, **spec: object) -> tuple[dict[str, object], dict[str, object]]:
+    wanted = {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "16Mi"}}, **spec}
+    main = container(volumeMounts=[{"name": "data", "mountPath": "/data"}])
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": name}}]
+    return obj("PersistentVolumeClaim", name, spec=wanted), pod(name, main, volumes=volumes)
+
+
+def test_a_sized_volume_is_limited_cloned_and_expanded(space: Space) -> None:
+    fields = {"parameters": {"enforceSize": "true"}, "allowVolumeExpansion": True}
+    space.apply(obj("StorageClass", "sized", "storage.k8s.io/v1", provisioner="kajitori.io/local-path", **fields))
+    first = with_claim("first", storageClassName="sized")
+    space.apply(*first)
+    space.ready("first")
+    fill = "head -c 20M /dev/zero 2>&1 > /data/big; rm /data/big"
+    assert "No space left" in space.sh("first", f"echo kept > /data/file; {fill}")
+    space.apply(*with_claim("clone", dataSource={"kind": "PersistentVolumeClaim", "name": "first"}))
+    space.ready("clone")
+    assert space.sh("clone", "cat /data/file") == "kept"
+    space.kubectl("patch", "pvc", "first", "-p", '{"spec": {"resources": {"requests": {"storage": "64Mi"}}}}')
+    space.kubectl("delete", "pod", "first", "--grace-period=1")
+    space.apply(first[1])
+    space.until("pvc", "first", "status.capacity.storage", "64Mi")
+    space.ready("first")
+    assert space.sh("first", f"cat /data/file; {fill}") == "kept"
+    space.delete("storageclass", "sized")
+
+
+def test_mounts_propagate_below_the_kubelets_directory(space: Space) -> None:
+    mount = {"name": "plugins", "mountPath": "/plugins", "mountPropagation": "Bidirectional"}
+    main = container(volumeMounts=[mount], securityContext={"privileged": True, "runAsUser": 0})
+    volumes = [{"name": "plugins", "hostPath": {"path": "/var/lib/kubelet/plugins", "type": "Directory"}}]
+    space.apply(pod("driver", main, volumes=volumes))
+    node = space.ready("driver")["spec"]["nodeName"]
+    point = space.cluster.data_dir / "nodes" / node / "kubelet/plugins/example"
+    mount_tmpfs(point)
+    (point / "file").write_text("seen")
+    assert space.sh("driver", "cat /plugins/example/file") == "seen"
+    unmount(str(point))

@@ -1,0 +1,70 @@
+"""Local-path volumes with an enforced size, and clones, on real loop devices in a mount namespace of their own."""
+
+import asyncio
+import errno
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from kajitori.api import local_path
+from kajitori.api.core import PERSISTENT_VOLUME
+from kajitori.client.events import EventRecorder
+from kajitori.controllers.volumes.local_path_volume import make_volume
+from kajitori.kubelet.node.local_path_creation import LocalPathCreation
+from kajitori.kubelet.volumes.disk_image import mount_image, unmount_image
+from kajitori.testing.cluster import ControlPlane
+from kajitori.testing.node import NODE_NAME, FakeNode
+
+PRIVATE = ("unshare", "--mount", "--propagation", "private")
+MIB = 2**20
+
+
+async def scenario(top: Path) -> None:
+    async with ControlPlane() as plane:
+        events = EventRecorder(plane.client, plane.clock, "kubelet")
+        creation = LocalPathCreation(plane.client, events, FakeNode(plane, top / "kubelet").config, {})
+
+        async def create(uid, *, sized, source=None):
+            spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "16Mi"}}}
+            claim = {"metadata": {"name": uid, "namespace": "default", "uid": uid}, "spec": spec}
+            parameters = {"enforceSize": str(sized).lower()}
+            storage_class = {"metadata": {"name": "a"}, "reclaimPolicy": "Retain", "parameters": parameters}
+            volume = make_volume(claim, storage_class, {"metadata": {"name": NODE_NAME}}, str(top), source=source)
+            volume = await plane.client.create(PERSISTENT_VOLUME, volume)
+            assert creation.concerns(volume)
+            await creation.look(volume)
+            assert not creation.concerns(await plane.client.get(PERSISTENT_VOLUME, f"pvc-{uid}"))
+            return volume, Path(local_path.path_of(volume))
+
+        volume, directory = await create("sized", sized=True)
+        one, other = top / "one", top / "other"
+        await asyncio.gather(mount_image(directory, one), mount_image(directory, other))
+        assert (list(one.iterdir()), one.stat().st_mode & 0o777, one.stat().st_dev) == ([], 0o777, other.stat().st_dev)
+        with pytest.raises(OSError, match=os.strerror(errno.ENOSPC)):
+            (one / "big").write_bytes(b"x" * 20 * MIB)
+        (one / "big").unlink()
+        (one / "file").write_text("kept")
+        os.chown(one / "file", 1234, 5678)
+
+        plain, copy = await create("plain", sized=False, source=volume)
+        assert ((copy / "file").read_text(), (copy / "file").stat().st_uid) == ("kept", 1234)
+        await mount_image((await create("again", sized=True, source=plain))[1], top / "again")
+        assert (top / "again/file").read_text() == "kept"
+
+        await unmount_image(one)
+        await unmount_image(other)
+        await mount_image(directory, one, 64 * MIB)
+        (one / "big").write_bytes(b"x" * 20 * MIB)
+        assert (one / "file").read_text() == "kept"
+
+
+@pytest.mark.skipif(os.geteuid() != 0 or not Path("/dev/loop-control").exists(), reason="needs root and loop devices")
+def test_a_sized_volume_is_shared_limited_cloned_and_expanded(tmp_path):
+    subprocess.run([*PRIVATE, sys.executable, __file__, str(tmp_path)], check=True)
+
+
+if __name__ == "__main__":
+    asyncio.run(scenario(Path(sys.argv[1])))
