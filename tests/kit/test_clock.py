@@ -103,7 +103,7 @@ def test_within_cancels_what_is_late():
 
         call = asyncio.ensure_future(within(clock, 2, slow()))
         await clock.advance(2)
-        with pytest.raises(TimeoutError, match="within 2 s"):
+        with pytest.raises(TimeoutError, match="timed out after 2 s"):
             await call
         assert cancelled
 

@@ -166,7 +166,7 @@ def test_a_store_that_does_not_answer_fails_the_check(in_cluster):
         asked = asyncio.create_task(plane.server.answer(Request("GET", "/livez/etcd"), ADMIN))
         await plane.clock.advance(3)
         response = await asked
-        assert response.status == 500 and b"the store does not answer" in response.body
+        assert response.status == 500 and b"the datastore does not respond" in response.body
 
     in_cluster(scenario)
 
