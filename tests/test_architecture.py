@@ -1,7 +1,10 @@
 """Checks docs/architecture.md: every package has its paragraph, and every path in it exists."""
 
 import re
+from graphlib import TopologicalSorter
 from pathlib import Path
+
+import grimp
 
 ROOT = Path(__file__).parents[1]
 PACKAGE = ROOT / "src" / "kajitori"
@@ -29,3 +32,10 @@ def test_verbs_know_kinds_by_their_declarations_alone():
     by_name = re.compile(r"\.plural\)? (?:==|!=|in|not in) ")
     files = (PACKAGE / "apiserver" / "rest").glob("*.py")
     assert [line for file in files for line in file.read_text().splitlines() if by_name.search(line)] == []
+
+
+def test_no_modules_import_each_other():
+    """Imports inside functions and type-only imports count too. A CycleError names the modules."""
+    graph = grimp.build_graph("kajitori", cache_dir=None)
+    imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
+    assert len(list(TopologicalSorter(imports).static_order())) == len(imports) > 1000
