@@ -6,10 +6,10 @@ A laboratory has a router and the links behind it; machines stand on these links
 
 Tests use `laboratory(folder, a=3, b=2)`. By hand, as root:
 
-    python harness/machines.py up lab a=3 b=2         # machines a1, a2, a3, b1, b2
-    python harness/machines.py run lab a1 kajitori up --detach --wait
-    python harness/machines.py run lab a1 kill|unplug|plug|freeze|thaw|boot|mute|unmute
-    python harness/machines.py down lab
+    python -m harness.machines up lab a=3 b=2         # machines a1, a2, a3, b1, b2
+    python -m harness.machines run lab a1 kajitori up --detach --wait
+    python -m harness.machines run lab a1 kill|unplug|plug|freeze|thaw|boot|mute|unmute
+    python -m harness.machines down lab
 """
 
 import contextlib

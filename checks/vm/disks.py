@@ -12,7 +12,8 @@ import tomllib
 from collections.abc import Callable
 from pathlib import Path
 
-from kajitori.app.image.mirrors import KEYRING, host_sources
+from kajitori.app.image.mirrors import host_sources
+from kajitori.kit.distribution import KEYRING
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "kajitori" / "vm"

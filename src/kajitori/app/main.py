@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from kajitori.cli.interface import ComponentOptions, JoinOptions, UpOptions, WhyOptions
+from kajitori.cli.interface import ComponentOptions, DockerfileOptions, JoinOptions, UpOptions, WhyOptions
 
 if TYPE_CHECKING:
     from kajitori.cli import reports
@@ -149,10 +149,22 @@ class Kajitori:
 
         return kubectl_completions(data_dir, arguments)
 
-    def image_build(self, spec: Path, output: Path | None) -> Path:
-        from kajitori.app.image.build import build_image
+    def image_build(
+        self, data_dir: Path, source: Path, options: DockerfileOptions, output: Path | None, *, load: bool
+    ) -> Path:
+        from kajitori.app.image.build_command import build
 
-        return build_image(spec, output)
+        return build(data_dir, source, options, output, load=load)
+
+    def image_remove(self, data_dir: Path, names: Sequence[str], *, force: bool) -> None:
+        from kajitori.app.image.management import remove_images
+
+        remove_images(data_dir, names, force=force)
+
+    def image_save(self, data_dir: Path, names: Sequence[str], output: Path) -> None:
+        from kajitori.app.image.management import save_images
+
+        save_images(data_dir, names, output)
 
     def image_load(self, data_dir: Path, archives: Sequence[Path]) -> None:
         from kajitori.app.image.load import load_images
@@ -160,7 +172,7 @@ class Kajitori:
         load_images(data_dir, archives)
 
     def image_list(self, data_dir: Path) -> list[reports.ImageSummary]:
-        from kajitori.app.image.listing import list_images
+        from kajitori.app.image.management import list_images
 
         return list_images(data_dir)
 

@@ -100,6 +100,18 @@ class WhyOptions:
     namespace: str
 
 
+@dataclass(frozen=True, slots=True)
+class DockerfileOptions:
+    """The options of `image build` that apply only to Dockerfiles."""
+
+    tags: tuple[str, ...] = ()
+    file: Path | None = None
+    build_args: tuple[str, ...] = ()
+    secrets: tuple[str, ...] = ()
+    target: str | None = None
+    no_cache: bool = False
+
+
 class Application(Protocol):
     """The implementation of the commands. Every method may raise CommandError, and report progress to `console`."""
 
@@ -164,7 +176,13 @@ class Application(Protocol):
     def kubectl_completions(self, data_dir: Path, arguments: Sequence[str]) -> list[str]:
         """The completions of the last argument."""
 
-    def image_build(self, spec: Path, output: Path | None) -> Path: ...
+    def image_build(
+        self, data_dir: Path, source: Path, options: DockerfileOptions, output: Path | None, *, load: bool
+    ) -> Path: ...
+
+    def image_remove(self, data_dir: Path, names: Sequence[str], *, force: bool) -> None: ...
+
+    def image_save(self, data_dir: Path, names: Sequence[str], output: Path) -> None: ...
 
     def image_load(self, data_dir: Path, archives: Sequence[Path]) -> None: ...
 

@@ -1,6 +1,7 @@
 """The command that installs a package on this Linux distribution."""
 
 import platform
+from pathlib import Path
 
 _FEDORA_NAMES = {
     "iproute2": "iproute",
@@ -24,3 +25,6 @@ def install_command(package: str, *, again: bool = False) -> str:
     if family & {"fedora", "rhel"}:
         return f"dnf {verb} {_FEDORA_NAMES.get(package, package)}"
     return f"{verb} your distribution's package for {package}"
+
+
+KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")

@@ -165,7 +165,7 @@ def test_commands_run_in_the_tree_of_packages_as_they_are_written(
         ('name = "a"\n[files]\n"app/" = ["/x"]', r"`app/` of \[files\] is \['/x'\], but has to be text"),
         ('name = "a"\n[config]\nenv = { A = ["b"] }', r"`A` of \[config.env\] is \['b'\]"),
         ('name = "a"\n[config]\nports = ["http"]', "port 'http'"),
-        ("# build\nFROM debian\nRUN true", "is a Dockerfile.*kajitori image load"),
+        ("# build\nFROM debian\nRUN true", "is a Dockerfile.*kajitori image build .* -t NAME"),
         ('name = "a"\n[config.env]\nUMASK = 0o022 # mode', "0o022 would become 18"),
         ('name = "a"\n[files]\nmain.js = "/x"', "a key with a dot needs quotes"),
         ('name = "a"\n[files]\npackages = ["nodejs"]', "wrong table"),

@@ -1,13 +1,20 @@
 """`image load` with a fake `ctr`: pipes, containerd 2, and archives that lack platforms."""
 
+import bz2
+import gzip
 import io
+import lzma
 import os
+import subprocess
+import tarfile
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from kajitori.app.image import load
+from kajitori.app.image import load, node_images
+from kajitori.app.image.archive_input import SKIPPED_BYTES_MIN, write_missing
+from kajitori.app.image.oci import Layer, write_archive
 from kajitori.app.state.layout import Layout, NodeLayout
 from kajitori.app.state.record import ClusterRecord, write_record
 from kajitori.cli.interface import CommandError
@@ -31,7 +38,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     write_record(Layout(tmp_path), ClusterRecord(nodes=2))
     monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
     monkeypatch.setenv("CTR_VERSION", "v2.1.9")
-    monkeypatch.setattr(load, "require_running", lambda layout: None)
+    monkeypatch.setattr(node_images, "require_running", lambda layout: None)
     monkeypatch.setattr(Layout, "node", lambda self, name: NodeLayout(tmp_path, tmp_path))
     major_version.cache_clear()
     yield
@@ -83,3 +90,30 @@ def test_exports_of_containerd_2_avoid_the_transfer_service(
 def test_imports_unpack_for_the_snapshotter_of_the_node(tmp_path: Path) -> None:
     (tmp_path / "snapshotter").write_text("native")
     assert ctr_command(tmp_path / "containerd.sock", ("images", "import", "-"))[-3:] == ["--snapshotter", "native", "-"]
+
+
+def zstd(content: bytes) -> bytes:
+    return subprocess.run(["zstd"], input=content, capture_output=True, check=True).stdout
+
+
+@pytest.mark.parametrize("compress", [gzip.compress, bz2.compress, lzma.compress, zstd])
+def test_compressed_archives_are_loaded_and_truncated_ones_rejected(tmp_path, monkeypatch, capsys, compress):
+    with pipe(compress(b"web:1")) as source:
+        monkeypatch.setattr("sys.stdin", source)
+        load.load_images(tmp_path, [Path("-")])
+    assert capsys.readouterr().err == "node-1: loaded web:1\nnode-2: loaded web:1\n"
+    (tmp_path / "cut").write_bytes(compress(b"web:1")[:-6])
+    with pytest.raises(CommandError, match="cut cannot be decompressed"):
+        load.load_images(tmp_path, [tmp_path / "cut"])
+
+
+def test_only_layers_that_the_node_lacks_are_sent(tmp_path):
+    for name in "ab":
+        (tmp_path / name).write_text(name * SKIPPED_BYTES_MIN)
+    known, new = Layer.of(tmp_path / "a"), Layer.of(tmp_path / "b")
+    write_archive(tmp_path / "web.tar", "web:1", [known, new], {})
+    sent = io.BytesIO()
+    assert write_missing(tmp_path / "web.tar", {f"sha256:{known.digest}"}, sent) == 1
+    with tarfile.open(tmp_path / "web.tar") as whole, tarfile.open(fileobj=io.BytesIO(sent.getvalue())) as partial:
+        assert set(whole.getnames()) - set(partial.getnames()) == {f"blobs/sha256/{known.digest}"}
+        assert partial.extractfile(f"blobs/sha256/{new.digest}").read() == new.path.read_bytes()

@@ -10,12 +10,11 @@ import subprocess
 from pathlib import Path
 
 from kajitori.app.host import kernel_checks
-from kajitori.app.image.mirrors import KEYRING
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import read_record
 from kajitori.cli.interface import CommandError
 from kajitori.cli.reports import Finding
-from kajitori.kit.distribution import install_command
+from kajitori.kit.distribution import KEYRING, install_command
 
 CNI_FOLDERS = (Path("/usr/lib/cni"), Path("/opt/cni/bin"), Path("/usr/libexec/cni"))
 CNI_PLUGINS = ("bridge", "host-local", "loopback", "portmap")
@@ -54,6 +53,7 @@ def node_findings(data_dir: Path) -> list[Finding]:
         kernel_checks.inotify(),
         _disk(data_dir),
         _image_builder(),
+        _dockerfile_builder(),
         *_etcd(data_dir),
     ]
 
@@ -88,6 +88,12 @@ def _image_builder() -> Finding:
             "image build", f"{', '.join(missing)} not found", f"{commands} (only for `kajitori image build`)"
         )
     return Finding("image build", "mmdebstrap and Debian's keyring")
+
+
+def _dockerfile_builder() -> Finding:
+    if path := _which("buildah"):
+        return Finding("buildah", path)
+    return Finding("buildah", "not found", f"{install_command('buildah')} (only to build Dockerfiles)")
 
 
 def _program(name: str, command: tuple[str, ...], at_least: tuple[int, ...], package: str) -> Finding:

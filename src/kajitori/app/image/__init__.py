@@ -1,1 +1,1 @@
-"""Images without a registry: OCI archives built from Debian packages and files, and loaded into the nodes."""
+"""Images without a registry: built from a Dockerfile or an image.toml, and loaded into the nodes."""

@@ -1,83 +1,88 @@
-"""`kajitori image load` loads an archive into the containerd of every node."""
+"""`kajitori image load` loads archives into the containerd of every node of this machine."""
 
 import errno
 import os
-import shutil
 import subprocess
-import sys
 import tempfile
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
-from kajitori.app.state.failure import about_file
-from kajitori.app.state.layout import Layout, NodeLayout
-from kajitori.app.state.locks import require_running
-from kajitori.app.state.record import require_record
-from kajitori.cli.console import progress
+from kajitori.app.image.archive_input import plain_tar, shown, write_missing
+from kajitori.app.image.image_users import listed, nodes_having, pods_and_nodes, pods_with_old_image
+from kajitori.app.image.node_images import NodeImages, local_nodes
+from kajitori.app.state.layout import Layout
+from kajitori.cli.console import progress, warn
 from kajitori.cli.interface import CommandError
 from kajitori.kubelet.runtime.ctr import ctr_command
 
 LOADS_AT_ONCE = 2
-STANDARD_INPUT = Path("-")
+
+
+def nodes_to_load_into(data_dir: Path) -> list[NodeImages]:
+    """Raises CommandError if there are none."""
+    if not (nodes := local_nodes(Layout(data_dir))):
+        raise CommandError(f"the cluster in {data_dir} has no nodes to load images into: start it with --nodes 1")
+    for node in nodes:
+        if not node.socket.exists():
+            raise CommandError(f"the containerd of {node.node} is not running: see `kajitori status`")
+    return nodes
 
 
 def load_images(data_dir: Path, archives: Sequence[Path]) -> None:
-    layout = Layout(data_dir)
-    record = require_record(layout)
-    require_running(layout)
-    if not record.nodes:
-        raise CommandError(f"the cluster in {data_dir} has no nodes to load images into: start it with --nodes 1")
+    nodes = nodes_to_load_into(data_dir)
+    before = {image.name: image.digest for image in nodes[0].images()}
     with ExitStack() as stack:
-        sources = {archive: _rereadable(archive, layout.root, stack) for archive in dict.fromkeys(archives)}
-        jobs = [(name, layout.node(name), *source) for name in record.node_names for source in sources.items()]
+        sources = {archive: plain_tar(archive, data_dir, stack) for archive in dict.fromkeys(archives)}
+        jobs = [(node, archive, source) for node in nodes for archive, source in sources.items()]
         pool = stack.enter_context(ThreadPoolExecutor(LOADS_AT_ONCE))
-        for (name, _, archive, _), images in zip(jobs, pool.map(lambda job: _load(*job), jobs), strict=True):
-            progress(f"{name}: loaded {', '.join(images) or f'{_shown(archive)}, which names no image'}")
+        for (node, archive, _), names in zip(jobs, pool.map(lambda job: _load(*job, data_dir), jobs), strict=True):
+            progress(f"{node.node}: loaded {', '.join(names) or f'{shown(archive)}, which names no image'}")
+    _report_replaced(Layout(data_dir), nodes, before)
 
 
-def _shown(archive: Path) -> str:
-    return "standard input" if archive == STANDARD_INPUT else str(archive)
-
-
-def _rereadable(archive: Path, directory: Path, stack: ExitStack) -> Path:
-    """A path at which this process can open the archive once for each node. A pipe is copied into `directory`."""
-    try:
-        source = sys.stdin.buffer if archive == STANDARD_INPUT else stack.enter_context(archive.open("rb"))
-        if source.isatty():
-            raise CommandError(f"{_shown(archive)} is a terminal: use `docker save IMAGE | kajitori image load -`")
-        if not source.seekable():
-            copy = stack.enter_context(tempfile.TemporaryFile(dir=directory))  # noqa: SIM115
-            shutil.copyfileobj(source, copy)
-            copy.flush()
-            source = copy
-    except OSError as error:
-        raise CommandError(about_file(error, archive)) from error
-    if not os.fstat(source.fileno()).st_size:
-        raise CommandError(f"{_shown(archive)} is empty: check the command that was to write the archive")
-    return Path(f"/proc/self/fd/{source.fileno()}")
-
-
-def _load(node_name: str, node: NodeLayout, archive: Path, source: Path) -> list[str]:
+def _load(node: NodeImages, archive: Path, source: Path, directory: Path) -> list[str]:
     """Load the archive; returns the names that containerd gave to the images."""
-    if not node.containerd_socket.exists():
-        raise CommandError(
-            f"the containerd of {node_name} does not run, so nothing can be loaded into it: see `kajitori status`"
-        )
-    result = _import(node, source, "--all-platforms")
-    if result.returncode and "not found" in result.stderr:
-        # Docker's containerd image store saves indexes that list platforms whose content is not in the archive.
-        result = _import(node, source)
+    with tempfile.NamedTemporaryFile(dir=directory) as partial:
+        is_partial = write_missing(source, node.blobs(), partial.file) > 0
+        result = _import(node, Path(partial.name) if is_partial else source)
+    if result.returncode and is_partial:
+        result = _import(node, source)  # garbage collection may have removed a layer meanwhile
     if result.returncode:
-        why = (result.stderr.strip().splitlines() or ["ctr said nothing"])[-1].removeprefix("ctr: ")
+        why = (result.stderr.strip().splitlines() or ["ctr printed nothing"])[-1].removeprefix("ctr: ")
         full = os.strerror(errno.ENOSPC).lower() in why.lower()
         remedy = "free some space, then load it again" if full else "is it an OCI or Docker archive?"
-        raise CommandError(f"{_shown(archive)} could not be loaded into {node_name}: {why}; {remedy}")
+        raise CommandError(f"{shown(archive)} could not be loaded into {node.node}: {why}; {remedy}")
     return [line.split()[1] for line in result.stdout.splitlines() if line.startswith("unpacking ")]
 
 
-def _import(node: NodeLayout, source: Path, *options: str) -> subprocess.CompletedProcess[str]:
-    command = ctr_command(node.containerd_socket, ("images", "import", *options, "-"))
-    with source.open("rb") as archive:
-        return subprocess.run(command, stdin=archive, capture_output=True, text=True, check=False)
+def _import(node: NodeImages, source: Path) -> subprocess.CompletedProcess[str]:
+    def attempt(*options: str) -> subprocess.CompletedProcess[str]:
+        command = ctr_command(node.socket, ("images", "import", *options, "-"))
+        with source.open("rb") as archive:
+            return subprocess.run(command, stdin=archive, capture_output=True, text=True, check=False)
+
+    result = attempt("--all-platforms")
+    # Docker's containerd image store saves indexes that list platforms whose content is not in the archive.
+    return attempt() if result.returncode and "not found" in result.stderr else result
+
+
+def _report_replaced(layout: Layout, local: Sequence[NodeImages], before: dict[str, str]) -> None:
+    """Name the pods and machines that keep the previous image of a tag."""
+    after = local[0].images()
+    replaced = [image for image in after if image.is_tag and before.get(image.name, image.digest) != image.digest]
+    if not replaced:
+        return
+    try:
+        pods, nodes = pods_and_nodes(layout)
+    except CommandError:
+        warn(f"replaced {', '.join(image.name for image in replaced)}; running pods keep the old image")
+        return
+    for image in replaced:
+        progress(f"replaced {image.name}")
+        new_ids = {image.digest, *(alias.name for alias in after if alias.digest == image.digest)}
+        if old := pods_with_old_image(pods, image.name, new_ids):
+            warn(f"these pods still run the old image: {listed(old)}; use `kubectl rollout restart` or delete them")
+        if others := sorted(set(nodes_having(nodes, image.name)) - {node.node for node in local}):
+            warn(f"these nodes on other machines keep the old image: {listed(others)}; load it there too")

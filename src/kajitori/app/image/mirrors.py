@@ -4,7 +4,8 @@ import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
-KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
+from kajitori.kit.distribution import KEYRING
+
 _RELEASED = ("bullseye", "bookworm", "trixie", "oldstable", "stable")
 """The suites that have `-updates` and `-security`."""
 _SUITES = (*_RELEASED, "forky", "testing", "sid", "unstable")

@@ -6,7 +6,7 @@ import json
 import platform
 import tarfile
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -23,7 +23,7 @@ def architecture() -> str:
 
 @dataclass(frozen=True, slots=True)
 class Layer:
-    """An uncompressed tar file and its SHA-256."""
+    """A tar file and its SHA-256."""
 
     path: Path
     digest: str
@@ -41,7 +41,7 @@ def canonical_name(name: str) -> str:
 
 
 def write_archive(output: Path, name: str, layers: Sequence[Layer], config: dict[str, Any]) -> None:
-    """Write one image with one name; the file appears either complete or not at all."""
+    """Write one image with one name."""
     image = {
         "architecture": architecture(),
         "os": "linux",
@@ -63,18 +63,22 @@ def write_archive(output: Path, name: str, layers: Sequence[Layer], config: dict
             for layer in layers
         ],
     }
-    manifest_blob = json.dumps(manifest).encode()
-    full_name = canonical_name(name)
-    annotations = {"io.containerd.image.name": full_name, "org.opencontainers.image.ref.name": full_name}
-    entry = _descriptor("application/vnd.oci.image.manifest.v1+json", manifest_blob) | {"annotations": annotations}
-    index = {"schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": [entry]}
+    write_image(output, [name], json.dumps(manifest).encode(), image_blob, layers)
+
+
+def write_image(output: Path, names: Sequence[str], manifest: bytes, config: bytes, layers: Iterable[Layer]) -> None:
+    """Write one image from its blobs; the file appears either complete or not at all."""
+    entry = _descriptor("application/vnd.oci.image.manifest.v1+json", manifest)
+    keys = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
+    entries = [entry | {"annotations": dict.fromkeys(keys, canonical_name(name))} for name in names]
+    index = {"schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": entries}
     # Each writer has a draft of its own: the same image may be built twice at the same time.
     with tempfile.TemporaryDirectory(dir=output.parent, prefix=".") as folder:
         draft = Path(folder) / output.name
         with tarfile.open(draft, "w") as archive:
             _add(archive, "oci-layout", b'{"imageLayoutVersion":"1.0.0"}')
             _add(archive, "index.json", json.dumps(index).encode())
-            for blob in (manifest_blob, image_blob):
+            for blob in (manifest, config):
                 _add(archive, f"blobs/sha256/{hashlib.sha256(blob).hexdigest()}", blob)
             for layer in {layer.digest: layer for layer in layers}.values():
                 archive.add(layer.path, f"blobs/sha256/{layer.digest}")

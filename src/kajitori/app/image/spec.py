@@ -121,8 +121,7 @@ def _load(path: Path) -> dict[str, Any]:
     except tomllib.TOMLDecodeError as error:
         if re.search(r"^\s*FROM\s+[^\s=]", text, re.MULTILINE | re.IGNORECASE):
             raise CommandError(
-                f"{path} is a Dockerfile, but `image build` reads an image.toml (see docs/images.md): build it with "
-                "docker, podman or buildah, save the image to an archive, and run `kajitori image load ARCHIVE`"
+                f"{path} is a Dockerfile: use `kajitori image build {path.parent} --file {path} -t NAME:TAG`"
             ) from error
         raise CommandError(f"{path} cannot be read: {error}") from error
     if found := _OTHER_BASE.search(_STRING_OR_COMMENT.sub("", text)):

@@ -2,11 +2,12 @@
 
 from dataclasses import asdict
 from pathlib import Path
+from typing import Any
 
 import click
 
 from kajitori.cli.help import Group
-from kajitori.cli.interface import Application
+from kajitori.cli.interface import Application, DockerfileOptions
 from kajitori.cli.options.shared import EXISTING_FILE, NEW_FILE, data_dir_option, output_option
 from kajitori.cli.output import print_json, print_table
 
@@ -14,24 +15,35 @@ from kajitori.cli.output import print_json, print_table
 @click.group(
     cls=Group,
     examples=(
-        'sudo kajitori image load "$(sudo kajitori image build image.toml)"',
-        "docker save web:1.0 | sudo kajitori image load -",
+        "sudo kajitori image build . -t web:1 --load",
+        "docker save web:1 | sudo kajitori image load -",
     ),
 )
 def image() -> None:
-    """Build, load and list container images without a registry."""
+    """Build, load and manage container images without a registry."""
 
 
 @image.command()
-@click.argument("spec", type=EXISTING_FILE)
+@data_dir_option
+@click.argument("source", type=click.Path(path_type=Path, exists=True))
+@click.option("--load", is_flag=True, help="Load the image into this machine's nodes.")
 @click.option("-o", "--output", type=NEW_FILE, help="Archive to write. [default: a file in the image cache]")
+@click.option("-t", "--tag", "tags", multiple=True, metavar="NAME:TAG", help="Name of the image. Repeatable.")
+@click.option("-f", "--file", type=EXISTING_FILE, help="Dockerfile to build. [default: SOURCE/Dockerfile]")
+@click.option("--build-arg", "build_args", multiple=True, metavar="NAME=VALUE", help="Value of an ARG. Repeatable.")
+@click.option("--secret", "secrets", multiple=True, metavar="id=ID,src=FILE", help="Secret for RUN. Repeatable.")
+@click.option("--target", metavar="STAGE", help="Stage to build. [default: the last]")
+@click.option("--no-cache", is_flag=True, help="Do not use cached layers.")
 @click.pass_obj
-def build(application: Application, spec: Path, output: Path | None) -> None:
-    """Build an OCI archive from Debian packages and files.
+def build(
+    application: Application, /, data_dir: Path, source: Path, load: bool, output: Path | None, **more: Any
+) -> None:
+    """Build an image from a Dockerfile or an image.toml.
 
-    SPEC is the image's TOML file. The path of the archive is printed.
+    SOURCE is a directory with a Dockerfile, which buildah builds, or an image.toml file. The path of the OCI archive
+    is printed.
     """
-    click.echo(application.image_build(spec, output))
+    click.echo(application.image_build(data_dir, source, DockerfileOptions(**more), output, load=load))
 
 
 @image.command()
@@ -43,7 +55,7 @@ def build(application: Application, spec: Path, output: Path | None) -> None:
 def load(application: Application, data_dir: Path, archives: tuple[Path, ...]) -> None:
     """Load OCI or Docker archives into this machine's nodes.
 
-    `-` reads an archive from standard input.
+    `-` reads an archive from standard input. It may be compressed with gzip, bzip2, xz or zstd.
     """
     application.image_load(data_dir, archives)
 
@@ -60,3 +72,29 @@ def list_images(application: Application, data_dir: Path, output: str) -> None:
     else:
         rows = ((each.name, each.digest.partition(":")[2][:12], each.size, ",".join(each.nodes)) for each in images)
         print_table([("IMAGE", "DIGEST", "SIZE", "NODES"), *rows])
+
+
+@image.command()
+@data_dir_option
+@click.argument("names", nargs=-1, required=True)
+@click.option("--force", is_flag=True, help="Remove an image even if pods use it.")
+@click.pass_obj
+def remove(application: Application, data_dir: Path, names: tuple[str, ...], force: bool) -> None:
+    """Remove images from this machine's nodes."""
+    application.image_remove(data_dir, names, force=force)
+
+
+@image.command()
+@data_dir_option
+@click.argument("names", nargs=-1, required=True)
+@click.option(
+    "-o",
+    "--output",
+    type=click.Path(path_type=Path, dir_okay=False, allow_dash=True),
+    default="-",
+    help="Archive to write. [default: standard output]",
+)
+@click.pass_obj
+def save(application: Application, data_dir: Path, names: tuple[str, ...], output: Path) -> None:
+    """Write images to an archive for `image load` or `docker load`."""
+    application.image_save(data_dir, names, output)

@@ -1,0 +1,95 @@
+"""From a Dockerfile to a running pod, the other `image` commands, and pulls from a real registry."""
+
+import json
+import subprocess
+from collections.abc import Iterator
+
+import pytest
+
+from harness.cluster import Cluster, eventually
+from tests.support.cluster.one_node import IMAGE, busybox_archive
+from tests.support.cluster.own_namespace import Space, container, namespace, pod, state_of
+from tests.support.cluster.registry import PASSWORD, USER, hosts_file, registry
+
+pytestmark = pytest.mark.e2e
+
+DOCKERFILE = f"""\
+ARG BASE={IMAGE}
+FROM $BASE AS build
+ARG WORD
+COPY . /source
+RUN echo $WORD $(cat /source/*.txt) > /greeting
+
+FROM $BASE
+COPY --from=build /greeting /greeting
+"""
+
+
+@pytest.fixture(scope="module")
+def space(cluster: Cluster) -> Iterator[Space]:
+    cluster.kajitori("image", "load", str(busybox_archive()))
+    with namespace(cluster, "images") as space:
+        yield space
+
+
+def test_a_dockerfile_is_built_replaced_saved_and_removed(space: Space, tmp_path, monkeypatch) -> None:
+    cluster, name = space.cluster, "docker.io/library/greeter:1"
+    monkeypatch.setitem(cluster.environment, "XDG_CACHE_HOME", str(tmp_path / "cache"))
+    (source := tmp_path / "source").mkdir()
+    for file, text in {"Dockerfile": DOCKERFILE, ".dockerignore": "ignored.txt", "ignored.txt": "no"}.items():
+        (source / file).write_text(text)
+
+    def build_and_run(pod_name: str) -> str:
+        (source / "name.txt").write_text(pod_name)
+        built = cluster.kajitori("image", "build", str(source), "-t", "greeter:1", "--build-arg=WORD=hello", "--load")
+        space.apply(pod(pod_name, container(image="greeter:1")))
+        space.ready(pod_name)
+        assert space.sh(pod_name, "cat /greeting") == f"hello {pod_name}"
+        return built.stderr
+
+    def listed() -> list[str]:
+        return [each["name"] for each in json.loads(cluster.kajitori("image", "list", "-o", "json").stdout)["images"]]
+
+    assert "old image" not in build_and_run("first")
+    assert "these pods still run the old image: images/first;" in build_and_run("second")
+    cluster.kajitori("image", "save", "greeter:1", "-o", str(tmp_path / "saved.tar"))
+    rejected = cluster.kajitori("image", "remove", "greeter:1", check=False)
+    assert "is used by images/first, images/second" in rejected.stderr
+    assert name in listed()
+    space.delete("pods", "first", "second")
+    cluster.kajitori("image", "remove", "greeter:1")
+    assert name not in listed()
+    cluster.run("sh", "-c", f"xz -0 < {tmp_path}/saved.tar | kajitori image load -")
+    assert name in listed()
+
+
+def test_images_are_pulled_with_tls_with_a_password_and_from_a_mirror(space: Space, tmp_path) -> None:
+    buildah = ("buildah", f"--root={tmp_path}/storage", f"--runroot={tmp_path}/run", "--storage-driver=vfs")
+
+    def pulling(name: str, image: str, **spec: object) -> dict:
+        return pod(name, container(image=image, imagePullPolicy="Always"), **spec)
+
+    def failure(name: str) -> str:
+        def waiting() -> str:
+            found = state_of(space.get("pod", name)).get("state", {}).get("waiting", {})
+            return found.get("reason") in ("ErrImagePull", "ImagePullBackOff") and found["message"]
+
+        return eventually(waiting, f"a failed pull of {name}")
+
+    with registry(tmp_path, private=True) as private, registry(tmp_path, private=False) as mirror:
+        found = subprocess.check_output((*buildah, "pull", "-q", f"oci-archive:{busybox_archive()}"), text=True)
+        target = f"docker://{mirror}/tools/shell:1"
+        subprocess.run((*buildah, "push", "-q", "--tls-verify=false", found.strip(), target), check=True)
+        login = (f"--docker-server={private}", f"--docker-username={USER}", f"--docker-password={PASSWORD}")
+        space.kubectl("create", "secret", "docker-registry", "login", *login)
+        ca = tmp_path / "ca.crt"
+        with hosts_file(private, private, ca), hosts_file("registry.example", mirror, ca):
+            space.apply(
+                pulling("anonymous", f"{private}/tools/shell:1"),
+                pulling("with-password", f"{private}/tools/shell:1", imagePullSecrets=[{"name": "login"}]),
+                pulling("mirrored", "registry.example/tools/shell:1"),
+            )
+            space.ready("with-password")
+            space.ready("mirrored")
+            assert "authoriz" in failure("anonymous").lower()
+            space.delete("pods", "anonymous")
