@@ -37,12 +37,12 @@ def load_images(data_dir: Path, archives: Sequence[Path]) -> None:
         sources = {archive: plain_tar(archive, data_dir, stack) for archive in dict.fromkeys(archives)}
         jobs = [(node, archive, source) for node in nodes for archive, source in sources.items()]
         pool = stack.enter_context(ThreadPoolExecutor(LOADS_AT_ONCE))
-        for (node, archive, _), names in zip(jobs, pool.map(lambda job: _load(*job, data_dir), jobs), strict=True):
+        for (node, archive, _), names in zip(jobs, pool.map(lambda job: _load(data_dir, *job), jobs), strict=True):
             progress(f"{node.node}: loaded {', '.join(names) or f'{shown(archive)}, which names no image'}")
     _report_replaced(Layout(data_dir), nodes, before)
 
 
-def _load(node: NodeImages, archive: Path, source: Path, directory: Path) -> list[str]:
+def _load(directory: Path, node: NodeImages, archive: Path, source: Path) -> list[str]:
     """Load the archive; returns the names that containerd gave to the images."""
     with tempfile.NamedTemporaryFile(dir=directory) as partial:
         is_partial = write_missing(source, node.blobs(), partial.file) > 0
