@@ -1,12 +1,13 @@
 """Prints reports as tables or as JSON."""
 
-import json
 from collections.abc import Iterable, Sequence
 
 import click
 
 
 def print_json(document: object) -> None:
+    import json  # not needed for `--help`, which imports every command
+
     click.echo(json.dumps(document, indent=2, default=str))
 
 

@@ -1,19 +1,19 @@
 """The commands about the program itself: `version`, `completion`, `help` and `reference`."""
 
 import click
-from click.shell_completion import get_completion_class
 
 from kajitori.cli.help import Command
 from kajitori.cli.options.shared import output_option
 from kajitori.cli.output import print_json, print_table
 from kajitori.cli.reference import markdown
-from kajitori.kit.version import program_versions
 
 
 @click.command(cls=Command)
 @output_option
 def version(output: str) -> None:
     """Print the versions of Kajitori, Kubernetes and Python."""
+    from kajitori.kit.version import program_versions
+
     found = program_versions()
     if output == "json":
         print_json(found)
@@ -33,6 +33,8 @@ def version(output: str) -> None:
 @click.pass_context
 def completion(context: click.Context, shell: str) -> None:
     """Print the shell completion script for bash, zsh or fish."""
+    from click.shell_completion import get_completion_class
+
     script = get_completion_class(shell)
     assert script is not None
     click.echo(script(context.find_root().command, {}, "kajitori", "_KAJITORI_COMPLETE").source())

@@ -1,8 +1,11 @@
 """`kajitori certificates`."""
 
+from __future__ import annotations
+
 import sys
 import time
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
@@ -12,7 +15,9 @@ from kajitori.cli.help import Group
 from kajitori.cli.interface import Application
 from kajitori.cli.options.shared import data_dir_option, output_option
 from kajitori.cli.output import print_json, print_table
-from kajitori.cli.reports import CertificateStatus
+
+if TYPE_CHECKING:
+    from kajitori.cli.reports import CertificateStatus
 
 _JSON_TERMS = {"expired": "ended", "expires soon": "ends soon", "renewal is failing": "its renewal fails"}
 _JSON_TERMS |= {"self-signed": "itself"}

@@ -1,9 +1,12 @@
 """`kajitori status` and `doctor`."""
 
+from __future__ import annotations
+
 import sys
 import time
 from dataclasses import asdict
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
@@ -11,7 +14,9 @@ from kajitori.cli.help import Command
 from kajitori.cli.interface import Application
 from kajitori.cli.options.shared import data_dir_option, output_option
 from kajitori.cli.output import print_json
-from kajitori.cli.reports import ClusterStatus, ComponentStatus, Finding
+
+if TYPE_CHECKING:
+    from kajitori.cli.reports import ClusterStatus, ComponentStatus, Finding
 
 
 @click.command(cls=Command, examples=("sudo kajitori status -o json",))
