@@ -18,6 +18,7 @@ class Benchmark:
 BENCHMARKS = {
     "node": Benchmark("overview:main", "start-up time, idle cost and pod start latency of one node"),
     "inner-loop": Benchmark("node.inner_loop:main", "from a changed source file to its pod, with a Dockerfile"),
+    "csi": Benchmark("node.csi:main", "time that a CSI volume adds to the start of a pod"),
     "api": Benchmark("overview:main", "API server throughput and latency under load"),
     "reads": Benchmark("apiserver.reads:main", "CPU time of a GET, by stage"),
     "writes": Benchmark("apiserver.writes:main", "CPU time of a create, by stage"),
