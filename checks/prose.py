@@ -1,9 +1,10 @@
-"""Find sentences in comments and docstrings whose subject is missing, so that they must be read twice.
+"""Check comments, docstrings, Markdown files and help texts.
 
     python -m checks.prose [PATH ...]
 
-Two habits are found: a sentence that begins with a bare "Who ..." or "What ..." clause, and a text that begins with
-"Of", "By" or "As". Name the thing instead: "The key's owner renews it", not "Who owns the key renews it".
+In comments and docstrings, it finds sentences without a subject: those that begin with a bare "Who ..." or "What ..."
+clause, and texts that begin with "Of", "By" or "As". Write "The key's owner renews it", not "Who owns the key renews
+it". In Markdown files and help texts, it finds the terms that `checks/terminology.py` replaces.
 """
 
 import ast
@@ -11,10 +12,23 @@ import io
 import re
 import sys
 import tokenize
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-PLACES = ("src/kajitori", "bench", "checks", "harness", "verify", "tests", "examples")
+from checks.terminology import avoided_terms
+
+PLACES = (
+    "src/kajitori",
+    "bench",
+    "checks",
+    "harness",
+    "verify",
+    "tests",
+    "examples",
+    "docs",
+    *map(str, Path().glob("*.md")),
+)
+_CLI = "kajitori/cli/"
 _GENERATED = ("_pb2.py", "kms_api", "etcd_api")
 _CLAUSE = re.compile(r"(?:^|[.:;] )((?:Who|What|Whoever) [a-z][^.?]*)(?=[.?]|$)")
 _HEADLESS = re.compile(r"^(?:Of|By|As) [a-z]")
@@ -43,7 +57,7 @@ def texts_of(source: str) -> Iterator[tuple[int, str]]:
 
 
 def faults_in(text: str) -> Iterator[str]:
-    """The beginnings of the sentences to write anew. Questions may begin with who and what."""
+    """The beginnings of the sentences to rewrite. Questions may begin with who and what."""
     for found in _CLAUSE.finditer(text):
         if text[found.end() : found.end() + 1] != "?":
             yield found[1]
@@ -51,21 +65,44 @@ def faults_in(text: str) -> Iterator[str]:
         yield text
 
 
-def main() -> int:
-    places = [Path(place) for place in sys.argv[1:] or PLACES]
-    files = sorted(file for place in places for file in ([place] if place.is_file() else place.rglob("*.py")))
-    count = 0
-    for file in files:
-        if any(part in str(file) for part in _GENERATED):
-            continue
-        for line, text in texts_of(file.read_text()):
-            for fault in faults_in(text):
-                count += 1
-                print(f"{file}:{line}: name the subject of: {fault[:90]}")
-    if count:
-        print(f"sentences without a subject: {count}; checks/prose.py shows how to write them", file=sys.stderr)
-    return 1 if count else 0
+def help_texts_of(source: str) -> Iterator[tuple[int, str]]:
+    """The line and the text of every string in a module of the command line. Docstrings count only on decorated
+    functions, because click prints those of commands."""
+    nodes = list(ast.walk(ast.parse(source)))
+    statements = {node.value for node in nodes if isinstance(node, ast.Expr)}
+    for node in nodes:
+        if isinstance(node, ast.FunctionDef) and node.decorator_list and (text := ast.get_docstring(node)):
+            yield node.body[0].lineno, text
+        elif isinstance(node, ast.Constant) and isinstance(node.value, str) and node not in statements:
+            yield node.lineno, node.value
+
+
+def problems_in(file: Path) -> Iterator[tuple[int, str]]:
+    """The line and the description of each problem in a Python or Markdown file."""
+    source = file.read_text()
+    user_texts = [(1, source)]
+    if file.suffix == ".py":
+        for line, text in texts_of(source):
+            yield from ((line, f"name the subject of: {fault[:90]}") for fault in faults_in(text))
+        user_texts = list(help_texts_of(source)) if _CLI in file.as_posix() else []
+    for line, text in user_texts:
+        for offset, words, term in avoided_terms(text):
+            yield line + offset, f'write "{term.standard}" instead of "{words}"'
+
+
+def files_in(place: Path) -> Iterator[Path]:
+    files = [place] if place.is_file() else [*place.rglob("*.py"), *place.rglob("*.md")]
+    return (file for file in files if not any(part in str(file) for part in _GENERATED))
+
+
+def main(places: Sequence[str]) -> int:
+    files = sorted(file for place in places for file in files_in(Path(place)))
+    problems = [f"{file}:{line}: {problem}" for file in files for line, problem in sorted(problems_in(file))]
+    if problems:
+        print("\n".join(problems))
+        print(f"prose problems: {len(problems)}; see checks/prose.py and docs/contributing.md", file=sys.stderr)
+    return 1 if problems else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(sys.argv[1:] or PLACES))
