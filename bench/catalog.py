@@ -33,6 +33,7 @@ BENCHMARKS = {
     "beside": Benchmark("controlplane.beside:main", "the last two, alternating with upstream's control plane"),
     "scheduler": Benchmark("controlplane.scheduler:main", "scheduling throughput without an API server"),
     "drain": Benchmark("controlplane.drain:main", "scheduling throughput through the API, compared with upstream"),
+    "devices": Benchmark("controlplane.devices:main", "scheduling throughput for pods with DRA claims"),
     "test-clusters": Benchmark("controlplane.test_clusters:main", "start-up time and memory of test clusters"),
     "links": Benchmark("overview:main", "throughput and latency between pods on different machines"),
     "services": Benchmark("network.services:main", "connections through a ClusterIP, and endpoint changes"),
