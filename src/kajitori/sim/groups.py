@@ -18,6 +18,7 @@ from kajitori.api.metadata import validate_labels
 from kajitori.api.quantity import canonical, milli
 from kajitori.configuration.lines import read_text, read_yaml, with_lines
 from kajitori.configuration.section import Section
+from kajitori.sim.devices import read_devices
 
 NAME_PREFIX = "simulated-"
 CAPACITY = {"cpu": "4", "memory": "32Gi", "ephemeral-storage": "100Gi", "pods": "110"}
@@ -25,7 +26,7 @@ GROUP, ZONE = "kajitori.dev/node-group", "topology.kubernetes.io/zone"
 NODES_MAX = 50_000
 FIELDS = (
     *("name", "count", "cpu", "memory", "pods", "gpus", "gpuModel", "resources", "labels", "zones", "taints"),
-    "csiDrivers",
+    *("csiDrivers", "devices"),
 )
 _EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 _AMOUNT_MAX = 2**60
@@ -46,6 +47,8 @@ class NodeShape:
     unschedulable: bool = False
     csi_drivers: Mapping[str, int] = field(default_factory=dict)
     """The attachment limit of each driver in the node's CSINode; 0 for none."""
+    devices: Sequence[Object] = ()
+    """The driver and devices of each ResourceSlice."""
 
 
 def checked_nodes(nodes: Nodes) -> int | list[Object]:
@@ -92,6 +95,7 @@ def read_groups(groups: Iterable[Section], prefix: str = "") -> list[NodeShape]:
         names.add(name)
         shape = NodeShape("", _capacity(group), {GROUP: name, **_labels(group)}, _taints(group))
         shape = replace(shape, csi_drivers=_csi_drivers(group))
+        shape = replace(shape, devices=read_devices(group.sections("devices")))
         zoned = [{**shape.labels, **checked_labels(group, "zones", {ZONE: zone})} for zone in group.texts("zones")]
         for number in range(count):
             labels = zoned[number % len(zoned)] if zoned else shape.labels

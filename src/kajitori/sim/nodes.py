@@ -23,6 +23,7 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.workqueue import WorkQueue
 from kajitori.sim.behaviour import NAME, NAMESPACE, ignored, read_rules
 from kajitori.sim.containers import Event
+from kajitori.sim.devices import SimulatedDevices
 from kajitori.sim.events import Events
 from kajitori.sim.groups import NodeShape, shapes_of
 from kajitori.sim.node import (
@@ -79,6 +80,7 @@ class SimulatedNodes:
         # Keys of pods, and without a namespace of nodes. Bounded by their number, because a key is held once.
         self._queue: WorkQueue[ObjectKey] = WorkQueue(clock, RETRY)
         self._events = Events(client, clock)
+        self._devices = SimulatedDevices(client)
         record = None if config.fewest_writes else self._events.record
         self._volumes = SimulatedVolumes(self._numbers, client, cache, clock)
         self._pods = SimulatedPods(self._numbers, client, cache, clock, self._queue, record, self._volumes)
@@ -153,6 +155,7 @@ class SimulatedNodes:
                 await self._client.patch(NODE, shape.name, {"metadata": {"annotations": {MANAGED_ANNOTATION: "true"}}})
         if shape.csi_drivers:
             await self._volumes.register(node, shape.csi_drivers)
+        await self._devices.publish(node, shape.devices)
         # Write the lease first: a node that reports ready without one would count as lost at once.
         await self._renew_lease(node)
         await self._report(name_of(node), node_status(number, self._clock.now(), failure_of(node), shape))

@@ -52,6 +52,9 @@ _OWN_ROLES = {
         "list,watch,delete core pods",
         "patch core nodes/status,pods/status",
         "get core configmaps,secrets",
+        "get resource.k8s.io resourceclaims",
+        "get,create,delete resource.k8s.io resourceslices",
+        "create resource.k8s.io deviceclasses",
         "create,patch core events",
     ),
 }
