@@ -10,23 +10,17 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import ANSWER_S, LIMIT_S
+from harness.cluster import LIMIT_S
 from kajitori.api.core import CONFIG_MAP, POD
 from kajitori.api.meta import condition_is
 from kajitori.kubelet.node.purge import halt_node, unmount_below
-from tests.support.cluster.one_node import IMAGE, in_own_namespaces, one_node, pod_object
+from tests.support.cluster.one_node import IMAGE, in_own_namespaces, one_node, output_of, pod_object
 
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
     pytest.mark.skipif(not shutil.which("containerd"), reason="needs containerd"),
 ]
-
-
-async def output_of(node, pod, *command, container="main"):
-    worker = next(w for w in node.kubelet.workers.values() if w.state.pod["metadata"]["name"] == pod)
-    result = await node.kubelet.runtime.exec_sync(worker.state.latest(container).id, list(command), ANSWER_S)
-    return (result.stdout + result.stderr).decode()
 
 
 def first_status(pod):

@@ -116,6 +116,12 @@ def containers_of(pod_spec: Object) -> Iterable[Object]:
         yield from pod_spec.get(field) or ()
 
 
+def containers_in_start_order(pod_spec: Object) -> list[tuple[Object, bool]]:
+    """Init containers and containers, each with whether it ends before the next one starts."""
+    inits = [(container, not is_sidecar(container)) for container in pod_spec.get("initContainers") or ()]
+    return inits + [(container, False) for container in pod_spec["containers"]]
+
+
 def host_ports(pod_spec: Object) -> frozenset[HostPort]:
     """Host ports of the main containers and sidecars."""
     lasting = list(pod_spec.get("containers") or ())

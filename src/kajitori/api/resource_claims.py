@@ -38,6 +38,12 @@ def claim_references(pod: Object) -> Iterator[ClaimReference]:
         yield ClaimReference("", extended["resourceClaimName"], is_generated=False)
 
 
+def claimed_resources(pod: Object) -> set[str]:
+    """The extended resources that the pod gets through a claim instead of from its node's allocatable resources."""
+    extended = (pod.get("status") or {}).get("extendedResourceClaimStatus") or {}
+    return {mapping["resourceName"] for mapping in extended.get("requestMappings") or ()}
+
+
 def owned_claim(pod: Object, reference: ClaimReference, claim: Object | None) -> Object:
     """Return the claim that was found for a reference, if it exists and is meant for this pod. Raises ClaimProblem."""
     if reference.name is None:

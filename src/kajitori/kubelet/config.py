@@ -9,9 +9,7 @@ from pathlib import Path
 from kajitori.api.pods import CRITICAL_PRIORITY
 from kajitori.kit.version import VERSION
 from kajitori.kubelet.runtime.cgroup_names import slice_of
-from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
-
-CDI_DIR = Path("/var/run/cdi")
+from kajitori.kubelet.runtime.containerd_config import CDI_DIR, ContainerdConfig
 
 
 class Verification(StrEnum):
@@ -70,6 +68,10 @@ class KubeletConfig:
     kube_reserved: Mapping[str, str] = field(default_factory=dict)
     """Resources of the machine that are not offered to pods: those for the system, and those for agents such as this
     one."""
+    static_cpus: bool = False
+    """Whether the CPU manager policy is `static`."""
+    reserved_cpus: frozenset[int] = frozenset()
+    """CPUs that are never assigned exclusively. Their number replaces the CPU of the two reservations above."""
     limits_all_pods: bool = True
     """Whether all pods together are limited to the resources that are not reserved."""
     seccomp_default: bool = False

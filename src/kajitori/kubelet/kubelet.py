@@ -6,6 +6,7 @@ It waits for the API server's watches and containerd's events; the lease is its 
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 
 from kajitori.api.core import NODE, POD, SERVICE
 from kajitori.api.errors import StatusError
@@ -17,6 +18,7 @@ from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.csi.plugin import CsiPlugin
+from kajitori.kubelet.devices.manager import DeviceManager
 from kajitori.kubelet.images.puller import Copy, Images
 from kajitori.kubelet.metrics import AgentFigures, rejection
 from kajitori.kubelet.node.document import allocatable, pods_limits
@@ -32,7 +34,7 @@ from kajitori.kubelet.node.resizes import Resizes
 from kajitori.kubelet.node.runtime_changes import RuntimeChanges
 from kajitori.kubelet.node.shutdown import REFUSAL, SHUTTING_DOWN, Shutdown
 from kajitori.kubelet.node.volume_duties import VolumeDuties
-from kajitori.kubelet.plugins.interface import CSI_PLUGIN
+from kajitori.kubelet.plugins.interface import CSI_PLUGIN, DEVICE_PLUGIN, DRA_PLUGIN
 from kajitori.kubelet.plugins.root import make_directories, share_root
 from kajitori.kubelet.plugins.watcher import PluginWatcher
 from kajitori.kubelet.pods.admission import AFFINITY, HostAbilities, refusal
@@ -47,7 +49,7 @@ from kajitori.kubelet.pods.status import NodeAddress
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.containerd import Containerd
 from kajitori.kubelet.runtime.containerd_config import read_host_traits
-from kajitori.kubelet.runtime.interface import Runtime
+from kajitori.kubelet.runtime.interface import ContainerRecord, Runtime
 from kajitori.kubelet.volumes.content import Contents
 from kajitori.kubelet.volumes.image import CtrImageMounter
 
@@ -83,7 +85,9 @@ class Kubelet:
         self._client = client
         self._clock = clock
         self._cache = cache
-        self._containerd = Containerd(config.containerd, clock) if runtime is None else None
+        self._containerd = (
+            Containerd(replace(config.containerd, cdi_dir=config.cdi_dir), clock) if runtime is None else None
+        )
         self.figures = AgentFigures()
         self._runtime = runtime or _cri_runtime(config, self.figures)
         self._pods = cache.informer(POD, field_selector=f"spec.nodeName={config.node_name}")
@@ -107,8 +111,12 @@ class Kubelet:
         self._csi = CsiPlugin(config, client, cache, clock, Contents(self._objects, clock), self._objects_changed)
         self.plugins = PluginWatcher(config, clock)
         self.plugins.handlers[CSI_PLUGIN] = self._csi.drivers
+        self.devices = DeviceManager(config, client, self._runtime, clock, self._running, self._devices_changed)
+        self.plugins.handlers |= {DRA_PLUGIN: self.devices.drivers, DEVICE_PLUGIN: self.devices.plugins}
         self._abilities = HostAbilities()
-        self._resizes = Resizes(self.workers, self._allocatable, clock, self._share_again, self._push_out)
+        self._resizes = Resizes(
+            self.workers, self._allocatable, clock, self._share_again, self._push_out, static_cpus=config.static_cpus
+        )
         self._cgroups: NodeCgroups | None = None
         self._context: NodeContext | None = None
         self._registration: NodeRegistration | None = None
@@ -147,7 +155,7 @@ class Kubelet:
             self.config, self._runtime, self._clock, self.workers.values, self.figures, tell_node
         )
         self._registration = NodeRegistration(
-            self.config, self._client, self._runtime, machine, self._clock, housekeeping
+            self.config, self._client, self._runtime, machine, self._clock, housekeeping, self.devices.plugins
         )
         try:
             async with asyncio.TaskGroup() as group:
@@ -167,6 +175,11 @@ class Kubelet:
                 group.create_task(volumes.run(), name="volumes")
                 group.create_task(self._csi.run(), name="CSI")
                 group.create_task(self.plugins.run(), name="plugins")
+                group.create_task(self.devices.run(), name="devices")
+                if self._containerd is not None:
+                    from kajitori.kubelet.devices.servers import serve
+
+                    group.create_task(serve(self.devices, self.config, self._admitted_pods), name="device sockets")
                 if self.config.shutdown_stages:
                     group.create_task(self._new_shutdown().run(), name="shutdown")
                 if self.config.serving_certificate is not None:
@@ -201,6 +214,7 @@ class Kubelet:
             host_dns=lambda: read_host_dns(self.config.resolv_conf),
             volume_plugins={"csi": self._csi},
             mounted=volumes.mounted,
+            devices=self.devices,
             guard=self._guard,
         )
 
@@ -216,6 +230,7 @@ class Kubelet:
             await self._orphans.end_when_possible()
             self._csi.release_orphans(self.workers)
             settle_logs(self.config, self.workers.keys())
+            await self.devices.release_unknown(self.workers)
             await asyncio.get_running_loop().create_future()
         finally:
             for unsubscribe in subscribed:
@@ -386,6 +401,14 @@ class Kubelet:
     def _share_again(self) -> None:
         if self._cgroups is not None:
             self._cgroups.changed()
+
+    def _running(self) -> Iterator[tuple[str, ContainerRecord]]:
+        return ((uid, record) for uid, worker in self.workers.items() for record in worker.state.running())
+
+    def _devices_changed(self, pod_uids: Iterable[str]) -> None:
+        self._check_node()
+        for uid in self.workers.keys() & pod_uids:
+            self.workers[uid].runtime_changed()
 
     def _objects_changed(self, pod_uid: str) -> None:
         if worker := self.workers.get(pod_uid):

@@ -179,6 +179,9 @@ class FakeRuntime:
     async def update_resources(self, container_id: str, resources: Resources) -> None:
         name = self.found[container_id].name
         self._check("update_resources", name, resources.cpu_quota, resources.memory_limit_bytes)
+        if resources.cpuset:
+            config = self.configs[container_id]
+            self.configs[container_id] = replace(config, resources=replace(config.resources, cpuset=resources.cpuset))
 
     async def usage(self) -> Sequence[ContainerUsage]:
         return self.used

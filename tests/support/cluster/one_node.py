@@ -19,7 +19,7 @@ from typing import Any
 
 import uvloop
 
-from harness.cluster import LIMIT_S, Late, Wait, eventually
+from harness.cluster import ANSWER_S, LIMIT_S, Late, Wait, eventually
 from kajitori.api.authorization import SUBJECT_ACCESS_REVIEW
 from kajitori.api.core import NODE, POD
 from kajitori.api.errors import NotFound
@@ -259,6 +259,12 @@ class Node:
             return False
 
         await self.until(is_gone, within_s)
+
+
+async def output_of(node: Node, pod: str, *command: str, container: str = "main") -> str:
+    worker = next(w for w in node.kubelet.workers.values() if w.state.pod["metadata"]["name"] == pod)
+    result = await node.kubelet.runtime.exec_sync(worker.state.latest(container).id, list(command), ANSWER_S)
+    return (result.stdout + result.stderr).decode()
 
 
 def unchunked(body: bytes) -> bytes:

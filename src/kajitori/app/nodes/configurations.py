@@ -12,10 +12,10 @@ from kajitori.app.wiring.component_status import CONTROLLERS_PORT, SCHEDULER_POR
 from kajitori.app.wiring.ports import KUBELET_PORT
 from kajitori.app.wiring.prepare import kubelet_serving
 from kajitori.kit.clock import Clock
-from kajitori.kubelet.config import CDI_DIR, KubeletConfig
+from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.plugins.paths import STANDARD_ROOT
 from kajitori.kubelet.pods.log_places import SYSTEM_LOGS
-from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
+from kajitori.kubelet.runtime.containerd_config import CDI_DIR, ContainerdConfig
 from kajitori.network.dns.service import METRICS_PORT as DNS_METRICS_PORT
 from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
 from kajitori.network.envoy.process.metrics_port import ENVOY_METRICS_PORT

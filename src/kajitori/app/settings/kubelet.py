@@ -18,6 +18,7 @@ from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration, Section
 from kajitori.configuration.support import Support
 from kajitori.kubelet.config import KubeletConfig, Verification
+from kajitori.kubelet.devices.cpu_topology import format_cpus, read_topology
 from kajitori.kubelet.node.document import allocatable, capacity
 from kajitori.kubelet.node.machine import Machine
 from kajitori.network.dns.zone import CLUSTER_DOMAIN
@@ -53,6 +54,8 @@ def read_settings(path: str, *, in_use: bool = False) -> KubeletSettings:
 def refuse_impossible(path: str, settings: KubeletSettings, machine: Machine, config: KubeletConfig) -> None:
     """Raises CommandError when more is reserved than this machine has."""
     asked = settings.applied(config)
+    if asked.reserved_cpus and (absent := asked.reserved_cpus - read_topology().keys()):
+        raise CommandError(f"{path}: reservedSystemCPUs: this machine has no CPU {format_cpus(absent)}")
     whole = capacity(machine, asked)
     for resource, offered in allocatable(machine, asked).items():
         if resource in RESERVABLE and value(whole[resource]) and not parse(offered).nanos:
@@ -106,6 +109,10 @@ def _partly_ignored(top: Section) -> Iterator[str]:
 
 
 def _check_together(top: Section, found: Mapping[str, Any]) -> None:
+    reserved = (found.get(name, {}).get("cpu", 0) for name in ("system_reserved", "kube_reserved"))
+    if found.get("static_cpus") and not found.get("reserved_cpus") and not any(map(value, reserved)):
+        why = "static needs CPUs for the other pods: set reservedSystemCPUs, or cpu in systemReserved or kubeReserved"
+        raise top.error("cpuManagerPolicy", why)
     high, low = found.get("image_gc_high_percent", 85), found.get("image_gc_low_percent", 80)
     if low >= high:
         raise top.error("imageGCLowThresholdPercent", f"{low} must be less than imageGCHighThresholdPercent {high}")

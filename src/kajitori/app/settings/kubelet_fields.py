@@ -11,6 +11,7 @@ from kajitori.api.images import parse_image
 from kajitori.api.quantity import parse, value
 from kajitori.configuration.section import Section
 from kajitori.kubelet.config import Verification
+from kajitori.kubelet.devices.cpu_topology import parse_cpus
 from kajitori.kubelet.images.puller import normalise, repository_of
 from kajitori.kubelet.runtime.cgroup_driver import CGROUPFS, SYSTEMD
 
@@ -63,6 +64,17 @@ def cgroup_driver(top: Section, name: str) -> str:
     if found not in (CGROUPFS, SYSTEMD):
         raise top.error(name, f"{found!r}: must be {CGROUPFS} or {SYSTEMD}")
     return found
+
+
+def cpu_policy(top: Section, name: str) -> bool:
+    return top.text(name, one_of=("none", "static")) == "static"
+
+
+def cpus(top: Section, name: str) -> frozenset[int]:
+    try:
+        return parse_cpus(top.text(name))
+    except ValueError:
+        raise top.error(name, f'{top.text(name)!r}: must be a list of CPUs, such as "0-1,8"') from None
 
 
 def flag(top: Section, name: str) -> bool:

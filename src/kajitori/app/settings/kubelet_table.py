@@ -19,6 +19,7 @@ SETTINGS: Mapping[str, tuple[str, Callable[[Section, str], Any]]] = {
     "enableDebuggingHandlers": ("debugging_handlers", fields.flag),
     "enforceNodeAllocatable": ("limits_all_pods", fields.enforcement),
     "cpuCFSQuota": ("limits_cpu", fields.flag),
+    "cpuManagerPolicy": ("static_cpus", fields.cpu_policy),
     "evictionHard": ("eviction_hard", fields.hard_thresholds),
     "evictionMaxPodGracePeriod": ("eviction_max_pod_grace_s", fields.number(-1)),
     "evictionMinimumReclaim": ("eviction_minimum_reclaim", fields.reclaims),
@@ -46,6 +47,7 @@ SETTINGS: Mapping[str, tuple[str, Callable[[Section, str], Any]]] = {
     "registerWithTaints": ("taints", fields.taints),
     "registryBurst": ("registry_burst", fields.number(0)),
     "registryPullQPS": ("registry_pull_qps", fields.number(0)),
+    "reservedSystemCPUs": ("reserved_cpus", fields.cpus),
     "resolvConf": ("resolv_conf", fields.path),
     "seccompDefault": ("seccomp_default", fields.flag),
     "serializeImagePulls": ("serialize_image_pulls", fields.flag),
@@ -73,7 +75,6 @@ ZERO_COUNTS = frozenset(
 DEFAULTS: Mapping[str, Any] = {
     "cgroupsPerQOS": True,
     "cpuCFSQuotaPeriod": "100ms",
-    "cpuManagerPolicy": "none",
     "enableServer": True,
     "localStorageCapacityIsolation": True,
     "memoryManagerPolicy": "None",
@@ -99,6 +100,7 @@ FIELDS: dict[str, Entry] = {
         "mergeDefaultEvictionSettings",
     ),
     **implemented("see [cgroups](#cgroups); swap needs cgroup v2", "cgroupDriver", "memorySwap"),
+    **implemented("see [exclusive CPUs](devices.md#exclusive-cpus)", "cpuManagerPolicy", "reservedSystemCPUs"),
     **implemented("the built-in DNS server serves only `cluster.local`", "clusterDNS", "clusterDomain", "resolvConf"),
     **implemented("without either field, several pulls run at once", "serializeImagePulls", "maxParallelImagePulls"),
 }
@@ -134,7 +136,7 @@ FIELDS |= {
     **rejected(
         "only upstream's default is accepted",
         *DEFAULTS,
-        *("cpuManagerPolicyOptions", "kubeReservedCgroup", "qosReserved", "reservedMemory", "reservedSystemCPUs"),
+        *("cpuManagerPolicyOptions", "kubeReservedCgroup", "qosReserved", "reservedMemory"),
         *("runOnce", "systemReservedCgroup", "topologyManagerPolicyOptions"),
     ),
 }

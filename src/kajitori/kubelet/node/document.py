@@ -68,6 +68,8 @@ def _unreserved(amounts: Mapping[str, str], config: KubeletConfig) -> dict[str, 
     found = dict(amounts)
     for reserved in (config.system_reserved, config.kube_reserved):
         found |= {name: _less(found[name], amount) for name, amount in reserved.items() if name in found}
+    if config.reserved_cpus:
+        found["cpu"] = _less(amounts["cpu"], str(len(config.reserved_cpus)))
     return found
 
 

@@ -13,6 +13,7 @@ from kajitori.client.interface import Client, Disconnected, PatchType
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
 from kajitori.kubelet.config import KubeletConfig
+from kajitori.kubelet.devices.device_plugins import DevicePlugins
 from kajitori.kubelet.node.document import (
     LEASE_NAMESPACE,
     extended_resources,
@@ -57,8 +58,10 @@ class NodeRegistration:
         machine: Machine,
         clock: Clock,
         housekeeping: Housekeeping,
+        plugins: DevicePlugins,
     ) -> None:
         self._housekeeping = housekeeping
+        self._plugins = plugins
         self._config = config
         self._client = client
         self._runtime = runtime
@@ -118,6 +121,8 @@ class NodeRegistration:
             self.problem,
         )
         offer_extended(status, self._node)
+        status["capacity"] |= self._plugins.capacity()
+        status["allocatable"] |= self._plugins.allocatable()
         return status
 
     async def _look(self) -> "_Seen":

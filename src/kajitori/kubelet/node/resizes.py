@@ -5,11 +5,14 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from kajitori.api.meta import Object, condition_of
 from kajitori.api.pods import GUARANTEED, is_terminal, pod_requests, qos_class
 from kajitori.kit.clock import Clock
+from kajitori.kubelet.devices.cpu_manager import exclusive_counts
 from kajitori.kubelet.node.preemption import to_push_out
 from kajitori.kubelet.pods.granted import IN_PROGRESS, as_granted, as_reported, waiting_resize
 from kajitori.kubelet.pods.resize_message import resize_message
 from kajitori.kubelet.pods.resizing import DEFERRED, amounts_in_force, refused
 from kajitori.kubelet.pods.worker import PodWorker
+
+_PINNED = 'Resize is infeasible for Guaranteed Pods alongside CPU Manager policy "static"'
 
 
 class Resizes:
@@ -22,6 +25,8 @@ class Resizes:
         clock: Clock,
         changed: Callable[[], None],
         push_out: Callable[[Iterable[Object]], object],
+        *,
+        static_cpus: bool = False,
     ) -> None:
         """`push_out` stops pods that make room for a critical one."""
         self._workers = workers
@@ -29,6 +34,7 @@ class Resizes:
         self._clock = clock
         self._changed = changed
         self._push_out = push_out
+        self._static_cpus = static_cpus
 
     def holders(self, but: PodWorker | None = None) -> Iterator[Object]:
         """The pods that hold resources of the node, each with the amounts that it was granted."""
@@ -47,6 +53,11 @@ class Resizes:
         if state.wanted is None and pod["spec"] == state.pod["spec"]:
             return pod
         held, generation = as_granted(pod, state.pod), pod["metadata"].get("generation")
+        if self._static_cpus and exclusive_counts(pod) != exclusive_counts(held):
+            if state.wanted is None or state.wanted["metadata"].get("generation") != generation:
+                worker.tell("Warning", "ResizeInfeasible", resize_message("infeasible", pod, generation, _PINNED))
+            state.resize_refused, state.wanted = ("Infeasible", _PINNED), pod
+            return held
         refusal = refused(pod, self.holders(worker), self._allocatable()) if held["spec"] != pod["spec"] else None
         if refusal is None:
             state.resize_refused = state.resize_waits_since_s = state.wanted = None

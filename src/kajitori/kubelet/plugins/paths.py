@@ -8,7 +8,8 @@ directories, and paths in calls to a plugin are translated back.
 import os
 from pathlib import Path
 
-from kajitori.kubelet.config import CDI_DIR, KubeletConfig
+from kajitori.kubelet.config import KubeletConfig
+from kajitori.kubelet.runtime.containerd_config import CDI_DIR
 
 STANDARD_ROOT = Path("/var/lib/kubelet")
 REGISTRY = "plugins_registry"

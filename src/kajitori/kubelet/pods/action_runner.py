@@ -14,17 +14,14 @@ from kajitori.api.node import RUNTIME_CLASS
 from kajitori.api.quantity import value
 from kajitori.api.resource_claims import (
     FAILED_PREPARE,
-    ClaimProblem,
-    allocated_devices,
-    allocation_of,
     failed_prepare_message,
 )
 from kajitori.client.interface import Disconnected
-from kajitori.client.resource_claims import fetch_claims
 from kajitori.kit.clock import within
 from kajitori.kit.mounts import remove_tree
 from kajitori.kubelet.cgroups.driver import end_cgroup, set_cgroup
 from kajitori.kubelet.cgroups.limits import container_resources, pod_cgroup, pod_level_resources
+from kajitori.kubelet.devices.edits import AllocationRejected, DeviceProblem
 from kajitori.kubelet.images.puller import ImageProblem
 from kajitori.kubelet.metrics import CONTAINER_TYPES
 from kajitori.kubelet.plugins.paths import host_path
@@ -212,12 +209,27 @@ class PodActions:
             raise ActionFailed from None
 
     async def _prepare_devices(self) -> None:
+        devices, state = self._context.devices, self._state
         try:
-            for claim in await fetch_claims(self._context.client, self._state.pod):
-                for device in allocated_devices(allocation_of(claim)):
-                    raise ClaimProblem(f"DRA driver {device['driver']} is not registered")
-        except ClaimProblem as problem:
+            await devices.allocate(state.pod)
+        except AllocationRejected as problem:
+            self._tell("Warning", "UnexpectedAdmissionError", str(problem))
+            state.end = PodEnd("UnexpectedAdmissionError", f"Pod was rejected: {problem}")
+            raise ActionFailed from None
+        except DeviceProblem as problem:
+            self._tell("Warning", "FailedAllocateDevices", str(problem))
+            raise ActionFailed from None
+        try:
+            await devices.claims.prepare(state.pod)
+        except DeviceProblem as problem:
             self._tell("Warning", FAILED_PREPARE, failed_prepare_message(problem))
+            raise ActionFailed from None
+
+    async def _release_devices(self) -> None:
+        try:
+            await self._context.devices.release(self._state.uid)
+        except DeviceProblem as problem:
+            self._tell("Warning", "FailedReleaseDevices", f"Failed to release devices: {problem}")
             raise ActionFailed from None
 
     async def _user_range(self, handler: str) -> UserRange | None:
@@ -319,7 +331,8 @@ class PodActions:
     def _pod_resources(self) -> Resources:
         config = self._context.config
         found = pod_level_resources(self._state.pod, config.pod_pids_limit)
-        return found if config.limits_cpu else replace(found, cpu_quota=0)
+        has_quota = config.limits_cpu and not self._context.devices.has_exclusive_cpus(self._state.pod)
+        return found if has_quota else replace(found, cpu_quota=0)
 
     async def _resize(self, action: ResizeContainer) -> None:
         """Resize one container. Meanwhile the pod has no limits of its own: the new ones may be too narrow for a
@@ -337,7 +350,9 @@ class PodActions:
         state.resize_error = ""
         wanted = resizable(state.pod, container)
         await self._limit_pod(replace(self._pod_resources(), cpu_quota=0, memory_limit_bytes=0))
-        resources = container_resources(state.pod, container, context.cgroups)
+        resources = context.devices.pinned(
+            state.pod, action.name, container_resources(state.pod, container, context.cgroups)
+        )
         await context.runtime.update_resources(action.container_id, resources)
         await self._limit_pod(self._pod_resources())
         state.resized[action.container_id] = wanted
@@ -384,6 +399,7 @@ class PodActions:
 
     async def _tear_down(self, *, remove: bool) -> None:
         state, context = self._state, self._context
+        await self._release_devices()
         try:
             await self._volumes.tear_down(state.pod)
         except VolumeProblem as problem:

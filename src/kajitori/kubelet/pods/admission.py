@@ -8,6 +8,7 @@ from fnmatch import fnmatchcase
 from kajitori.api.meta import Object, labels_of
 from kajitori.api.node_fit import matches_affinity, taints_of, untolerated
 from kajitori.api.pods import SAFE_SYSCTLS, amount, containers_of, host_ports, host_ports_clash, pod_requests
+from kajitori.api.resource_claims import claimed_resources
 from kajitori.api.validation.resources import is_extended
 from kajitori.kubelet.pods.security import has_strict_groups
 
@@ -76,6 +77,11 @@ def _unconfined(pod: Object, host: HostAbilities) -> tuple[str, str] | None:
     return None
 
 
+def _node_requests(pod: Object) -> dict[str, int]:
+    claimed = claimed_resources(pod)
+    return {name: amount for name, amount in pod_requests(pod).items() if name not in claimed}
+
+
 def _lack(
     pod: Object, others: Iterable[Object], allocatable: Mapping[str, str], node: Object | None
 ) -> tuple[str, str] | None:
@@ -88,9 +94,9 @@ def _lack(
         )
     used: dict[str, int] = {}
     for other in held:
-        for name, number in pod_requests(other).items():
+        for name, number in _node_requests(other).items():
             used[name] = used.get(name, 0) + number
-    for name, wanted in pod_requests(pod).items():
+    for name, wanted in _node_requests(pod).items():
         if not wanted or (name not in allocatable and is_extended(name)):
             # An extended resource that the node lacks is ignored: whether any node has it is for the cluster to decide.
             continue

@@ -2,11 +2,13 @@
 
 import hashlib
 import json
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+from typing import TypeVar
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.pods import ContainerKind
+from kajitori.kubelet.devices.edits import ContainerEdits
 from kajitori.kubelet.pods.resizing import note
 from kajitori.kubelet.probes.expansion import expand
 from kajitori.kubelet.runtime import labels
@@ -19,6 +21,8 @@ from kajitori.kubelet.runtime.interface import (
     Resources,
     Security,
 )
+
+Placed = TypeVar("Placed", Mount, Device)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,6 +39,7 @@ class Resolved:
     security: Security
     namespaces: Namespaces
     termination_host_path: str
+    edits: ContainerEdits
 
 
 def pod_labels(pod: Object) -> dict[str, str]:
@@ -57,8 +62,14 @@ def log_path(container: str, attempt: int) -> str:
     return f"{container}/{attempt}.log"
 
 
+def _by_path(added: Iterable[Placed], but: Iterable[Placed]) -> list[Placed]:
+    """Several devices may add the same path, and the container's own volumes take precedence."""
+    taken = {each.container_path for each in but}
+    return list({each.container_path: each for each in added if each.container_path not in taken}.values())
+
+
 def container_config(pod: Object, container: Object, resolved: Resolved) -> ContainerConfig:
-    environment = resolved.environment
+    environment, edits, security = resolved.environment, resolved.edits, resolved.security
     grace = pod["spec"].get("terminationGracePeriodSeconds")
     return ContainerConfig(
         name=container["name"],
@@ -67,11 +78,13 @@ def container_config(pod: Object, container: Object, resolved: Resolved) -> Cont
         command=tuple(expand(word, environment) for word in container.get("command") or ()),
         args=tuple(expand(word, environment) for word in container.get("args") or ()),
         working_dir=container.get("workingDir") or "",
-        env=tuple(environment.items()),
-        mounts=resolved.mounts,
-        devices=resolved.devices,
+        env=tuple({**environment, **edits.env}.items()),
+        mounts=(*resolved.mounts, *_by_path(edits.mounts, but=resolved.mounts)),
+        devices=(*resolved.devices, *_by_path(edits.devices, but=resolved.devices)),
+        cdi_devices=tuple(edits.cdi_devices),
         labels={**pod_labels(pod), labels.CONTAINER_NAME: container["name"]},
         annotations={
+            **edits.annotations,
             labels.CONTAINER_HASH: container_hash(container),
             labels.RESTART_COUNT: str(resolved.attempt),
             labels.TERMINATION_PATH: container.get("terminationMessagePath") or "",
@@ -86,6 +99,6 @@ def container_config(pod: Object, container: Object, resolved: Resolved) -> Cont
         stdin_once=bool(container.get("stdinOnce")),
         tty=bool(container.get("tty")),
         resources=resolved.resources,
-        security=resolved.security,
+        security=replace(security, supplemental_groups=(*security.supplemental_groups, *edits.groups)),
         namespaces=resolved.namespaces,
     )

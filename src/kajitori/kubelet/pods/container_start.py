@@ -13,6 +13,7 @@ from kajitori.api.meta import Object, namespace_of, uid_of
 from kajitori.api.pods import ContainerKind
 from kajitori.client.interface import Disconnected
 from kajitori.kubelet.cgroups.limits import container_limits, container_resources
+from kajitori.kubelet.devices.edits import DeviceProblem
 from kajitori.kubelet.images.puller import ImageProblem
 from kajitori.kubelet.pods.actions import StartContainer
 from kajitori.kubelet.pods.admission import STRICT_GROUPS_REFUSED
@@ -81,7 +82,16 @@ class ContainerStarter:
         await self._set_up_late_volumes(pod, container, tell)
         try:
             resolved = await self._resolve(pod, container, action, name, image, sandbox.runtime_handler)
-        except (ConfigProblem, WrongSubPath, StatusError, Disconnected, RuntimeFailure, OSError, KeyError) as error:
+        except (
+            ConfigProblem,
+            DeviceProblem,
+            WrongSubPath,
+            StatusError,
+            Disconnected,
+            RuntimeFailure,
+            OSError,
+            KeyError,
+        ) as error:
             text = str(error)
             tell("Warning", "Failed", f"Error: {text}")
             raise StartProblem("CreateContainerConfigError", text, CONFIG_RETRY_S) from None
@@ -125,7 +135,9 @@ class ContainerStarter:
     async def _resolve(
         self, pod: Object, container: Object, action: StartContainer, name: str, image: ImageRecord, handler: str
     ) -> Resolved:
-        environment = await self._environment(pod, container)
+        devices = self._context.devices
+        edits = await devices.edits(pod, container)
+        environment = edits.default_env | await self._environment(pod, container)
         features = await self._handler_features(pod, container, handler)
         mounts = ContainerMounts(
             pod,
@@ -143,12 +155,13 @@ class ContainerStarter:
             environment=environment,
             mounts=self._with_files(pod, container, mounts.mounts(container, environment), message_file),
             devices=mounts.devices(container),
-            resources=container_resources(pod, container, self._context.cgroups),
+            resources=devices.pinned(pod, action.name, container_resources(pod, container, self._context.cgroups)),
             security=container_security(
                 pod, container, image, self._volumes.groups, seccomp_default=self._context.config.seccomp_default
             ),
             namespaces=pod_namespaces(pod, record.id if record else "", self._users(pod)),
             termination_host_path=message_file,
+            edits=edits,
         )
 
     def _users(self, pod: Object) -> UserRange | None:

@@ -65,6 +65,8 @@ def container_status(state: PodState, container: Object, *, ending: bool) -> Obj
     if newest is not None and newest.user is not None:
         user = newest.user
         status["user"] = {"linux": {"uid": user.uid, "gid": user.gid, "supplementalGroups": list(user.groups)}}
+    if health := state.device_health.get(name):
+        status["allocatedResourcesStatus"] = health
     return status | _resources(state, container, newest)
 
 

@@ -9,6 +9,7 @@ from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.cgroups.limits import CgroupTraits
 from kajitori.kubelet.config import KubeletConfig
+from kajitori.kubelet.devices.manager import DeviceManager
 from kajitori.kubelet.images.puller import Images
 from kajitori.kubelet.metrics import AgentFigures
 from kajitori.kubelet.pods.objects import WatchedObjects
@@ -45,4 +46,5 @@ class NodeContext:
     """Plugins with state for the whole node, by the field that selects them."""
     mounted: Callable[[Object], Awaitable[None]]
     """Called with each pod whose volumes have been set up."""
+    devices: DeviceManager
     guard: Guard | None = None

@@ -77,6 +77,10 @@ class PodState:
     ended_before: dict[str, ContainerRecord] = field(default_factory=dict)
     """The run that ended before that one, by container name."""
     admitted: bool = False
+    holds_claims: bool = False
+    """Whether a DRA driver may still have devices prepared for the pod."""
+    device_health: dict[str, list[Object]] = field(default_factory=dict)
+    """The `allocatedResourcesStatus` of each container."""
     volumes_mounted: bool = False
     torn_down: bool = False
     """Whether the volumes are unmounted and nothing is left in the runtime."""

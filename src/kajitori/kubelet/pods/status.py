@@ -139,9 +139,9 @@ def _phase(state: PodState, old: Object) -> str:
     run again."""
     if old.get("phase") in TERMINAL:
         return str(old["phase"])
-    if state.end is not None:
-        return "Failed" if not list(state.running()) else _phase_of_containers(state)
-    return _phase_of_containers(state)
+    phase = "Failed" if state.end is not None and not list(state.running()) else _phase_of_containers(state)
+    # A terminal phase deallocates the pod's claims, so it waits until their devices are unprepared.
+    return old.get("phase") or "Pending" if phase in TERMINAL and state.holds_claims else phase
 
 
 def _phase_of_containers(state: PodState) -> str:

@@ -355,6 +355,9 @@ class PodWorker:
     def _report(self) -> None:
         if not self.state.observed or self.state.removed:
             return
+        devices = self._context.devices
+        self.state.holds_claims = self.state.uid in devices.claims.pods()
+        self.state.device_health = devices.health(self.state.pod)
         status = status_of(self.state, self._context.address, self._context.clock.now())
         if status != self.state.reported:
             if status["phase"] == "Running" and self.state.reported.get("phase") == "Pending":

@@ -10,6 +10,7 @@ from kajitori.kubelet.runtime.host_containerd import HOST_CONFIG, read_host_cont
 from kajitori.kubelet.runtime.pause_image import PAUSE_IMAGE, host_architecture
 
 CAP_SYS_RESOURCE = 24
+CDI_DIR, STATIC_CDI_DIR = Path("/var/run/cdi"), Path("/etc/cdi")
 OWN_RUNTIME = "runc"
 CRI = 'plugins."io.containerd.grpc.v1.cri"'
 CRI_NAMESPACE = "k8s.io"
@@ -29,6 +30,7 @@ class ContainerdConfig:
     runtime_binary: str = "runc"
     host_config: Path = HOST_CONFIG
     """The host's own containerd configuration, for its runtimes and registries."""
+    cdi_dir: Path = CDI_DIR
     systemd_cgroups: bool = False
     """Whether systemd makes the cgroups of pods and containers."""
 
@@ -153,6 +155,9 @@ disabled_plugins = [
   enable_selinux = {str(traits.selinux).lower()}
   device_ownership_from_security_context = false
   max_container_log_line_size = 16384
+  # For CDI specs that the node agent cannot apply itself; containerd 1.6 ignores both.
+  enable_cdi = true
+  cdi_spec_dirs = [{quoted(STATIC_CDI_DIR)}, {quoted(config.cdi_dir)}]
 
   [plugins."io.containerd.grpc.v1.cri".cni]
     bin_dir = {quoted(config.cni_bin_dir)}

@@ -78,6 +78,7 @@ def resources(value: Resources) -> pb.LinuxContainerResources:
         cpu_period=value.cpu_period,
         memory_limit_in_bytes=value.memory_limit_bytes,
         oom_score_adj=value.oom_score_adj,
+        cpuset_cpus=value.cpuset,
         hugepage_limits=[pb.HugepageLimit(page_size=page_unit(size), limit=n) for size, n in value.huge_pages.items()],
         unified=dict(value.unified),
     )
@@ -187,6 +188,7 @@ def container_config(config: ContainerConfig) -> pb.ContainerConfig:
             pb.Device(container_path=d.container_path, host_path=d.host_path, permissions=d.permissions)
             for d in config.devices
         ],
+        CDI_devices=[pb.CDIDevice(name=name) for name in config.cdi_devices],
         labels=dict(config.labels),
         annotations=dict(config.annotations),
         log_path=config.log_path,

@@ -119,6 +119,8 @@ class Resources:
     """Limits by the size of a page, both in bytes."""
     pids_limit: int = 0
     """For a pod or for all pods; containers have no limit of their own."""
+    cpuset: str = ""
+    """A container's CPUs, such as `0-3,8`."""
     unified: Mapping[str, str] = field(default_factory=dict)
     """Files of cgroup v2 with their content."""
 
@@ -203,6 +205,7 @@ class ContainerConfig:
     env: tuple[tuple[str, str], ...] = ()
     mounts: tuple[Mount, ...] = ()
     devices: tuple[Device, ...] = ()
+    cdi_devices: tuple[str, ...] = ()
     labels: Mapping[str, str] = field(default_factory=dict)
     annotations: Mapping[str, str] = field(default_factory=dict)
     log_path: str = ""

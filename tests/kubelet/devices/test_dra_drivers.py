@@ -1,0 +1,144 @@
+"""Claims on a node with a DRA driver."""
+
+import asyncio
+import json
+from dataclasses import replace
+
+import pytest
+
+from kajitori.api.core import POD
+from kajitori.api.dynamic_resources import RESOURCE_CLAIM, RESOURCE_SLICE
+from kajitori.api.resource_claims import as_consumer
+from kajitori.kubelet.plugins.interface import CallFailed
+from kajitori.kubelet.runtime.interface import RuntimeVersion
+from kajitori.testing.node import NODE_NAME, FakeNode, fake_node, pod_object
+from tests.support.devices import DRIVER, resource_claim, resource_slice, uses
+from tests.support.kubelet.device_drivers import GPU, DraDriver, config_of, container
+
+
+class WithCdi(FakeNode):
+    def __init__(self, plane, directory):
+        super().__init__(plane, directory)
+        self.config = replace(self.config, cdi_dir=directory)
+        self.write_spec(env=["GPU=x"])
+
+    def write_spec(self, **edits):
+        spec = {"cdiVersion": "0.6.0", "kind": GPU, "devices": [{"name": "x", "containerEdits": edits}]}
+        (self.config.cdi_dir / "gpu.json").write_text(json.dumps(spec))
+
+    async def run_pods(self, *names, **spec):
+        """Pods that share the claim `c`. Each has a container of its own name that uses it."""
+        pods = []
+        for name in names:
+            containers = [container(name) | {"resources": {"claims": [{"name": "c"}]}}, container(f"{name}-other")]
+            pods.append(await self.create(pod_object(name, containers=containers, **uses("c"), **spec)))
+        result = {"request": "gpu", "driver": DRIVER, "pool": "a", "device": "x"}
+        status = {"allocation": {"devices": {"results": [result]}}, "reservedFor": list(map(as_consumer, pods))}
+        await self.plane.add(resource_claim("c") | {"status": status})
+        await self.advance(3)
+
+    async def remove(self, name):
+        await self.client.delete(POD, name, "default")
+        await self.advance(3)
+
+
+def scenario(story):
+    async def main():
+        async with fake_node(WithCdi) as node:
+            await story(node, await DraDriver().register(node))
+
+    return lambda: asyncio.run(main())
+
+
+@scenario
+async def test_a_shared_claim_is_prepared_for_the_first_pod_and_unprepared_after_the_last(node, driver):
+    await node.run_pods("one", "two")
+    assert dict(config_of(node, "two").env)["GPU"] == "x"
+    assert "GPU" not in dict(config_of(node, "two-other").env)
+    await node.remove("one")
+    assert driver.calls == [("prepare", "c")]
+    await node.remove("two")
+    assert driver.calls == [("prepare", "c"), ("unprepare", "c")]
+
+
+@scenario
+async def test_a_pod_is_not_finished_until_its_claim_is_unprepared(node, driver):
+    await node.run_pods("web", restartPolicy="Never")
+    driver.failures["NodeUnprepareResources"] = CallFailed("Internal", "busy")
+    for name in ("web", "web-other"):
+        node.runtime.exit(node.runtime.running(name).id, 0)
+    await node.advance(10)
+    assert (await node.pod())["status"]["phase"] == "Running"
+    assert "FailedReleaseDevices" in await node.reasons()
+    driver.failures.clear()
+    await node.advance(30)
+    assert (await node.pod())["status"]["phase"] == "Succeeded"
+
+
+@scenario
+async def test_the_claim_of_a_pod_that_was_deleted_while_no_agent_ran_is_unprepared(node, driver):
+    await node.run_pods("web")
+    await node.stop()
+    await node.client.delete(POD, "web", "default", grace_period_s=0)
+    await node.client.delete(RESOURCE_CLAIM, "c", "default")
+    node.runtime.boxes.clear()
+    node.runtime.found.clear()
+    await node.start()
+    await driver.register(node)
+    await node.advance(31)
+    assert driver.calls == [("prepare", "c"), ("unprepare", "c")]
+
+
+@scenario
+async def test_a_container_restarts_with_its_device_after_the_agent_has_restarted(node, _driver):
+    await node.run_pods("web")
+    await node.stop()
+    await node.start()
+    node.runtime.exit(node.runtime.running("web").id, 1)
+    await node.advance(15)
+    assert (config_of(node, "web").attempt, dict(config_of(node, "web").env)["GPU"]) == (1, "x")
+
+
+@scenario
+async def test_health_is_shown_until_the_report_expires(node, driver):
+    async def health():
+        (status,) = (await node.container())["allocatedResourcesStatus"]
+        assert status["name"] == "claim:c"
+        return status["resources"]
+
+    await node.run_pods("web")
+    driver.report(2, "too hot")
+    await node.advance(29)
+    assert await health() == [{"resourceID": f"{GPU}=x", "health": "Unhealthy", "message": "too hot"}]
+    await node.advance(2)
+    assert await health() == [{"resourceID": f"{GPU}=x", "health": "Unknown"}]
+
+
+@scenario
+async def test_slices_survive_an_update_of_their_driver_but_not_its_death(node, old):
+    await node.plane.add(resource_slice(NODE_NAME, "x"))
+    await node.kubelet.devices.drivers.deregister(old.plugin)
+    await node.advance(20)
+    new = await DraDriver("new.sock").register(node)
+    await node.advance(60)
+    assert (await node.client.list(RESOURCE_SLICE)).items
+    new.die()
+    await node.advance(36)
+    assert not (await node.client.list(RESOURCE_SLICE)).items
+
+
+@pytest.mark.parametrize("version", ["1.6.20~ds1", "v2.1.0"])
+def test_hooks_are_left_to_a_runtime_that_has_cdi(version):
+    async def story(node, _driver):
+        async def runtime_version():
+            return RuntimeVersion("containerd", version)
+
+        node.runtime.version = runtime_version
+        node.write_spec(hooks=[{"hookName": "createContainer", "path": "/bin/true"}])
+        await node.run_pods("web")
+        if version.startswith("1.6"):
+            assert "uses hooks, which needs containerd 1.7.2" in (await node.container())["state"]["waiting"]["message"]
+        else:
+            assert config_of(node, "web").cdi_devices == (f"{GPU}=x",)
+
+    scenario(story)()
