@@ -11,6 +11,7 @@ import argparse
 import asyncio
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
@@ -123,9 +124,13 @@ async def measure(plane: ControlPlane, scheduler: Sequence[str], case: Case, sca
 
 @contextmanager
 def _running(command: Sequence[str]) -> Iterator["subprocess.Popen[bytes]"]:
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+    with tempfile.TemporaryFile() as log, subprocess.Popen(command, stdout=log, stderr=log) as process:
         try:
             yield process
+        except BaseException:
+            log.seek(0)
+            print(f"the log of {command[0]} ends:\n{log.read()[-1500:].decode(errors='replace')}", file=sys.stderr)
+            raise
         finally:
             process.kill()
 

@@ -46,10 +46,14 @@ class Comparison:
             self._pods[name_of(obj)] = obj | {"metadata": obj["metadata"] | {"namespace": "default"}}
         stored = self._client.create(obj)
         if "status" in obj and obj["kind"] != "Node":
-            patch = {"status": obj["status"]}
-            stored = self._client.request("PATCH", f"{self._path(obj)}/status", patch, "application/merge-patch+json")
+            stored = self._patch_status(obj, obj["status"])
         if obj["kind"] == "Pod":
             self._pods[name_of(obj)] = stored
+
+    def _patch_status(self, obj: Object, status: Object) -> Object:
+        path = f"{self._path(obj)}/status"
+        stored: Object = self._client.request("PATCH", path, {"status": status}, "application/merge-patch+json")
+        return stored
 
     def _path(self, obj: Object) -> str:
         return self._client.kind(obj["kind"], obj["apiVersion"]).path("default", name_of(obj))
@@ -95,6 +99,9 @@ class Comparison:
             with ours.changed:
                 ours.changed.wait_for(lambda: ours.victims == theirs.victims, 2)
             time.sleep(0.1)
+        for name in (name for name in theirs.victims | ours.victims if "-nominated-" in name):
+            # Upstream keeps a nomination until its watch reports the removal.
+            self._patch_status(document("Pod", name), {"nominatedNodeName": None})
         self._remove(objects)
         return outcomes
 

@@ -10,7 +10,7 @@ ZONE, HOST, GPU = "topology.kubernetes.io/zone", "kubernetes.io/hostname", "exam
 DRIVER, DISKS = "gpu.example.com", "disks.example.com"
 REQUIRED, PREFERRED = (f"{word}DuringSchedulingIgnoredDuringExecution" for word in ("required", "preferred"))
 _APPS, _COLORS, _MODELS = ("web", "db", "cache"), ("red", "green", "blue"), ("small", "large")
-_CLASSES = {"low": 10, "middle": 100, "high": 1000, "polite-low": 50, "polite-high": 500}
+_CLASSES = {"low": 10, "middle": 100, "high": 1000}
 _VOLUMES = 12
 
 
@@ -25,8 +25,7 @@ def _resource(kind: str, name: str, **fields: Any) -> Object:
 def shared_objects() -> Iterator[Object]:
     """The classes and the bound volumes that all clusters use."""
     for name, value in _CLASSES.items():
-        policy = "Never" if name.startswith("polite") else "PreemptLowerPriority"
-        yield document("PriorityClass", name, "scheduling.k8s.io/v1", value=value, preemptionPolicy=policy)
+        yield document("PriorityClass", name, "scheduling.k8s.io/v1", value=value)
     yield _resource("DeviceClass", "gpu", spec={"selectors": [{"cel": {"expression": f'device.driver == "{DRIVER}"'}}]})
     for name in (f"disk-{number}" for number in range(_VOLUMES)):
         both = {"accessModes": ["ReadWriteMany"], "storageClassName": ""}
@@ -59,17 +58,21 @@ class Generator(random.Random):
                 yield document("CSINode", name, "storage.k8s.io/v1", spec={"drivers": [driver]})
             if self._chance(0.6):
                 yield from self._devices(name)
+        with_port: set[str] = set()
         # Distinct start times leave no ties in the choice of victims.
         for number, second in enumerate(self.sample(range(86_400), len(self.nodes) * (4 if self._crowded else 2))):
             pod = self._pod(f"{self._prefix}-bound-{number}", ("low", "middle"), 0.3)
-            pod["spec"]["nodeName"] = self.choice(self.nodes)
+            pod["spec"]["nodeName"] = node = self.choice(self.nodes)
+            if node in with_port:  # a kubelet rejects a second pod with the same host port
+                pod["spec"]["containers"][0].pop("ports", None)
+            elif "ports" in pod["spec"]["containers"][0]:
+                with_port.add(node)
             started = f"2026-01-01T{second // 3600:02}:{second // 60 % 60:02}:{second % 60:02}Z"
             yield pod | {"status": {"phase": "Running", "startTime": started}}
         for number in range(min(len(self.nodes) // 2, 30)):
-            # These pods fit nowhere and never preempt, so both schedulers keep their nominations.
-            pod = self._pod(f"{self._prefix}-nominated-{number}", ("polite-low", "polite-high"), 1.0)
-            pod["spec"]["nodeSelector"] = {"no": "node"}
-            pod["spec"].setdefault("priorityClassName", "polite-high")
+            # These pods are never tried, so both schedulers keep their nominations.
+            pod = self._pod(f"{self._prefix}-nominated-{number}", ("low", "middle", "high"), 1.0)
+            pod["spec"]["schedulingGates"] = [{"name": "example.com/never"}]
             yield pod | {"status": {"nominatedNodeName": self.choice(self.nodes)}}
         yield from map(self._node, self.nodes)
 

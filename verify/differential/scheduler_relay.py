@@ -45,6 +45,7 @@ class Side:
 
     def __init__(self, log: Path, pods: Mapping[str, Object]) -> None:
         self.victims: set[str] = set()
+        """Pods that were deleted, or that lost their nomination."""
         self.changed = threading.Condition()
         self._log = log
         self._read_bytes = 0
@@ -64,6 +65,9 @@ class Side:
             elif path.endswith("/binding"):
                 outcome.node = outcome.node or body["target"]["name"]
                 return _REJECTED
+            elif "-nominated-" in found[1]:
+                if status.get("nominatedNodeName", "kept") in (None, ""):
+                    self.victims.add(found[1])
             elif not outcome.reason:
                 outcome.nominated = status.get("nominatedNodeName") or outcome.nominated
                 for condition in status.get("conditions") or ():
