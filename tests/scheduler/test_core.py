@@ -200,3 +200,16 @@ def test_records_are_bounded_and_end_with_their_pod():
     uids = [attempt.pod.uid for attempt in drain(core, *map(make_pod, "xyz"))]
     core.remove_pod(uids[2])
     assert [core.records.get(uid) is not None for uid in uids] == [False, True, False]
+
+
+def test_the_first_filter_gives_the_reason_even_if_it_is_called_per_node():
+    core = core_with(Searching(), Switch())
+    (attempt,) = drain(core, make_pod())
+    assert {each.plugin: each.nodes for each in attempt.decision.rejections} == {"Searching": 1, "Switch": 1}
+
+
+def test_a_nominated_pod_counts_for_the_reason_of_a_node_that_is_rejected_anyway():
+    core = core_with(Switch(), nodes="a")
+    drain(core, make_pod("nominated", cpu="3", preemptionPolicy="Never") | {"status": {"nominatedNodeName": "a"}})
+    (attempt,) = drain(core, make_pod(cpu="3"))
+    assert attempt.decision.message == "0/1 nodes are available: 1 Insufficient cpu."

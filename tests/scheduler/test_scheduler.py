@@ -3,7 +3,7 @@
 import asyncio
 import gc
 import weakref
-from collections import Counter
+from collections import Counter, defaultdict
 
 import pytest
 
@@ -455,13 +455,13 @@ async def test_a_pod_that_claims_devices_waits_for_them():
 @scenario
 async def test_others_on_the_loop_have_their_turn_while_much_is_decided():
     """Renewing the lease is one of these tasks."""
-    turns, seen = [0], Counter()
+    turns, seen = [0], defaultdict(set)
 
     class Watching(Filter):
         name = "Watching"
 
         def filter(self, pod, cluster):
-            seen[turns[0]] += 1
+            seen[turns[0]].add(pod.name)
 
     async def live_there_too():
         while turns[0] < 1000:
@@ -476,7 +476,7 @@ async def test_others_on_the_loop_have_their_turn_while_much_is_decided():
         await cluster.start()
         other.cancel()
         assert len(await cluster.events("Preempted")) == 20
-        assert max(seen.values()) <= 10
+        assert max(map(len, seen.values())) <= 5
 
 
 @scenario

@@ -146,7 +146,7 @@ class Profile:
         if not len(nodes):
             return Decision(message="no nodes available to schedule pods", wakes_on=Change.NODE)
         try:
-            verdict = self.judge(pod, cluster)
+            verdict = self.judge(pod, cluster, prefers_nominated=opinions is None)
         except Refused as refusal:
             return _outright(refusal, len(nodes))
         lap("Filter")
@@ -170,10 +170,10 @@ class Profile:
         lap("Score")
         return Decision(ranking.nodes[0], feasible=feasible, rejections=verdict.rejections(), ranking=ranking)
 
-    def judge(self, pod: PodView, cluster: Cluster) -> Verdict:
+    def judge(self, pod: PodView, cluster: Cluster, *, prefers_nominated: bool = False) -> Verdict:
         """Begin an attempt: apply every filter to every node. Raises Refused and PluginError."""
         pod.state = {}
-        return self.filtering.run(pod, cluster)
+        return self.filtering.run(pod, cluster, prefers_nominated=prefers_nominated)
 
     def feasible_nodes(self, pod: PodView, cluster: Cluster) -> list[str]:
         """Names of the nodes that every filter accepts."""

@@ -3,7 +3,9 @@
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from copy import copy
 from dataclasses import dataclass, field
+from itertools import islice
 
 import numpy as np
 
@@ -14,6 +16,9 @@ from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.records import EXTENDERS, REASONS_MAX, Rejection
 from kajitori.scheduler.resource_fit import free_resources
 
+_REASONS_RECHECKED_MAX = 32
+"""Rejected nodes whose reason is determined again with their nominated pods. The others keep the one without."""
+
 
 @dataclass(slots=True)
 class Verdict:
@@ -21,11 +26,12 @@ class Verdict:
 
     feasible: Mask
     refusals: list[tuple[Filter, Mask]] = field(default_factory=list)
-    searched: list[tuple[Filter, Mask, Counter[str]]] = field(default_factory=list)
-    """Rejections by filters that are called per node, with their reasons."""
+    searched: list[tuple[Filter, dict[int, str]]] = field(default_factory=list)
+    """Rejections by filters that are called per node, with the reason for each row."""
     crowded: list[tuple[Filter, Counter[str]]] = field(default_factory=list)
-    """Rejections that are due only to the pods nominated for a node."""
+    """Rejections with the nominated pods counted on their nodes."""
     crowded_rows: list[int] = field(default_factory=list)
+    """The rows of those rejections that preemption may resolve."""
     naming: list[Filter] = field(default_factory=list)
     """The filters that named the nodes worth checking."""
     unnamed: int = 0
@@ -39,6 +45,20 @@ class Verdict:
         if (kept != self.feasible).any():
             self.opinions, self.feasible = opinions, kept
 
+    def was_rejected(self, row: int) -> bool:
+        return any(lost[row] for _, lost in self.refusals) or any(row in rows for _, rows in self.searched)
+
+    def replace_rejection(self, row: int, plugin: Filter, reasons: Counter[str]) -> None:
+        if not self.feasible[row]:
+            for _, lost in self.refusals:
+                lost[row] = False
+            for _, rows in self.searched:
+                rows.pop(row, None)
+            self.refusals = [each for each in self.refusals if each[1].any()]
+            self.searched = [each for each in self.searched if each[1]]
+        self.feasible[row] = False
+        self.crowded.append((plugin, reasons))
+
     def rejections(self, reasons: Mapping[str, Counter[str]] | None = None) -> tuple[Rejection, ...]:
         """The number of rejected nodes per plugin, with the `reasons` of each plugin if they are given."""
         if not (self.refusals or self.searched or self.crowded or self.unnamed or self.opinions):
@@ -46,8 +66,10 @@ class Verdict:
         counts: Counter[str] = Counter()
         if self.unnamed:
             counts[self.naming[0].name] = self.unnamed
-        for plugin, lost in self.refusals + [each[:2] for each in self.searched]:
+        for plugin, lost in self.refusals:
             counts[plugin.name] += int(np.count_nonzero(lost))
+        for plugin, rows in self.searched:
+            counts[plugin.name] += len(rows)
         counts.update(plugin.name for plugin, _ in self.crowded)
         if self.opinions:
             counts[EXTENDERS] = len(self.opinions.refused.keys() | self.opinions.hopeless.keys())
@@ -74,8 +96,11 @@ class Filters:
         self._naming = tuple(f for f in filters if type(f).only_nodes is not Filter.only_nodes)
         self._per_node = tuple(f for f in filters if isinstance(f, NodeFilter))
 
-    def run(self, pod: PodView, cluster: Cluster) -> Verdict:
-        """Apply all filters to all nodes. Raises Refused and PluginError."""
+    def run(self, pod: PodView, cluster: Cluster, *, prefers_nominated: bool = False) -> Verdict:
+        """Apply all filters to all nodes. Raises Refused and PluginError.
+
+        With `prefers_nominated`, the pod's nominated node is the only feasible one if it is feasible.
+        """
         verdict = Verdict(cluster.nodes.alive.copy())
         try:
             for plugin in self._naming:
@@ -88,34 +113,56 @@ class Filters:
                     _apply(plugin, mask, verdict)
             for plugin in self._per_node:
                 if plugin.checks(pod, cluster):
-                    _search(plugin, pod, cluster, verdict)
+                    _search(plugin, pod, cluster, verdict, self._filters[self._filters.index(plugin) + 1 :])
         except Unschedulable as why:
             raise Refused(plugin, str(why), self._filters[self._filters.index(plugin) + 1 :]) from None
         except Exception as error:
             raise PluginError("Filter", plugin, error) from error
-        if cluster.nominated:
+        if cluster.nominated and not (prefers_nominated and self._keep_nominated(pod, cluster, verdict)):
             self._count_nominated(pod, cluster, verdict)
         return verdict
 
+    def _keep_nominated(self, pod: PodView, cluster: Cluster, verdict: Verdict) -> bool:
+        own = cluster.nominated.get(pod.uid)
+        row = cluster.nodes.row(own.node) if own else None
+        if own is None or row is None or not verdict.feasible[row]:
+            return False
+        if others := nominated_before(pod, cluster).get(own.node):
+            self._recheck(pod, cluster, verdict, [(row, others)])
+        if verdict.feasible[row]:
+            verdict.feasible = cluster.nodes.mask_of([own.node])
+        return bool(verdict.feasible[row])
+
     def _count_nominated(self, pod: PodView, cluster: Cluster, verdict: Verdict) -> None:
-        promised = [
-            (row, node, others)
-            for node, others in nominated_before(pod, cluster).items()
-            if (row := cluster.nodes.row(node)) is not None and verdict.feasible[row]
-        ]
-        free = free_resources(self._filters, pod, cluster) if promised else None
-        for row, node, others in promised:
+        """If no node is left, rejected nodes are checked too, because nominated pods may change their reason."""
+        nominated, names, feasible = nominated_before(pod, cluster), cluster.nodes.names, verdict.feasible
+        rows = cluster.nodes.mask_of(nominated)
+        rejected = rows & ~feasible
+        self._recheck(
+            pod, cluster, verdict, [(r, nominated[names[r]]) for r in (rows & feasible).nonzero()[0].tolist()]
+        )
+        if not verdict.feasible.any():
+            # Nodes that the pod did not name were not checked at all.
+            checked = islice(filter(verdict.was_rejected, rejected.nonzero()[0].tolist()), _REASONS_RECHECKED_MAX)
+            self._recheck(pod, cluster, verdict, [(row, nominated[names[row]]) for row in checked])
+
+    def _recheck(
+        self, pod: PodView, cluster: Cluster, verdict: Verdict, rows: Sequence[tuple[int, list[PodView]]]
+    ) -> None:
+        free = free_resources(self._filters, pod, cluster) if rows else None
+        for row, others in rows:
             found: tuple[Filter, Counter[str]] | None
-            if free and free.decides_among(others):
+            if free and free.allowed[row] and free.decides_among(others):
                 short = free.shortages(free.left(row, beside=others))
-                found = (free.filter, short) if short else None
+                found, helped = (free.filter, short) if short else None, free.fits_when_empty(row)
             else:
-                with placed(others, node, cluster):
+                with placed(others, cluster.nodes.names[row], cluster):
                     found = next(self.rejecting(pod, row, cluster), None)
+                    only = cluster.nodes.mask_of([cluster.nodes.names[row]])
+                    helped = found is not None and bool(found[0].helped_by_preemption(pod, only, cluster)[row])
             if found:
-                verdict.feasible[row] = False
-                verdict.crowded.append(found)
-                verdict.crowded_rows.append(row)
+                verdict.replace_rejection(row, *found)
+                verdict.crowded_rows += [row] if helped else []
 
     def fits(self, pod: PodView, row: int, cluster: Cluster) -> bool:
         """Whether one node is feasible, without regard to nominated pods."""
@@ -130,14 +177,11 @@ class Filters:
         """Every filter that rejects one node, in order, with its reasons."""
         only = np.zeros(cluster.nodes.rows, bool)
         only[row] = True
-        masked: list[Filter] = []
         try:
             for plugin in self._filters:
                 if (mask := plugin.filter(pod, cluster)) is not None and not mask[row]:
-                    masked.append(plugin)
                     yield plugin, plugin.reasons(pod, only, cluster)
-            for plugin in self._per_node:
-                if plugin not in masked and plugin.checks(pod, cluster):
+                elif isinstance(plugin, NodeFilter) and plugin.checks(pod, cluster):
                     reason = plugin.filter_node(pod, row, cluster)
                     yield from [(plugin, Counter([reason]))] if reason else []
         except Unschedulable as why:
@@ -154,18 +198,20 @@ def _apply(plugin: Filter, mask: Mask, verdict: Verdict) -> None:
         verdict.feasible &= mask
 
 
-def _search(plugin: NodeFilter, pod: PodView, cluster: Cluster, verdict: Verdict) -> None:
-    lost = np.zeros_like(verdict.feasible)
-    reasons: Counter[str] = Counter()
-    for row in verdict.feasible.nonzero()[0].tolist():
-        if reason := plugin.filter_node(pod, row, cluster):
-            if not isinstance(reason, str):
-                raise ValueError(f'filter_node() returned {reason!r}: return a reason, or "" if the pod fits')
-            lost[row] = True
-            reasons[reason] += 1
+def _search(plugin: NodeFilter, pod: PodView, cluster: Cluster, verdict: Verdict, later: Sequence[Filter]) -> None:
+    """If no node is left, nodes that `later` filters rejected are checked too: the first filter gives the reason."""
+    reasons: dict[int, str] = {}
+    for among in (verdict.feasible, *(lost for other, lost in verdict.refusals if other in later)):
+        for row in among.nonzero()[0].tolist():
+            if reason := plugin.filter_node(pod, row, cluster):
+                if not isinstance(reason, str):
+                    raise ValueError(f'filter_node() returned {reason!r}: return a reason, or "" if the pod fits')
+                among[row], reasons[row] = False, reason
+        if verdict.feasible.any():
+            break
     if reasons:
-        verdict.searched.append((plugin, lost, reasons))
-        verdict.feasible &= ~lost
+        verdict.searched.append((plugin, reasons))
+        verdict.refusals = [each for each in verdict.refusals if each[1].any()]
 
 
 def unschedulable(pod: PodView, cluster: Cluster, verdict: Verdict) -> Decision:
@@ -177,12 +223,14 @@ def unschedulable(pod: PodView, cluster: Cluster, verdict: Verdict) -> Decision:
         names = " ".join(sorted(plugin.name for plugin in verdict.naming))
         reasons[verdict.naming[0].name][f"node(s) didn't satisfy plugin(s) [{names}]"] = verdict.unnamed
     masked = [(plugin, lost, plugin.reasons(pod, lost, cluster)) for plugin, lost in verdict.refusals]
-    for plugin, lost, counted in masked + verdict.searched:
+    for plugin, rows in verdict.searched:
+        masked.append((plugin, cluster.nodes.mask_of(cluster.nodes.names[row] for row in rows), Counter(rows.values())))
+    for plugin, lost, counted in masked:
         reasons[plugin.name].update(counted)
         helped |= plugin.helped_by_preemption(pod, lost, cluster)
     for plugin, counted in verdict.crowded:
         reasons[plugin.name].update(counted)
-    rejecting = [*verdict.naming, *(each[0] for each in masked + verdict.searched), *(p for p, _ in verdict.crowded)]
+    rejecting = [*verdict.naming, *(each[0] for each in masked), *(p for p, _ in verdict.crowded)]
     plugins = tuple({id(plugin): plugin for plugin in rejecting}.values())
     wakes_on = Change.POD_CAME | Change.POD_LEFT if verdict.crowded else Change(0)
     for plugin in plugins:
@@ -213,8 +261,18 @@ def nominated_before(pod: PodView, cluster: Cluster) -> dict[str, list[PodView]]
     found: dict[str, list[PodView]] = {}
     for uid, nomination in cluster.nominated.items():
         if uid != pod.uid and nomination.pod.priority >= pod.priority:
-            found.setdefault(nomination.node, []).append(nomination.pod)
+            other = nomination.pod
+            if other.required_anti_affinity and not _has_affinity_rules(pod, cluster):
+                # Upstream skips InterPodAffinity for such a pod, and with it the terms of nominated pods.
+                other = copy(other)
+                vars(other)["required_anti_affinity"] = ()
+            found.setdefault(nomination.node, []).append(other)
     return found
+
+
+def _has_affinity_rules(pod: PodView, cluster: Cluster) -> bool:
+    own = pod.required_affinity or pod.required_anti_affinity
+    return bool(own) or any(column.any() for column in cluster.counts.keeping_away(pod))
 
 
 @contextmanager

@@ -6,6 +6,7 @@ and taints are turned into small whole numbers (ids), and a column of a label's 
 
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable
+from copy import copy
 from typing import Any
 
 import numpy as np
@@ -222,6 +223,20 @@ class NodeTable:
             self._count(row, self.pods[row].pop(uid), -1)
             self._release(row)
 
+    def relabel_pod(self, pod: PodView, document: Object) -> PodView:
+        """Replace a pod's view when only its labels changed, which leaves the resource columns as they are."""
+        row, changed = self._row_of_pod[pod.uid], copy(pod)
+        changed.renew(document)
+        changed.labels = dict(labels_of(document))
+        del self.pods[row][pod.uid]
+        for watcher in self._pod_watchers:
+            watcher(row, pod, -1)
+        self.pods[row][pod.uid] = changed
+        self._log.note(row)
+        for watcher in self._pod_watchers:
+            watcher(row, changed, 1)
+        return changed
+
     def pod(self, uid: str) -> PodView | None:
         """A pod on any node, by its uid."""
         row = self._row_of_pod.get(uid)
@@ -303,8 +318,9 @@ class NodeTable:
             self._free.append(row)
 
     def _grow(self) -> None:
-        more = self.rows
-        self._free = list(range(2 * more - 1, more - 1, -1))
+        # Every decision costs time per row, so a large table has few spare ones.
+        more = max(_FIRST_ROWS, self.rows // 8)
+        self._free = list(range(self.rows + more - 1, self.rows - 1, -1))
         self.alive = np.append(self.alive, np.zeros(more, bool))
         self.unschedulable = np.append(self.unschedulable, np.zeros(more, bool))
         self.taint_class = np.append(self.taint_class, np.zeros(more, np.int64))
@@ -321,4 +337,4 @@ class NodeTable:
         self.pods += [{} for _ in range(more)]
         self.host_ports += [set() for _ in range(more)]
         # All remembered answers are too short now.
-        self._note_node(more)
+        self._note_node(self.rows - 1)

@@ -13,6 +13,7 @@ import numpy as np
 
 from kajitori.api.meta import Object, condition_of, namespace_of
 from kajitori.api.selectors import LabelSelector, from_label_selector
+from kajitori.kit.once import once
 from kajitori.scheduler.filtering import availability, away, nominated_before, placed
 from kajitori.scheduler.framework import Cluster, Decision, Filtering, Remedy
 from kajitori.scheduler.pod_view import PodView
@@ -65,7 +66,7 @@ def budget_of(document: Object) -> Budget:
     )
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass
 class _Candidate:
     row: int
     victims: tuple[PodView, ...]
@@ -73,8 +74,14 @@ class _Candidate:
     violations: int
     """The number of disruption budgets that would break."""
 
+    @once
+    def harm(self) -> tuple[int, ...]:
+        priorities = [victim.priority for victim in self.victims]
+        # Shifted above zero, so that several pods of very low priority do not outweigh one.
+        return self.violations, max(priorities), sum(priority + 2**31 for priority in priorities), len(priorities)
 
-@dataclass(slots=True)
+
+@dataclass
 class _Search:
     """The search for one pod. `reasons` counts nodes by the reason why evictions there do not help."""
 
@@ -84,13 +91,45 @@ class _Search:
     budgets: Sequence[Budget]
     reasons: Counter[str] = field(default_factory=Counter)
     _promised: Mapping[str, Sequence[PodView]] = field(init=False)
-    _free: FreeResources | None = field(init=False)
 
     def __post_init__(self) -> None:
         self._promised = nominated_before(self.pod, self.cluster)
-        self._free = free_resources(self.profile.filters, self.pod, self.cluster)
+
+    @once
+    def _free(self) -> FreeResources | None:
+        return free_resources(self.profile.filters, self.pod, self.cluster)
+
+    def in_search_order(self, rows: Sequence[int]) -> list[int]:
+        """Nodes with nominated pods come last: in a burst of preemptions there are many, and they rarely help."""
+        if not self._promised:
+            return list(rows)
+        among = np.array(rows, np.intp)
+        taken = self.cluster.nodes.mask_of(self._promised)[among]
+        return [*among[~taken].tolist(), *among[taken].tolist()]
 
     def candidate(self, row: int) -> _Candidate | None:
+        """Like `_search`. Where only sums decide, a result is kept until the node's pods or the request change."""
+        nodes, free = self.cluster.nodes, self._free
+        if self.budgets or not free or not free.allowed[row] or nodes.names[row] in self._promised:
+            return self._search(row)
+        inputs = (free.filter, self._request, [pod.document for pod in nodes.pods[row].values()])
+        known = self._known.get(row)
+        if known is None or known[0] != inputs:
+            if (found := self._search(row)) is None:
+                return None
+            known = self._known[row] = inputs, found
+        return known[1]
+
+    @once
+    def _request(self) -> object:
+        return self.pod.requests_key, self.pod.priority, self.cluster.nodes.delegated
+
+    @once
+    def _known(self) -> dict[int, tuple[object, _Candidate]]:
+        known: dict[int, tuple[object, _Candidate]] = self.cluster.nodes.while_nodes_stay("preemption candidates", dict)
+        return known
+
+    def _search(self, row: int) -> _Candidate | None:
         """The fewest pods that must leave this node; None if that does not help, and then the reason is counted."""
         nodes = self.cluster.nodes
         lower = sorted((p for p in nodes.pods[row].values() if p.priority < self.pod.priority), key=_rank)
@@ -145,6 +184,8 @@ class _Search:
 
     def _by_budgets(self, pods: Sequence[PodView]) -> tuple[list[PodView], list[PodView]]:
         """Divides pods into those whose eviction would break a budget, and the others."""
+        if not self.budgets:
+            return [], list(pods)
         budgets = [replace(budget) for budget in self.budgets]
         violating: list[PodView] = []
         harmless: list[PodView] = []
@@ -215,7 +256,16 @@ def proposals(
 
 def less_important_on(rows: Sequence[int], pod: PodView, cluster: Cluster) -> int:
     """The number of these nodes that have a pod less important than this one."""
-    return int(np.count_nonzero(cluster.nodes.least_priority[list(rows)] < pod.priority))
+    return len(_with_less_important(rows, pod, cluster))
+
+
+def _with_less_important(rows: Sequence[int], pod: PodView, cluster: Cluster) -> list[int]:
+    lower = cluster.nodes.least_priority < pod.priority
+    if not lower.any():
+        return []
+    among = np.array(rows, np.intp)
+    found: list[int] = among[lower[among]].tolist()
+    return found
 
 
 def _chosen(victims: Mapping[str, tuple[Sequence[str], int]], cluster: Cluster) -> Iterator[_Candidate]:
@@ -230,13 +280,13 @@ def _chosen(victims: Mapping[str, tuple[Sequence[str], int]], cluster: Cluster) 
 def _candidates(search: _Search, maybe: Sequence[int], wanted: Enough, rng: random.Random) -> list[_Candidate]:
     """Search until there are enough candidates, and then on until one of them breaks no budget."""
     nodes, enough = search.cluster.nodes, wanted.of(len(maybe))
-    rows = [row for row in maybe if nodes.least_priority[row] < search.pod.priority]
+    rows = _with_less_important(maybe, search.pod, search.cluster)
     search.reasons[NO_VICTIMS] = len(maybe) - len(rows)
     search.reasons[NOT_HELPFUL] = len(nodes) - len(maybe)
     offset = rng.randrange(len(rows)) if rows else 0
     found: list[_Candidate] = []
     harmless = False
-    for row in (*rows[offset:], *rows[:offset]):
+    for row in search.in_search_order(rows[offset:] + rows[:offset]):
         candidate = search.candidate(row)
         if candidate is not None:
             found.append(candidate)
@@ -248,15 +298,8 @@ def _candidates(search: _Search, maybe: Sequence[int], wanted: Enough, rng: rand
 
 def _best(candidates: list[_Candidate]) -> _Candidate:
     """Chooses by fewest broken budgets, lowest top priority of victims, lowest sum, fewest victims, latest start."""
-    keys = [(c.violations, *_importance(c)) for c in candidates]
-    least = min(keys)
-    return max((c for c, key in zip(candidates, keys, strict=True) if key == least), key=_first_start)
-
-
-def _importance(candidate: _Candidate) -> tuple[int, int, int]:
-    priorities = [victim.priority for victim in candidate.victims]
-    # Shifted above zero, so that several pods of very low priority do not outweigh one.
-    return max(priorities), sum(priority + 2**31 for priority in priorities), len(priorities)
+    least = min(candidate.harm for candidate in candidates)
+    return max((candidate for candidate in candidates if candidate.harm == least), key=_first_start)
 
 
 def _first_start(candidate: _Candidate) -> str:

@@ -6,6 +6,7 @@ and whether nominated pods leave enough capacity. Otherwise all filters run agai
 
 from collections import Counter
 from collections.abc import Hashable, Iterable, Sequence
+from operator import add, sub
 
 import numpy as np
 
@@ -85,6 +86,8 @@ class FreeResources:
         self.allowed = allowed
         self._alone = not pod.claims
         self._asked = filter_.asked(pod)
+        self._amounts: dict[int, tuple[object, list[int]]] = {}
+        """The requests of other pods in the order of `_asked`. Pods of one controller share one mapping."""
         self._columns = [(nodes.limit_of(r), nodes.requested_of(r)) for r, _ in self._asked]
 
     def decides_among(self, promised: Iterable[PodView]) -> bool:
@@ -108,8 +111,14 @@ class FreeResources:
 
     def after(self, free: Sequence[int], pod: PodView, sign: int = 1) -> list[int]:
         """The amounts in `free` after one more pod has come, or left with `sign` -1."""
-        requests = pod.requests
-        return [left - sign * requests.get(r, 0) for left, (r, _) in zip(free, self._asked, strict=True)]
+        amounts = self._amounts.get(key := id(pod.requests))
+        if amounts is None:
+            amounts = self._amounts[key] = pod.requests, [pod.requests.get(resource, 0) for resource, _ in self._asked]
+        return list(map(sub if sign > 0 else add, free, amounts[1]))
+
+    def fits_when_empty(self, row: int) -> bool:
+        sizes = zip(self._columns, self._asked, strict=True)
+        return all(resource == "pods" or column.item(row) >= asked for (column, _), (resource, asked) in sizes)
 
     def shortages(self, free: Sequence[int]) -> Counter[str]:
         """The reasons why the pod does not fit; empty when it does."""

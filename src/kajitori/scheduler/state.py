@@ -157,15 +157,18 @@ class SchedulerState:
     def _put_bound(self, pod: Object, node: str, old: Object | None) -> None:
         uid, nodes = uid_of(pod), self.cluster.nodes
         self.placements.bound(uid)
-        known = nodes.pod(uid) is not None
+        updated = nodes.pod(uid) is not None
         view = nodes.pod(uid) if nodes.node_of_pod(uid) == node else None
         if view is None or _counts_differently(pod, view.document):
             view = PodView(pod)
             nodes.put_pod(view, node)
-            if known and (old is None or node_name(old)):
-                self.queue.something_changed(Event(Change.POD_CAME | Change.POD_LEFT, "AssignedPodUpdate", node))
+        elif labels_of(pod) != view.labels:  # a binding adds the node's topology labels
+            view = nodes.relabel_pod(view, pod)
         else:
             view.renew(pod)
+            updated = False
+        if updated and (old is None or node_name(old)):
+            self.queue.something_changed(Event(Change.POD_CAME | Change.POD_LEFT, "AssignedPodUpdate", node))
         if old is None or not node_name(old):
             self.queue.something_changed(Event(Change.POD_CAME, "AssignedPodAdd", node, view))
 
@@ -198,7 +201,7 @@ def _nominated_node(pod: Object) -> str:
 
 
 def _counts_differently(pod: Object, old: Object) -> bool:
-    if labels_of(pod) != labels_of(old) or is_deleting(pod) != is_deleting(old):
+    if is_deleting(pod) != is_deleting(old):
         return True
     if pod["spec"] != {**old["spec"], "nodeName": node_name(pod)}:
         return True

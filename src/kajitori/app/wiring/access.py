@@ -26,7 +26,9 @@ def client_of(options: ComponentOptions, identity: str, clock: Clock, *, acts: b
 
     With `acts`, that identity only watches and requests tokens; everything else is done as the service accounts.
     """
-    many = TransportSettings(connections=_MANY_CONNECTIONS) if identity in (CONTROL_PLANE, SIMULATOR) else None
+    many = (
+        TransportSettings(connections=_MANY_CONNECTIONS) if identity in (CONTROL_PLANE, SCHEDULER, SIMULATOR) else None
+    )
     return HttpClient(access_of(options, identity), clock, _agent(identity), many, acts=acts)
 
 
