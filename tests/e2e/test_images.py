@@ -56,6 +56,7 @@ def test_a_dockerfile_is_built_replaced_saved_and_removed(space: Space, tmp_path
     rejected = cluster.kajitori("image", "remove", "greeter:1", check=False)
     assert "is used by images/first, images/second" in rejected.stderr
     assert name in listed()
+    assert "sandbox" in cluster.kajitori("image", "remove", "--force", "kajitori/pause:1", check=False).stderr
     space.delete("pods", "first", "second")
     cluster.kajitori("image", "remove", "greeter:1")
     assert name not in listed()

@@ -89,6 +89,13 @@ def test_a_bundle_has_logs_and_reports_but_no_keys(layout: Layout, tmp_path: Pat
         write_bundle(layout.root, tmp_path / "bundle.tar.gz")
 
 
+def test_a_bundle_has_no_audit_events(layout: Layout, tmp_path: Path) -> None:
+    events = '{"kind":"Event","auditID":"1","user":{}}\n2026-01-01T00:00:00Z AUDIT: id="1" user="alice"\n'
+    layout.log("supervisor").write_text(f"{events}end\n")
+    write_bundle(layout.root, tmp_path / "bundle.tar.gz")
+    assert contents(tmp_path / "bundle.tar.gz")["logs/supervisor.log"] == "end\n"
+
+
 def test_a_broken_cluster_still_gets_a_bundle(layout: Layout, tmp_path: Path) -> None:
     layout.record.write_text("{")
     write_bundle(layout.root, tmp_path / "bundle.tar.gz")

@@ -31,6 +31,8 @@ from kajitori.kit.version import program_versions
 LINES_MAX = 50_000
 """The bundle has the newest lines of each log, up to this number."""
 
+_AUDIT_EVENT = re.compile(r'"auditID"| AUDIT: id=')
+"""Audit events are in a component's log with `--audit-log-path -`, and may contain request bodies."""
 _VALUE = r"""(?:\\?"[^"\n]*"|'[^'\n]*'|[^\s"',;&]+)"""
 _CREDENTIALS = tuple(
     re.compile(pattern, re.ASCII)
@@ -70,7 +72,8 @@ def write_bundle(root: Path, archive: Path) -> None:
             for name, text in _reports(layout):
                 _add(bundle, name, text)
             for name, path in files.items():
-                _add(bundle, f"logs/{name}.log", "".join(deque(LogReader(path).existing(), LINES_MAX)))
+                lines = (line for line in LogReader(path).existing() if not _AUDIT_EVENT.search(line))
+                _add(bundle, f"logs/{name}.log", "".join(deque(lines, LINES_MAX)))
         draft.replace(archive)
 
 

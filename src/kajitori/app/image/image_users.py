@@ -27,7 +27,7 @@ def pods_using(pods: Iterable[Object], image: str, nodes: Collection[str]) -> li
     return [
         _name(pod)
         for pod in pods
-        if node_name(pod) in nodes and _is_active(pod) and any(True for _ in _containers(pod, image))
+        if node_name(pod) in nodes and _is_active(pod) and (any(_containers(pod, image)) or _mounts(pod, image))
     ]
 
 
@@ -63,6 +63,11 @@ def _containers(pod: Object, image: str) -> Iterator[str]:
     for container in (*pod["spec"].get("initContainers", ()), *pod["spec"].get("containers", ())):
         if canonical_name(container.get("image", "")) == image:
             yield container["name"]
+
+
+def _mounts(pod: Object, image: str) -> bool:
+    sources = (volume.get("image") or {} for volume in pod["spec"].get("volumes", ()))
+    return any(canonical_name(source["reference"]) == image for source in sources if source.get("reference"))
 
 
 def _is_active(pod: Object) -> bool:
