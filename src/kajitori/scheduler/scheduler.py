@@ -104,6 +104,17 @@ class Scheduler:
         """Make no decisions until `resume`. The queue keeps filling, and bindings under way finish."""
         self._paused = True
 
+    def schedule_ready(self) -> bool:
+        """While paused, decide all ready pods before any result is written. Returns whether there were any.
+
+        A simulation that alternates this with settling is exactly repeatable. Extenders are not consulted.
+        """
+        found = False
+        while pod := self._queue.pop():
+            self._schedule(pod)
+            found = True
+        return found
+
     def resume(self) -> None:
         self._paused = False
         self._may_continue.set()
