@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from kajitori.cli.interface import ComponentOptions, DockerfileOptions, JoinOptions, UpOptions, WhyOptions
+from kajitori.cli.interface import ComponentOptions, DockerfileOptions, JoinOptions, LabOptions, UpOptions, WhyOptions
 
 if TYPE_CHECKING:
     from kajitori.cli import reports
@@ -186,6 +186,16 @@ class Kajitori:
         from kajitori.app.test_cluster.envtest import write_programs
 
         return write_programs()
+
+    def lab_run(self, options: LabOptions) -> reports.LabOutcome:
+        from kajitori.app.commands.lab import run_experiment
+
+        return run_experiment(options)
+
+    def lab_snapshot(self, access: WhyOptions, out: Path) -> Mapping[str, int]:
+        from kajitori.app.commands.lab import save_snapshot
+
+        return save_snapshot(access, out)
 
     def why(self, options: WhyOptions, kind: str, name: str) -> Explanation:
         from kajitori.app.commands.why import why

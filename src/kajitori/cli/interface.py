@@ -42,6 +42,20 @@ class UpOptions:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class LabOptions:
+    """The options of `kajitori lab run`. None leaves a choice to the experiment file."""
+
+    experiment: Path
+    out: Path | None = None
+    nodes_file: Path | None = None
+    pods_file: Path | None = None
+    policies: Sequence[str] = ()
+    seeds: str | None = None
+    mode: str | None = None
+    jobs: int | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class JoinOptions:
     """The options of `kajitori join`. `server` is HOST:PORT; empty to start a machine that has already joined."""
 
@@ -192,6 +206,11 @@ class Application(Protocol):
         """Returns the command's exit code."""
 
     def envtest(self) -> Path: ...
+
+    def lab_run(self, options: LabOptions) -> reports.LabOutcome: ...
+
+    def lab_snapshot(self, access: WhyOptions, out: Path) -> Mapping[str, int]:
+        """Returns the number of saved objects by kind."""
 
     def why(self, options: WhyOptions, kind: str, name: str) -> Explanation: ...
 

@@ -45,6 +45,7 @@ SECTIONS = {
     "Testing and simulation": {
         "test": "testing",
         "envtest": "testing",
+        "lab": "lab",
     },
     "Standalone components": {
         "apiserver": "components",

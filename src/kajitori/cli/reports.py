@@ -142,3 +142,14 @@ class MergedContext:
     name: str
     file: Path
     is_current: bool
+
+
+@dataclass(frozen=True, slots=True)
+class LabOutcome:
+    """`finished` and `total` count runs. `failures` has the first failure of each policy."""
+
+    table: str
+    finished: int
+    total: int
+    failures: list[str]
+    interrupted: bool

@@ -26,7 +26,7 @@ T = TypeVar("T")
 
 
 def why(options: WhyOptions, kind: str, name: str) -> Explanation:
-    return _run(options, lambda client, namespace: explain(client, kind, name, namespace))
+    return query_cluster(options, lambda client, namespace: explain(client, kind, name, namespace))
 
 
 def why_manifests(options: WhyOptions, files: Sequence[Path]) -> list[Explanation]:
@@ -34,7 +34,7 @@ def why_manifests(options: WhyOptions, files: Sequence[Path]) -> list[Explanatio
     for obj in objects:
         if options.namespace and (own := obj["metadata"].get("namespace")) and own != options.namespace:
             raise CommandError(f"{obj['kind']} {obj['metadata']['name']} is in the namespace {own}: leave out -n")
-    return _run(options, lambda client, namespace: explain_manifests(client, objects, namespace))
+    return query_cluster(options, lambda client, namespace: explain_manifests(client, objects, namespace))
 
 
 def _read(file: Path) -> list[Object]:
@@ -60,7 +60,7 @@ def _kubeconfigs(options: WhyOptions) -> list[Path]:
     raise CommandError(f"found no kubeconfig ({missing}): give --kubeconfig, or start a cluster with `kajitori up`")
 
 
-def _run(options: WhyOptions, question: Callable[[Client, str], Awaitable[T]]) -> T:
+def query_cluster(options: WhyOptions, question: Callable[[Client, str], Awaitable[T]]) -> T:
     async def ask(client: Client, namespace: str) -> T:
         try:
             return await question(client, namespace)

@@ -1,0 +1,66 @@
+"""Runs `kajitori lab run` and `kajitori lab snapshot`."""
+
+import signal
+from collections import Counter
+from pathlib import Path
+
+from kajitori import lab
+from kajitori.api.meta import Object
+from kajitori.api.yaml_documents import dump_yaml
+from kajitori.app.commands.why import query_cluster
+from kajitori.cli.interface import CommandError, LabOptions, WhyOptions
+from kajitori.cli.reports import LabOutcome
+from kajitori.client.interface import Client
+from kajitori.kit.files import replace_file
+from kajitori.lab.inputs.snapshot import KINDS, reduced
+
+_PAGE = 500
+
+
+def run_experiment(options: LabOptions) -> LabOutcome:
+    """SIGTERM interrupts the experiment as Ctrl-C does. Raises CommandError."""
+    previous = signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        results = lab.run(
+            options.experiment,
+            out=options.out,
+            jobs=options.jobs,
+            nodes_file=options.nodes_file,
+            pods_file=options.pods_file,
+            policies=options.policies,
+            seeds=options.seeds,
+            mode=options.mode,
+        )
+    except lab.BadConfiguration as error:
+        raise CommandError(str(error)) from error
+    except OSError as error:
+        raise CommandError(f"cannot write results to {options.out}: {error.strerror}: choose another --out") from error
+    finally:
+        signal.signal(signal.SIGTERM, previous)
+    first = {failure.policy: failure for failure in reversed(results.failures)}
+    return LabOutcome(
+        table=repr(results),
+        finished=len(results.runs),
+        total=len(results.experiment.policies) * len(results.experiment.seeds),
+        failures=[f"policy {each.policy}, seed {each.seed}: {each.message}" for each in reversed(first.values())],
+        interrupted=results.interrupted,
+    )
+
+
+def save_snapshot(access: WhyOptions, out: Path) -> Counter[str]:
+    """Returns the number of saved objects by kind. Raises CommandError."""
+    objects = query_cluster(access, lambda client, _: _read(client))
+    replace_file(out, b"---\n".join(map(dump_yaml, objects)))
+    return Counter(obj["kind"] for obj in objects)
+
+
+async def _read(client: Client) -> list[Object]:
+    objects: list[Object] = []
+    for resource in KINDS:
+        token = ""
+        while True:
+            page = await client.list(resource, limit=_PAGE, continue_token=token)
+            objects += filter(None, map(reduced, page.items))
+            if not (token := page.continue_token):
+                break
+    return objects

@@ -1,0 +1,84 @@
+"""`kajitori lab`."""
+
+from pathlib import Path
+from typing import Any
+
+import click
+from click.core import ParameterSource
+
+from kajitori.cli.help import Group
+from kajitori.cli.interface import Application, CommandError, LabOptions, WhyOptions
+from kajitori.cli.options.shared import EXISTING_FILE, NEW_FILE, data_dir_option
+
+
+@click.group(
+    cls=Group,
+    examples=(
+        "kajitori lab run examples/lab/packing-vs-spreading.yaml --out results",
+        "kajitori lab snapshot --out cluster.yaml",
+    ),
+)
+def lab() -> None:
+    """Compare scheduling policies in virtual time."""
+
+
+@lab.command()
+@click.argument("experiment", type=EXISTING_FILE)
+@click.option(
+    "--out",
+    type=click.Path(path_type=Path, file_okay=False),
+    metavar="DIR",
+    help="Directory for summary.csv, report.html and per-pod results. [default: print only the table]",
+)
+@click.option("--nodes-file", type=EXISTING_FILE, help="CSV file that replaces the experiment's node list.")
+@click.option("--pods-file", type=EXISTING_FILE, help="CSV file that replaces the experiment's trace.")
+@click.option("--policy", "policies", multiple=True, metavar="NAME", help="Run only this policy. Can be repeated.")
+@click.option("--seeds", metavar="SEEDS", help="Seeds, such as 1,2,3 or 42-51. [default: those of the experiment]")
+@click.option(
+    "--mode",
+    type=click.Choice(["fast", "full"]),
+    metavar="fast|full",
+    help="The scheduler alone, or the whole control plane. [default: that of the experiment]",
+)
+@click.option("-j", "--jobs", type=click.IntRange(1, 1024), help="Number of parallel runs. [default: one per core]")
+@click.pass_context
+def run(context: click.Context, /, **options: Any) -> None:
+    """Run every policy of an experiment with every seed.
+
+    EXPERIMENT is a YAML file with nodes, a workload, policies and seeds. No cluster is needed. The exit code is 1 if a
+    run failed, and 130 after Ctrl-C; finished runs are kept in both cases.
+    """
+    application: Application = context.obj
+    given = LabOptions(**options)
+    outcome = application.lab_run(given)
+    if outcome.finished:
+        click.echo(outcome.table)
+        if given.out:
+            click.echo(f"\nReport: {given.out / 'report.html'}\nSummary: {given.out / 'summary.csv'}")
+    if outcome.interrupted:
+        click.echo(f"kajitori: interrupted after {outcome.finished} of {outcome.total} runs", err=True)
+        raise click.Abort
+    if outcome.failures:
+        failed = outcome.total - outcome.finished
+        raise CommandError("\n  ".join([f"{failed} of {outcome.total} runs failed:", *outcome.failures]))
+
+
+@lab.command()
+@data_dir_option
+@click.option("--out", type=NEW_FILE, required=True, help="YAML file to write.")
+@click.option(
+    "--kubeconfig",
+    type=EXISTING_FILE,
+    help="Kubeconfig of any cluster. [default: $KUBECONFIG, or the data directory's]",
+)
+@click.option("--context", "context_name", default="", metavar="NAME", help="Context in the kubeconfig.")
+@click.pass_context
+def snapshot(context: click.Context, data_dir: Path, out: Path, kubeconfig: Path | None, context_name: str) -> None:
+    """Save a cluster's nodes and pods as the starting state of an experiment.
+
+    Only the fields that affect scheduling are saved: no Secrets, environment variables or commands.
+    """
+    application: Application = context.obj
+    is_explicit = context.get_parameter_source("data_dir") is ParameterSource.COMMANDLINE
+    counts = application.lab_snapshot(WhyOptions(data_dir, is_explicit, kubeconfig, context_name, "", ""), out)
+    click.echo(f"Saved {counts['Node']} nodes and {counts['Pod']} pods. In an experiment, write `snapshot: {out}`.")

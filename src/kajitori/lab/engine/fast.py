@@ -1,0 +1,144 @@
+"""The fast mode: the real queue and plugins, fed directly, without an API server."""
+
+import math
+from collections import defaultdict
+from collections.abc import Sequence
+from functools import partial
+
+from kajitori.api.meta import Object, name_of
+from kajitori.api.times import timestamp
+from kajitori.controllers.nodes.health import is_evicting
+from kajitori.kit.clock import Timer, VirtualClock
+from kajitori.lab.engine.backend import devices_of
+from kajitori.lab.engine.ledger import DROPPED, EVICTED, PREEMPTED, SUCCEEDED, Ledger
+from kajitori.lab.engine.outages import Outages, eviction_delay_s
+from kajitori.lab.inputs.arrivals import SYSTEM_PRIORITIES
+from kajitori.lab.inputs.objects import resource_of
+from kajitori.scheduler.core import SchedulingCore
+from kajitori.scheduler.decide import Profile
+from kajitori.scheduler.placements import Attempt
+from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER
+from kajitori.sim.groups import NodeShape
+from kajitori.sim.node import new_node, node_status
+
+
+class FastBackend:
+    def __init__(self, shapes: Sequence[NodeShape], profile: Profile, clock: VirtualClock, ledger: Ledger) -> None:
+        self._clock, self._ledger = clock, ledger
+        self._core = SchedulingCore(clock, {DEFAULT_SCHEDULER: profile}, unschedulable_max_s=math.inf, records=False)
+        nodes = [
+            new_node(number, tainted=False, shape=shape) | {"status": node_status(number, clock.now(), "", shape)}
+            for number, shape in enumerate(shapes, 1)
+        ]
+        for node in nodes:
+            self._core.put_node(node)
+        self._outages = Outages(nodes, clock, self._node_changed)
+        self._has_new_outages = False
+        self._priorities: dict[str, Object] = {name: {"priority": value} for name, value in SYSTEM_PRIORITIES.items()}
+        """The fields that each PriorityClass gives to its pods; those of the default class under ""."""
+        self._created = 0
+        self._ends: dict[str, Timer] = {}
+        self._evictions: defaultdict[str, list[Timer]] = defaultdict(list)
+        self._unreported: defaultdict[str, list[str]] = defaultdict(list)
+        """The pods of each failed node that have finished or were evicted. They leave when the node returns."""
+
+    async def jump_to(self, time_s: float) -> None:
+        self._clock.jump_to(time_s)
+
+    async def create(self, obj: Object) -> str:
+        self._created += 1
+        uid = str(self._created)
+        obj = obj | {"metadata": obj["metadata"] | {"uid": uid, "creationTimestamp": timestamp(self._clock.now())}}
+        if obj["kind"] == "Pod":
+            self._create_pod(uid, obj)
+        elif obj["kind"] == "PriorityClass":
+            fields = {"priority": obj.get("value", 0), "preemptionPolicy": obj.get("preemptionPolicy")}
+            self._priorities |= dict.fromkeys([name_of(obj), *([""] if obj.get("globalDefault") else [])], fields)
+        elif resource := resource_of(obj):
+            if obj["kind"] == "Namespace":
+                labels = (obj["metadata"].get("labels") or {}) | {"kubernetes.io/metadata.name": name_of(obj)}
+                obj["metadata"]["labels"] = labels
+            self._core.put_object(resource, obj)
+        return uid
+
+    def _create_pod(self, uid: str, pod: Object) -> None:
+        if fields := self._priorities.get(pod["spec"].get("priorityClassName") or ""):
+            pod["spec"] = pod["spec"] | fields
+        self._ledger.submitted(uid, pod)
+        self._core.put_pod(pod)
+        if node := pod["spec"].get("nodeName"):
+            self._start(uid, node)
+
+    async def drop(self, uid: str) -> None:
+        self._remove(uid, DROPPED)
+
+    async def set_failed(self, node: str, failed: bool) -> None:
+        self._outages.set_failed(node, failed)
+        self._has_new_outages = True
+        if not failed:
+            for uid in self._unreported.pop(node, ()):
+                self._remove(uid, SUCCEEDED)
+
+    async def schedule(self) -> None:
+        core = self._core
+        if self._has_new_outages:
+            self._has_new_outages = False
+            self._outages.reconcile()
+        while True:
+            # Bindings and evictions take effect after the decisions that are ready, as with an API server.
+            attempts: list[Attempt] = []
+            while more := core.schedule_next():
+                attempts += more
+            if not attempts:
+                return
+            for attempt in attempts:
+                if attempt.node:
+                    self._bind(attempt)
+            for uid in dict.fromkeys(each.uid for one in attempts for each in one.remedy.victims if not each.deleting):
+                self._delete(uid, PREEMPTED)
+
+    def _bind(self, attempt: Attempt) -> None:
+        self._core.confirm(attempt.pod.uid)
+        self._start(attempt.pod.uid, attempt.node)
+
+    def _start(self, uid: str, node: str) -> None:
+        cluster = self._core.cluster
+        view = cluster.nodes.pod(uid)
+        assert view is not None
+        # Preemption spares the pods that have run longest.
+        view.renew(view.document | {"status": {"phase": "Running", "startTime": timestamp(self._clock.now())}})
+        runs_s = self._ledger.bound(uid, view.document, node, devices_of(uid, cluster))
+        if runs_s < math.inf:
+            self._ends[uid] = self._clock.call_later(runs_s, partial(self._leave, uid, node))
+
+    def _delete(self, uid: str, outcome: str) -> None:
+        self._ledger.ended(uid, outcome)
+        table = self._core.cluster.nodes
+        if view := table.pod(uid):
+            pod = view.document
+            deleted = pod["metadata"] | {"deletionTimestamp": timestamp(self._clock.now())}
+            self._core.put_pod(pod | {"metadata": deleted}, pod)
+            self._leave(uid, table.node_of_pod(uid))
+
+    def _leave(self, uid: str, node: str) -> None:
+        if node in self._outages.failed:
+            self._unreported[node].append(uid)
+        else:
+            self._remove(uid, SUCCEEDED)
+
+    def _remove(self, uid: str, outcome: str) -> None:
+        if timer := self._ends.pop(uid, None):
+            timer.cancel()
+        self._core.remove_pod(uid)
+        self._ledger.ended(uid, outcome)
+
+    def _node_changed(self, node: Object, old: Object) -> None:
+        self._core.put_node(node, old)
+        name, table = name_of(node), self._core.cluster.nodes
+        if is_evicting(node) == is_evicting(old) or (row := table.row(name)) is None:
+            return
+        for timer in self._evictions.pop(name, ()):
+            timer.cancel()
+        for uid, pod in table.pods[row].items():
+            if (delay_s := eviction_delay_s(pod.document, node)) is not None:
+                self._evictions[name].append(self._clock.call_later(delay_s, partial(self._delete, uid, EVICTED)))

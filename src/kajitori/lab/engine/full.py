@@ -1,0 +1,182 @@
+"""The full mode: API server, admission, controllers, scheduler and simulated nodes in one process, in virtual time.
+
+Nodes count as alive without heartbeats until an event makes them fail, and the scheduler and nodes record no Events.
+"""
+
+import asyncio
+import math
+import random
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager, suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+from kajitori.api.core import NODE, POD
+from kajitori.api.errors import AlreadyExists, NotFound
+from kajitori.api.meta import Object, condition_of, controller_of, is_deleting, name_of, namespace_of, uid_of
+from kajitori.api.pods import is_terminal, node_name, phase
+from kajitori.api.registry import Registry
+from kajitori.apiserver.in_process import secured_server
+from kajitori.apiserver.local_client import LocalClient
+from kajitori.apiserver.server import ApiServer, ApiServerConfig
+from kajitori.client.events import EventRecorder
+from kajitori.client.informer import without_managers
+from kajitori.client.interface import WatchEventType
+from kajitori.controllers.catalogue import chosen
+from kajitori.controllers.names import Choice
+from kajitori.controllers.run import ControllerManager
+from kajitori.controllers.settings import Settings
+from kajitori.kit.clock import VirtualClock
+from kajitori.lab.engine.backend import START_S, devices_of
+from kajitori.lab.engine.ledger import DELETED, DROPPED, EVICTED, FAILED, PENDING, PREEMPTED, SUCCEEDED, Ledger
+from kajitori.lab.inputs.objects import KINDS, resource_of
+from kajitori.scheduler.decide import Profile
+from kajitori.scheduler.preemption import BY_SCHEDULER
+from kajitori.scheduler.scheduler import NAME, Scheduler
+from kajitori.sim.groups import NodeShape
+from kajitori.sim.node import UNREACHABLE, failure_patch
+from kajitori.sim.nodes import SimConfig, SimulatedNodes
+
+STARTUP_S = 60.0
+"""The cluster starts this long before the run."""
+_NEVER_S = 1e12
+_PREINSTALLED = ("Namespace", "StorageClass", "Service")
+
+
+class _SeparateNames(random.Random):
+    """Generated names have a stream of their own, so that the UID of an unrelated object does not shift them."""
+
+    def __init__(self, seed: int) -> None:
+        super().__init__(seed)
+        self._names = random.Random(f"names {seed}")
+
+    def randbytes(self, n: int) -> bytes:
+        return self._names.randbytes(n)
+
+
+class _NoEvents(EventRecorder):
+    def event(self, *_arguments: Any, **_options: Any) -> None:
+        """Nobody reads the Events of a run."""
+
+
+class FullBackend:
+    def __init__(
+        self, server: ApiServer, shapes: Sequence[NodeShape], profile: Profile, clock: VirtualClock, ledger: Ledger
+    ) -> None:
+        self._clock, self._ledger = clock, ledger
+        self._client = client = LocalClient(server)
+        settings = Settings(node_grace_s=_NEVER_S)
+        self._controllers = ControllerManager(
+            client,
+            clock,
+            chosen(Choice(), pod_groups=True),
+            rng=random.Random(0),
+            settings=settings,
+            trim=without_managers,
+        )
+        cache, recorder = self._controllers.cache, _NoEvents(client, clock, NAME)
+        self._scheduler = Scheduler(
+            client, cache, clock, recorder, profile=profile, unschedulable_max_s=math.inf, records=False
+        )
+        config = SimConfig(nodes=shapes, workers=1, heartbeat_s=math.inf, in_test_cluster=True, fewest_writes=True)
+        self._nodes = SimulatedNodes(config, client, cache, clock)
+        cache.informer(POD).subscribe(self._on_pod)
+        self._finished: list[Object] = []
+        """Pods without a controller, to be deleted."""
+        self._tasks: list[asyncio.Task[None]] = []
+
+    async def start(self) -> None:
+        self._scheduler.pause()
+        self._tasks = [asyncio.ensure_future(part.run()) for part in (self._controllers, self._scheduler, self._nodes)]
+        await self._settle()
+        while self._clock.next_due_s() < START_S:
+            await self.jump_to(self._clock.next_due_s())
+        await self.jump_to(START_S)
+        if not self._nodes.ready.is_set():
+            raise RuntimeError("the simulated nodes did not register")
+
+    async def stop(self) -> None:
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+        self._scheduler.close()
+
+    async def _settle(self) -> None:
+        await self._clock.settle()
+        for task in self._tasks:
+            if task.done():
+                task.result()
+
+    async def jump_to(self, time_s: float) -> None:
+        has_timers = self._clock.next_due_s() <= time_s
+        self._clock.jump_to(time_s)
+        if has_timers:
+            await self._settle()
+
+    async def create(self, obj: Object) -> str:
+        resource = resource_of(obj)
+        assert resource is not None
+        try:
+            created = await self._client.create(resource, obj)
+        except AlreadyExists:
+            if obj["kind"] not in _PREINSTALLED:
+                raise
+            labels = {"metadata": {"labels": obj["metadata"].get("labels") or {}}}
+            created = await self._client.patch(resource, name_of(obj), labels, namespace_of(obj) or None)
+        if obj["kind"] != "Pod":
+            await self._settle()  # admission reads caches, and a new namespace needs its service account
+        return uid_of(created)
+
+    async def drop(self, uid: str) -> None:
+        record = self._ledger.open[uid]
+        self._ledger.ended(uid, DROPPED)
+        await self._client.delete(POD, record.name, record.namespace)
+
+    async def set_failed(self, node: str, failed: bool) -> None:
+        await self._client.patch(NODE, node, failure_patch(UNREACHABLE if failed else None))
+
+    async def schedule(self) -> None:
+        while self._finished:
+            pod = self._finished.pop()
+            with suppress(NotFound):
+                await self._client.delete(POD, name_of(pod), namespace_of(pod))
+        await self._settle()
+        while self._scheduler.schedule_ready():
+            await self._settle()
+
+    def _on_pod(self, kind: WatchEventType, pod: Object, _old: Object | None) -> None:
+        uid, ledger = uid_of(pod), self._ledger
+        if kind is WatchEventType.ADDED:
+            ledger.submitted(uid, pod)
+        if (record := ledger.open.get(uid)) is None:
+            return
+        if record.outcome == PENDING and (node := node_name(pod)):
+            ledger.bound(uid, pod, node, devices_of(uid, self._scheduler.core.cluster))
+        disruption = condition_of(pod, "DisruptionTarget") or {}
+        if disruption.get("status") == "True" and disruption.get("reason") == BY_SCHEDULER:
+            ledger.ended(uid, PREEMPTED)
+        elif is_deleting(pod) or kind is WatchEventType.DELETED:
+            ledger.ended(uid, EVICTED if disruption.get("status") == "True" else DELETED)
+        elif is_terminal(pod):
+            ledger.ended(uid, SUCCEEDED if phase(pod) == "Succeeded" else FAILED)
+            if not controller_of(pod):
+                self._finished.append(pod)
+
+
+@asynccontextmanager
+async def full_backend(
+    shapes: Sequence[NodeShape], profile: Profile, clock: VirtualClock, ledger: Ledger, seed: int
+) -> AsyncIterator[FullBackend]:
+    """The clock must show START_S - STARTUP_S."""
+    config = ApiServerConfig(bookmark_s=3600.0)
+    with TemporaryDirectory() as keys:
+        async with secured_server(
+            Path(keys), clock, rng=_SeparateNames(seed), config=config, registry=Registry(KINDS)
+        ) as secured:
+            backend = FullBackend(secured.server, shapes, profile, clock, ledger)
+            try:
+                await backend.start()
+                yield backend
+            finally:
+                await backend.stop()

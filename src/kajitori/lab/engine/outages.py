@@ -1,0 +1,74 @@
+"""The fast mode's node controller: taints failed nodes, at the rate at which the real one lets their pods leave."""
+
+import math
+from collections import defaultdict
+from collections.abc import Callable, Iterable
+
+from kajitori.api.meta import Object, name_of
+from kajitori.controllers.nodes.eviction import patience_s
+from kajitori.controllers.nodes.health import UNREACHABLE, is_evicting, taints_for
+from kajitori.controllers.nodes.zones import Turns, Zones, zone_of
+from kajitori.controllers.settings import EvictionRates
+from kajitori.kit.clock import Clock, Timer
+from kajitori.sim import node as simulated
+
+_DEFAULT_TOLERATION = {"key": UNREACHABLE, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}
+"""The toleration that admission adds to every pod."""
+
+
+def eviction_delay_s(pod: Object, node: Object) -> float | None:
+    """How long the pod may stay on the node; None for ever."""
+    if not is_evicting(node):
+        return None
+    tolerating = {"spec": {"tolerations": [*(pod["spec"].get("tolerations") or ()), _DEFAULT_TOLERATION]}}
+    return patience_s(tolerating, [taint for taint in node["spec"]["taints"] if taint["effect"] == "NoExecute"])
+
+
+class Outages:
+    """`on_change(node, old)` is called when the taints of a node have changed."""
+
+    def __init__(self, nodes: Iterable[Object], clock: Clock, on_change: Callable[[Object, Object], None]) -> None:
+        self.nodes = {name_of(node): node for node in nodes}
+        self.failed: dict[str, None] = {}
+        self._clock, self._on_change = clock, on_change
+        self._zones = Zones(EvictionRates())
+        self._turns: defaultdict[str, Turns] = defaultdict(Turns)
+        self._timer: Timer | None = None
+        for node in self.nodes.values():
+            self._zones.observe(node)
+
+    def set_failed(self, name: str, failed: bool) -> None:
+        """Call `reconcile` after the changes of one instant."""
+        old = self.nodes[name]
+        conditions = simulated.node_conditions(simulated.UNREACHABLE if failed else "", self._clock.now())
+        self.nodes[name] = node = old | {"status": old["status"] | {"conditions": conditions}}
+        self._zones.observe(node)
+        if failed:
+            self.failed[name] = None
+        else:
+            del self.failed[name]
+            self._turns[zone_of(node)].leave(name)
+            self._taint(node, evicting=False)
+
+    def reconcile(self) -> None:
+        again_s = math.inf
+        for name in self.failed:
+            node = self.nodes[name]
+            zone = zone_of(node)
+            if self._zones.all_down:
+                wait_s = math.inf
+            elif is_evicting(node):
+                continue
+            else:
+                wait_s = self._turns[zone].ask(name, self._zones.rate(zone), self._clock.monotonic())
+            self._taint(node, evicting=wait_s == 0)
+            again_s = min(again_s, wait_s or math.inf)
+        if self._timer:
+            self._timer.cancel()
+        self._timer = self._clock.call_later(again_s, self.reconcile) if again_s < math.inf else None
+
+    def _taint(self, old: Object, *, evicting: bool) -> None:
+        taints = taints_for(old, evicting=evicting, now_s=self._clock.now())
+        if taints != old["spec"].get("taints", []):
+            self.nodes[name_of(old)] = node = old | {"spec": old["spec"] | {"taints": taints}}
+            self._on_change(node, old)

@@ -1,0 +1,135 @@
+"""Runs each policy and seed in a process of its own, so that no plugin can affect another run.
+
+Processes are forked: a plugin that a notebook defines needs no module, and every run starts from the same state.
+"""
+
+import gc
+import multiprocessing
+import os
+import signal
+import sys
+import time
+import warnings
+from collections import deque
+from collections.abc import Callable, Generator
+from contextlib import suppress
+from dataclasses import dataclass
+from multiprocessing.connection import Connection, wait
+from multiprocessing.process import BaseProcess
+from types import FrameType
+
+from kajitori.kit.gc_pauses import YOUNG_MAX
+from kajitori.lab.engine.simulation import RunFailed, simulate
+from kajitori.lab.inputs.experiment import Experiment
+from kajitori.lab.inputs.policies import Policy, described
+from kajitori.lab.output.run_result import RunFailure, RunResult
+
+REPORT_EVERY_S = 0.25
+STALL_S = 900.0
+"""A run fails if one instant of virtual time takes this much CPU time, as it does in a plugin's endless loop."""
+
+
+@dataclass(slots=True)
+class _Worker:
+    policy: Policy
+    seed: int
+    process: BaseProcess
+    share: float = 0.0
+
+
+def cores() -> int:
+    return len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
+
+
+def run_all(
+    experiment: Experiment, jobs: int, on_progress: Callable[[float], None]
+) -> Generator[RunResult | RunFailure, None, None]:
+    """Yields runs as they finish. All policies run with one seed before the next, so a partial result compares them.
+
+    `on_progress` is called with the finished share of all runs. Closing the iterator ends the remaining processes.
+    """
+    context = multiprocessing.get_context("fork")
+    waiting = deque((policy, seed) for seed in experiment.seeds for policy in experiment.policies)
+    total = len(waiting)
+    workers: dict[Connection, _Worker] = {}
+    try:
+        while waiting or workers:
+            while waiting and len(workers) < jobs:
+                (policy, seed), (receiver, sender) = waiting.popleft(), context.Pipe(duplex=False)
+                process = context.Process(target=_work, args=(experiment, policy, seed, sender, [receiver, *workers]))
+                with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # notebooks have threads
+                    process.start()
+                workers[receiver] = _Worker(policy, seed, process)
+                sender.close()
+            for ready in wait(list(workers)):
+                assert isinstance(ready, Connection)
+                message = _receive(ready, workers[ready])
+                if isinstance(message, float):
+                    workers[ready].share = message
+                else:
+                    _end(ready, workers.pop(ready))
+                    yield message
+            on_progress((total - len(waiting) - sum(1 - each.share for each in workers.values())) / total)
+    finally:
+        for connection, worker in workers.items():
+            _end(connection, worker)
+
+
+def _end(connection: Connection, worker: _Worker) -> None:
+    worker.process.kill()
+    worker.process.join()
+    connection.close()
+
+
+def _receive(connection: Connection, worker: _Worker) -> float | RunResult | RunFailure:
+    try:
+        message: float | RunResult | RunFailure = connection.recv()
+    except (EOFError, OSError):
+        worker.process.join()
+        code = worker.process.exitcode or 0
+        how = f"was killed by signal {-code}, perhaps for lack of memory" if code < 0 else f"exited with code {code}"
+        return RunFailure(worker.policy.name, worker.seed, f"its process {how}{_suspects(worker.policy)}")
+    return message
+
+
+def _suspects(policy: Policy) -> str:
+    plugins = policy.profile().plugins()
+    own = dict.fromkeys(plugin.name for plugin in plugins if not type(plugin).__module__.startswith("kajitori."))
+    return f"; check what these plugins do and return: {', '.join(own)}" if own else ""
+
+
+def _stalled(_signal: int, _frame: FrameType | None) -> None:
+    raise TimeoutError(f"virtual time has not advanced for {STALL_S:g} s of CPU time")
+
+
+def _work(experiment: Experiment, policy: Policy, seed: int, sender: Connection, inherited: list[Connection]) -> None:
+    for connection in inherited:
+        connection.close()  # so that this process ends at its next message if the parent is killed
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    signal.signal(signal.SIGVTALRM, _stalled)
+    signal.setitimer(signal.ITIMER_VIRTUAL, STALL_S)
+    gc.freeze()
+    gc.set_threshold(YOUNG_MAX, 20, 100)
+    gc.enable()
+    reported_s = time.monotonic()
+
+    def report(share: float) -> None:
+        nonlocal reported_s
+        if time.monotonic() - reported_s > REPORT_EVERY_S:
+            reported_s = time.monotonic()
+            signal.setitimer(signal.ITIMER_VIRTUAL, STALL_S)
+            sender.send(share)
+
+    result: RunResult | RunFailure
+    try:
+        result = simulate(experiment, policy, seed, report)
+        result.cpu_s = time.process_time()
+    except RunFailed as error:
+        result = RunFailure(policy.name, seed, str(error))
+    except (Exception, SystemExit) as error:
+        result = RunFailure(policy.name, seed, described(error) + _suspects(policy))
+    with suppress(OSError, ValueError):
+        sys.stdout.flush()  # what a plugin has printed
+    with suppress(OSError):
+        sender.send(result)

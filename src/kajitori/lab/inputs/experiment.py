@@ -1,0 +1,237 @@
+"""The experiment file."""
+
+import hashlib
+import math
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+from kajitori.api.formats import label_errors
+from kajitori.api.gpus import GPU_MILLI
+from kajitori.api.quantity import value
+from kajitori.configuration.lines import read_text, read_yaml, with_lines
+from kajitori.configuration.section import BadConfiguration, Section
+from kajitori.lab.inputs import values
+from kajitori.lab.inputs.arrivals import Source, Workload, generator, on_tick
+from kajitori.lab.inputs.manifests import ManifestSource, check_together
+from kajitori.lab.inputs.nodes import Failure, read_failures, read_node_file
+from kajitori.lab.inputs.pods import PodSource
+from kajitori.lab.inputs.policies import DEFAULT, Policy, entry_of
+from kajitori.lab.inputs.snapshot import Snapshot
+from kajitori.scheduler.framework import Bind, Permit, PreBind
+from kajitori.scheduler.tie_break import Rule
+from kajitori.sim.groups import NodeShape, read_groups
+
+FAST, FULL = MODES = ("fast", "full")
+SEEDS_MAX = 10_000
+_FIELDS = (
+    *("name", "description", "mode", "snapshot", "nodes", "shuffleNodes", "workload", "events"),
+    *("duration", "policies", "tieBreak", "seeds"),
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Experiment:
+    """A checked experiment. `duration_s` is infinite if a run ends when nothing more can happen."""
+
+    name: str
+    description: str
+    text: str
+    """The file as written; empty for a mapping."""
+    inputs: Mapping[str, str]
+    """The SHA-256 digests of the other files that were read, by name."""
+    mode: str
+    nodes: Sequence[NodeShape]
+    shuffles_nodes: bool
+    sources: Sequence[Source]
+    failures: Sequence[Failure]
+    duration_s: float
+    policies: Sequence[Policy]
+    tie_break: Rule
+    seeds: Sequence[int]
+
+    def nodes_of(self, seed: int) -> Sequence[NodeShape]:
+        if not self.shuffles_nodes:
+            return self.nodes
+        return [self.nodes[at] for at in generator(seed, "nodes").permutation(len(self.nodes)).tolist()]
+
+    def workload_of(self, seed: int) -> Workload:
+        """The same for all policies."""
+        workload = Workload()
+        for source in self.sources:
+            source.add_to(workload, seed)
+        workload.arrivals.sort(key=lambda arrival: arrival.time_s)
+        return workload
+
+
+def load(
+    source: str | Path | Mapping[str, Any],
+    *,
+    nodes_file: str | Path | None = None,
+    pods_file: str | Path | None = None,
+    **overrides: Any,
+) -> Experiment:
+    """Read an experiment from a file or a mapping. Raises BadConfiguration.
+
+    `nodes_file` and `pods_file` replace its node list and its trace. `overrides` replace its fields; under `policies`,
+    the name of one of its own policies selects that policy.
+    """
+    if isinstance(source, Mapping):
+        text, document = "", Section(Path("experiment"), "", source)
+    else:
+        text = read_text(Path(source))
+        document = read_yaml(Path(source), text)
+    overrides = {name: given for name, given in overrides.items() if given is not None}
+    selected = overrides.pop("policies", None)
+    with with_lines(document.file, text):
+        document = Section(document.file, "", {**document.fields, **overrides}).only(*_FIELDS)
+        return _Reader(document, nodes_file, pods_file).experiment(text, selected)
+
+
+class _Reader:
+    def __init__(self, document: Section, nodes_file: str | Path | None, pods_file: str | Path | None) -> None:
+        self._document, self._directory = document, document.file.parent
+        self._replacements = {"file": (nodes_file, "--nodes-file"), "trace": (pods_file, "--pods-file")}
+        self._inputs: dict[str, str] = {}
+        for field, within in (("file", "nodes"), ("trace", "workload")):
+            replacement, flag = self._replacements[field]
+            if replacement and sum(field in entry.fields for entry in document.sections(within)) != 1:
+                raise document.error(within, f"{flag} needs exactly one entry with `{field}` here: add one, or drop it")
+
+    def experiment(self, text: str, selected: Sequence[Any] | None) -> Experiment:
+        document = self._document
+        mode = document.text("mode", FAST, one_of=MODES)
+        duration_s = on_tick(values.field(document, "duration", values.seconds_or_forever, math.inf))
+        seeds, policies, snapshot = _seeds(document), self._policies(selected, mode), self._snapshot()
+        nodes = self._nodes(snapshot.nodes if snapshot else [])
+        sources = self._sources(nodes, full=mode == FULL, has_end=duration_s < math.inf)
+        if not sources and not snapshot:
+            raise document.error("workload", "required: a list such as [{count: 100, cpu: 1, duration: 5m}]")
+        return Experiment(
+            name=document.text("name", document.file.stem),
+            description=document.text("description"),
+            text=text,
+            inputs=self._inputs,
+            mode=mode,
+            nodes=nodes,
+            shuffles_nodes=document.flag("shuffleNodes"),
+            sources=[snapshot, *sources] if snapshot else sources,
+            failures=read_failures(document.sections("events"), nodes),
+            duration_s=duration_s,
+            policies=policies,
+            tie_break="first" if document.text("tieBreak", one_of=("random", "first")) == "first" else "random",
+            seeds=seeds,
+        )
+
+    def _path(self, entry: Section, field: str) -> Path:
+        replacement, flag = self._replacements.get(field, (None, "")) if entry.place != "snapshot" else (None, "")
+        given = entry.fields.get(field)
+        if not replacement and not (isinstance(given, str | Path) and given):
+            raise entry.error(field, "must be the path of a file" + (f", or pass {flag}" if flag else ""))
+        path = Path(replacement) if replacement else self._directory / Path(str(given)).expanduser()
+        if replacement and not path.exists():
+            raise BadConfiguration(f"{flag} {path}: no such file: check the path")
+        if not path.exists():
+            fix = f"put it there, or pass {flag}" if flag else "paths are relative to the experiment file"
+            raise entry.error(field, f"{path} does not exist: {fix}")
+        self._note(path)
+        return path
+
+    def _note(self, path: Path) -> None:
+        if path.is_file():
+            try:
+                self._inputs[path.name] = hashlib.sha256(path.read_bytes()).hexdigest()
+            except OSError as error:
+                raise BadConfiguration(f"{path}: {error.strerror}: give the path of a readable file") from None
+
+    def _snapshot(self) -> Snapshot | None:
+        document = self._document
+        if not document.has("snapshot"):
+            return None
+        if not isinstance(document.fields["snapshot"], dict):
+            return Snapshot(self._path(document, "snapshot"), reschedule=False)
+        entry = document.section("snapshot").only("file", "reschedule")
+        return Snapshot(self._path(entry, "file"), reschedule=entry.flag("reschedule"))
+
+    def _nodes(self, existing: Sequence[NodeShape]) -> list[NodeShape]:
+        entries = list(self._document.sections("nodes"))
+        nodes = [*existing, *read_groups(entry for entry in entries if "file" not in entry.fields)]
+        for entry in entries:
+            if "file" in entry.fields:
+                nodes += read_node_file(entry, self._path(entry, "file"))
+        if not nodes:
+            raise self._document.error("nodes", "required: node groups, such as [{name: small, count: 3, cpu: 8}]")
+        names: set[str] = set()
+        for node in nodes:
+            if node.name in names:
+                raise self._document.error("nodes", f"two nodes are named {node.name}: rename a group or a node")
+            names.add(node.name)
+        return nodes
+
+    def _sources(self, nodes: Sequence[NodeShape], *, full: bool, has_end: bool) -> list[Source]:
+        gpu_milli = sum(value(node.capacity.get(GPU_MILLI, 0)) for node in nodes)
+        found: list[Source] = []
+        names: set[str] = set()
+        unnamed = 0
+        for entry in self._document.sections("workload"):
+            if "manifests" in entry.fields:
+                found.append(ManifestSource(entry, self._path(entry, "manifests"), full=full, has_end=has_end))
+                continue
+            unnamed += not entry.has("name")
+            name = entry.text("name", f"pod{unnamed}" if unnamed > 1 else "pod")
+            if label_errors(name) or name in names:
+                raise entry.error("name", f"{name!r}: give each entry its own name of lowercase letters, digits and -")
+            names.add(name)
+            trace = self._path(entry, "trace") if "trace" in entry.fields else None
+            found.append(PodSource(entry, name, trace, gpu_milli))
+        check_together([source for source in found if isinstance(source, ManifestSource)])
+        return found
+
+    def _policies(self, selected: Sequence[Any] | None, mode: str) -> list[Policy]:
+        document, listed = self._document, self._document.fields.get("policies", [DEFAULT])
+        if not isinstance(listed, list | tuple) or not listed:
+            raise document.error("policies", "must be a list with at least one policy, such as [default, bestfit]")
+        entries = [entry_of(document, number, given) for number, given in enumerate(listed)]
+        if selected:
+            entries = _selection(entries, selected)
+        files: dict[Path, ModuleType] = {}
+        found: dict[str, Policy] = {}
+        for entry in entries:
+            policy = Policy(entry, self._directory, files)
+            if found.setdefault(policy.name.lower(), policy) is not policy:
+                raise entry.error("name", f"two policies are named {policy.name}: give each its own name")
+            for step in (Permit, PreBind, Bind) if mode == FAST else ():
+                for plugin in policy.profile().of(step):
+                    if not type(plugin).__module__.startswith("kajitori.scheduler."):
+                        why = f"the {step.__name__} plugin {plugin.name} needs an API server: set `mode: full`"
+                        raise entry.error("name", why)
+        for path in files:
+            self._note(path)
+        return list(found.values())
+
+
+def _selection(entries: Sequence[Section], selected: Sequence[Any]) -> list[Section]:
+    own = {str(entry.fields.get("name")): entry for entry in entries}
+    origin = Section(Path(f"the selected policies (the experiment has {', '.join(own)})"), "", {})
+    return [
+        own[given] if isinstance(given, str) and given in own else entry_of(origin, number, given)
+        for number, given in enumerate([selected] if isinstance(selected, str) else selected)
+    ]
+
+
+def _seeds(document: Section) -> list[int]:
+    """A list, one number, or a text such as `42-51` or `1,2,5`."""
+    given = document.fields.get("seeds", [1])
+    seeds: list[int] = []
+    for part in given if isinstance(given, list | tuple | range) else str(given).split(","):
+        span = re.fullmatch(r"(\d{1,18})(?:\s*(?:-|\.\.)\s*(\d{1,18}))?", str(part).strip(), re.ASCII)
+        more = range(int(span[1]), int(span[2] or span[1]) + 1) if span else range(0)
+        if not 0 < len(more) <= SEEDS_MAX - len(seeds):
+            raise document.error("seeds", f"{part!r}: give at most {SEEDS_MAX} seeds, as in [1, 2, 3] or 42-51")
+        seeds += more
+    if not seeds or len(set(seeds)) < len(seeds):
+        raise document.error("seeds", "must have at least one seed, and none twice")
+    return seeds

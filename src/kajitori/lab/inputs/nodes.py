@@ -1,0 +1,80 @@
+"""The nodes of an experiment, and the events that make them fail and return."""
+
+import math
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from kajitori.api.formats import subdomain_errors
+from kajitori.api.gpus import GPU_MODEL, GPUS_MAX, WHOLE
+from kajitori.configuration.section import Section
+from kajitori.lab.inputs import traces, values
+from kajitori.lab.inputs.arrivals import generator, on_tick
+from kajitori.sim.groups import CAPACITY, GROUP, NODES_MAX, ZONE, NodeShape, gpu_capacity
+
+
+def read_node_file(entry: Section, path: Path) -> list[NodeShape]:
+    entry.only("file", "pods", *traces.FIELDS)
+    table, names, columns = traces.read_nodes(entry, path)
+    if len(table.rows) > NODES_MAX:
+        raise entry.error("file", f"{path} has {len(table.rows)} nodes: the limit is {NODES_MAX}")
+    pods = values.field(entry, "pods", values.whole_number(0, 1_000_000), CAPACITY["pods"])
+    found: dict[str, NodeShape] = {}
+    for row in range(len(table.rows)):
+        cells = {name: column[row] for name, column in columns.items()}
+        name = cells.get("name", f"node-{row + 1}").lower()
+        if name in found:
+            raise table.error(row, names["name"], "an earlier row has this name: give each node its own")
+        if subdomain_errors(name) or len(name) > 63:
+            raise table.error(row, names["name"], "must be a node name: at most 63 letters, digits, '-' and '.'")
+        if cells.get("gpus", 0) > GPUS_MAX * WHOLE:
+            raise table.error(row, names["gpus"], f"must be at most {GPUS_MAX}")
+        capacity = CAPACITY | {"pods": str(pods)} | gpu_capacity(int(cells.get("gpus", 0)))
+        capacity |= {name: f"{cells[name]}{unit}" for name, unit in (("cpu", "m"), ("memory", "")) if name in cells}
+        labels: dict[str, str] = {}
+        for field, label in (("gpuModel", GPU_MODEL), ("zone", ZONE)):
+            if "|" in cells.get(field, ""):
+                raise table.error(row, names[field], "a node has only one value here")
+            labels |= {label: cells[field]} if cells.get(field) else {}
+        found[name] = NodeShape(name, capacity, labels)
+    return list(found.values())
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """`count` of the candidates, chosen by the seed, are unreachable from `at_s` until `until_s`."""
+
+    at_s: float
+    until_s: float
+    candidates: Sequence[str]
+    count: int
+
+    def nodes(self, seed: int, number: int) -> list[str]:
+        chosen = generator(seed, "failure", str(number)).permutation(len(self.candidates))[: self.count]
+        return [self.candidates[at] for at in sorted(chosen.tolist())]
+
+
+def read_failures(events: Iterator[Section], nodes: Sequence[NodeShape]) -> list[Failure]:
+    return [_failure(event.only("at", "fail", "count", "for"), nodes) for event in events]
+
+
+def _failure(event: Section, nodes: Sequence[NodeShape]) -> Failure:
+    for name, example in (("at", "1h"), ("fail", "the name of a node, a group or a zone, or labels")):
+        if not event.has(name):
+            raise event.error(name, f"required: {example}")
+    target = event.fields["fail"]
+    if isinstance(target, dict):
+        candidates = [node.name for node in nodes if target.items() <= node.labels.items()]
+    else:
+        candidates = [
+            n.name for n in nodes if target in (n.name, n.labels.get(GROUP, n.name), n.labels.get(ZONE, n.name))
+        ]
+    if not candidates:
+        known = sorted({node.labels[key] for node in nodes for key in (GROUP, ZONE) if key in node.labels})
+        raise event.error(
+            "fail", f"{target!r} matches no node: name one, such as {', '.join([nodes[0].name, *known[:8]])}"
+        )
+    at_s = on_tick(values.field(event, "at", values.seconds, 0.0))
+    for_s = on_tick(values.field(event, "for", values.seconds_or_forever, math.inf))
+    count = values.field(event, "count", values.whole_number(1, len(candidates)), len(candidates))
+    return Failure(at_s, at_s + for_s, candidates, count)

@@ -1,0 +1,242 @@
+"""Workloads whose pods come from distributions, from a trace, or from both."""
+
+import math
+import re
+from collections.abc import Sequence
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+
+from kajitori.api.core import POD
+from kajitori.api.formats import label_errors
+from kajitori.api.gpus import GPU, GPU_MILLI, GPU_MODEL, GPUS_MAX, WHOLE
+from kajitori.api.meta import Object
+from kajitori.configuration.section import BadConfiguration, Section
+from kajitori.lab.demand import TENANT, Request
+from kajitori.lab.inputs import traces, values
+from kajitori.lab.inputs.arrivals import PODS_MAX, Arrival, Handling, Workload, duration_text, generator, on_tick
+from kajitori.lab.inputs.objects import checked
+from kajitori.lab.inputs.traces import Columns
+from kajitori.lab.inputs.values import PRIORITY_MAX, TIME_MAX_S, Draw, Read, Values, distribution, field
+from kajitori.sim.behaviour import RUNS_FOR
+from kajitori.sim.groups import checked_labels, quantity
+
+WORKLOAD = "kajitori.dev/workload"
+"""The label with the name of a pod's entry in `workload`."""
+SPEC_FIELDS = ("nodeSelector", "affinity", "tolerations", "topologySpreadConstraints")
+_DRAWN: dict[str, tuple[Read, bool, object]] = {
+    "duration": (values.seconds_or_forever, True, math.inf),
+    "cpu": (values.cpu_milli, True, 0),
+    "memory": (values.memory_bytes, True, 0),
+    "gpus": (values.gpu_milli, False, 0),
+    "gpuModel": (values.text, False, ""),
+    "priority": (values.whole_number(-PRIORITY_MAX, PRIORITY_MAX), False, 0),
+    "tenant": (values.text, False, ""),
+    "gang": (values.whole_number(1, 10_000), False, 1),
+}
+"""The reader of each field, whether it may have a continuous distribution, and its default."""
+_COMMON = ("name", "namespace", "count", "start", "every", "patience", "restart", "gpusPerPod", *_DRAWN)
+_TEMPLATE = ("labels", "resources", "spec")
+_OF_TRACES = ("trace", "shuffle", "fillGpusTo", *traces.FIELDS)
+
+
+class _Task(NamedTuple):
+    """One pod, or the pods of one gang."""
+
+    name: str
+    requests: Sequence[Request]
+    duration_s: float
+    priority: int
+    priority_class: str
+    tenant: str
+
+
+def handling_of(entry: Section) -> Handling:
+    return Handling(on_tick(field(entry, "patience", values.seconds_or_forever, math.inf)), entry.flag("restart", True))
+
+
+class PodSource:
+    """A field of the entry replaces the trace's column. `cluster_gpu_milli` is the sum of all nodes' GPUs."""
+
+    def __init__(self, entry: Section, name: str, trace: Path | None, cluster_gpu_milli: int) -> None:
+        entry.only(*_COMMON, *_TEMPLATE, *(_OF_TRACES if trace else ("trace", "manifests")))
+        self._name, self._namespace = name, entry.text("namespace", "default")
+        if label_errors(self._namespace):
+            raise entry.error("namespace", f"{self._namespace!r}: use lowercase letters, digits and hyphens")
+        self._handling = handling_of(entry)
+        self._start_s = field(entry, "start", values.seconds, 0.0)
+        self._every = distribution(entry, "every", values.seconds) if entry.has("every") else None
+        self._draws: dict[str, Draw] = {
+            name: distribution(entry, name, read, continuous=continuous)
+            for name, (read, continuous, _) in _DRAWN.items()
+            if entry.has(name)
+        }
+        self._count: int = field(entry, "count", values.whole_number(1, PODS_MAX), PODS_MAX if trace else 1)
+        per_pod = 8 if entry.text("format") == "philly" else GPUS_MAX
+        self._gpu_milli_per_pod: int = WHOLE * field(entry, "gpusPerPod", values.whole_number(1, GPUS_MAX), per_pod)
+        self._shuffles, self._target_milli = entry.flag("shuffle"), _target_milli(entry, cluster_gpu_milli)
+        self._trace: Columns = {}
+        if trace:
+            self._trace = traces.read_pods(entry, trace, {*self._draws, *(["arrival"] if self._every else [])})
+            self._keep_first_rows(entry)
+        self._labels = {**checked_labels(entry, "labels", entry.section("labels").fields), WORKLOAD: name}
+        resources = entry.section("resources")
+        self._resources = {name: quantity(resources, name, given) for name, given in resources.fields.items()}
+        self._extra = entry.section("spec").only(*SPEC_FIELDS).document()
+        self._specs: dict[tuple[Request, int, bool], Object] = {}
+        self._check_template(entry)
+
+    def _keep_first_rows(self, entry: Section) -> None:
+        if not self._trace:
+            raise entry.error("columns", "every column is replaced by a field of this entry: remove `trace` or a field")
+        first = next(iter(self._trace.values()))
+        rows = np.arange(len(first)) if self._every or "arrival" not in self._trace else self._trace["arrival"]
+        kept = np.argsort(rows, kind="stable")[: self._count]
+        self._trace, self._count = {name: column[kept] for name, column in self._trace.items()}, len(kept)
+        if self._target_milli:
+            mean = self._trace["gpus"].mean() if "gpus" in self._trace else 0
+            if not mean or self._target_milli / mean > PODS_MAX:
+                raise entry.error("fillGpusTo", f"the trace has too few GPU requests to reach this in {PODS_MAX} pods")
+
+    def _check_template(self, entry: Section) -> None:
+        def error(place: str, why: str) -> BadConfiguration:
+            return entry.error("resources" if ".resources" in place else place, why)
+
+        if "gpuModel" in self._draws:
+            for model in set(self._draws["gpuModel"](generator(0), 1000).tolist()):
+                checked_labels(entry, "gpuModel", {GPU_MODEL: model})
+        (pod,) = self._objects(_Task("example", [Request()], math.inf, 0, "", ""))
+        checked(POD, pod, error)
+        self._specs.clear()
+
+    def add_to(self, workload: Workload, seed: int) -> None:
+        columns = {name: np.full(self._count, default) for name, (_, _, default) in _DRAWN.items()} | self._trace
+        columns |= {name: draw(generator(seed, self._name, name), self._count) for name, draw in self._draws.items()}
+        tasks = self._tasks(columns, workload)
+        workload.mix.update(request for task in tasks for request in task.requests)
+        workload.need_namespace(self._namespace)
+        rows = self._rows(columns["gpus"], seed)
+        taken: dict[str, int] = {}
+        for row, time_s in zip(rows, self._times_s(len(rows), seed).tolist(), strict=True):
+            task = tasks[row]
+            copies = taken[task.name] = taken.get(task.name, 0) + 1
+            if copies > 1:
+                task = task._replace(name=f"{task.name}.copy-{copies}")
+            workload.arrivals.append(Arrival(on_tick(time_s), partial(self._objects, task), self._handling))
+
+    def _tasks(self, columns: Columns, workload: Workload) -> list[_Task]:
+        names = columns["name"].tolist() if "name" in columns else range(1, self._count + 1)
+        classes = {each: workload.priority_class(each) if each else "" for each in set(columns["priority"].tolist())}
+        durations = np.where(np.isinf(columns["duration"]), math.inf, np.minimum(columns["duration"], TIME_MAX_S))
+        cpus = np.rint(np.minimum(columns["cpu"], 1e9)).astype(np.int64)
+        memories = np.rint(np.minimum(columns["memory"], 2.0**56)).astype(np.int64)
+        others = (columns[name] for name in ("gpus", "gpuModel", "priority", "tenant", "gang"))
+        tasks = []
+        for name, duration_s, cpu, memory, gpus, model, priority, tenant, gang in zip(
+            names, *(column.tolist() for column in (durations, cpus, memories, *others)), strict=True
+        ):
+            models, (full, rest) = tuple(filter(None, model.split("|"))), divmod(gpus, self._gpu_milli_per_pod)
+            shares = [self._gpu_milli_per_pod] * full + ([rest] if rest or not full else [])
+            requests = [Request(cpu, memory, share, models) for share in shares] * gang
+            safe = re.sub(r"[^a-z0-9]+", "-", str(name).lower())[:120].strip("-") or "unnamed"
+            tasks.append(_Task(f"{self._name}.{safe}", requests, duration_s, priority, classes[priority], tenant))
+        return tasks
+
+    def _rows(self, gpu_milli: Values, seed: int) -> list[int]:
+        """To reach the target, random pods are removed, or copies of random pods are appended."""
+        rng = generator(seed, self._name, "order")
+        rows = rng.permutation(self._count) if self._shuffles else np.arange(self._count)
+        if missing := self._target_milli and self._target_milli - int(gpu_milli.sum()):
+            if missing < 0:
+                order = rng.permutation(self._count)
+                kept = order[gpu_milli[order].cumsum() <= self._target_milli]
+                return list(rows[np.isin(rows, kept)].tolist())
+            while gpu_milli[rows].sum() <= self._target_milli:
+                rows = np.append(rows, rng.integers(self._count, size=max(self._count, len(rows))))
+            rows = rows[gpu_milli[rows].cumsum() <= self._target_milli]
+        return list(rows.tolist())
+
+    def _times_s(self, count: int, seed: int) -> Values:
+        if self._every:
+            gaps = self._every(generator(seed, self._name, "every"), count)
+            offsets = np.cumsum(gaps) - gaps
+        else:
+            offsets = self._trace.get("arrival", np.zeros(count))
+        times_s: Values = np.minimum(self._start_s + offsets, TIME_MAX_S)
+        return times_s
+
+    def _objects(self, task: _Task) -> list[Object]:
+        annotations = {TENANT: task.tenant} if task.tenant else {}
+        if task.duration_s < math.inf:
+            annotations[RUNS_FOR] = duration_text(task.duration_s)
+        metadata = {"name": task.name, "namespace": self._namespace, "labels": self._labels, "annotations": annotations}
+        if len(task.requests) == 1:
+            return [
+                {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": self._spec(task, task.requests[0])}
+            ]
+        group = {
+            "apiVersion": "scheduling.k8s.io/v1alpha2",
+            "kind": "PodGroup",
+            "metadata": {"name": task.name, "namespace": self._namespace},
+            "spec": {"schedulingPolicy": {"gang": {"minCount": len(task.requests)}}},
+        }
+        members = (
+            {
+                "apiVersion": "v1",
+                "kind": "Pod",
+                "metadata": metadata | {"name": f"{task.name}.member-{number}"},
+                "spec": self._spec(task, request) | {"schedulingGroup": {"podGroupName": task.name}},
+            }
+            for number, request in enumerate(task.requests, 1)
+        )
+        return [group, *members]
+
+    def _spec(self, task: _Task, request: Request) -> Object:
+        """Pods with equal requests share one spec."""
+        key = request, task.priority, task.duration_s < math.inf
+        if key not in self._specs:
+            if len(self._specs) > 10_000:
+                self._specs.clear()
+            gpus = request.gpu_milli
+            limits = {GPU: str(gpus // WHOLE)} if gpus >= WHOLE else {GPU_MILLI: str(gpus)} if gpus else {}
+            limits |= self._resources
+            requests = {"cpu": f"{request.cpu_milli}m", "memory": str(request.memory_bytes)}
+            requests = {name: amount for name, amount in requests.items() if amount not in ("0m", "0")} | limits
+            self._specs[key] = {
+                **_with_models(self._extra, request.models),
+                "containers": [{"name": "main", "image": "lab", "resources": {"requests": requests, "limits": limits}}],
+                "restartPolicy": "Never" if key[2] else "Always",
+                "automountServiceAccountToken": False,
+                **({"priorityClassName": task.priority_class} if task.priority_class else {}),
+            }
+        return self._specs[key]
+
+
+def _with_models(spec: Object, models: Sequence[str]) -> Object:
+    """Add the GPU models to every term of the required node affinity."""
+    if not models:
+        return spec
+    required = "requiredDuringSchedulingIgnoredDuringExecution"
+    affinity = spec.get("affinity") or {}
+    of_nodes = affinity.get("nodeAffinity") or {}
+    wanted = {"key": GPU_MODEL, "operator": "In", "values": list(models)}
+    terms = [
+        term | {"matchExpressions": [*term.get("matchExpressions", ()), wanted]}
+        for term in (of_nodes.get(required) or {}).get("nodeSelectorTerms") or [{}]
+    ]
+    return spec | {"affinity": affinity | {"nodeAffinity": of_nodes | {required: {"nodeSelectorTerms": terms}}}}
+
+
+def _target_milli(entry: Section, cluster_gpu_milli: int) -> int:
+    if not entry.has("fillGpusTo"):
+        return 0
+    percent = re.fullmatch(r"(\d{1,4}(\.\d+)?) ?%", str(entry.fields["fillGpusTo"]))
+    if not percent or not float(percent[1]):
+        raise entry.error("fillGpusTo", f"{entry.fields['fillGpusTo']!r}: must be a percentage, such as 130%")
+    if not cluster_gpu_milli:
+        raise entry.error("fillGpusTo", "the nodes have no GPUs: give them some, or remove this field")
+    if not entry.has("every"):
+        raise entry.error("fillGpusTo", "added pods have no arrival time in the trace: set `every`, such as 1s")
+    return max(1, int(cluster_gpu_milli * float(percent[1]) / 100))

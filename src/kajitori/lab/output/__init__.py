@@ -1,0 +1,1 @@
+"""Turns the records of runs into metrics, CSV files, figures and the report."""

@@ -1,0 +1,55 @@
+"""Dominant resource fairness (Ghodsi et al., NSDI 2011) as a QueueSort plugin."""
+
+from collections import defaultdict
+from collections.abc import Hashable, Mapping
+
+from kajitori.api.gpus import GPU_MILLI
+from kajitori.lab.demand import request_of, tenant_of
+from kajitori.scheduler.framework import Cluster, QueueSort, Tracker
+from kajitori.scheduler.pod_view import PodView
+
+_RESOURCES = ("cpu", "memory", GPU_MILLI)
+
+
+class TenantUsage(Tracker):
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.used: defaultdict[Hashable, list[int]] = defaultdict(lambda: [0, 0, 0])
+        """The CPU, memory and GPUs that each tenant's pods hold."""
+
+    def pod_added(self, pod: PodView, row: int) -> None:
+        self._count(pod, 1)
+
+    def pod_removed(self, pod: PodView, row: int) -> None:
+        self._count(pod, -1)
+
+    def _count(self, pod: PodView, sign: int) -> None:
+        used = self.used[tenant_of(pod.document)]
+        for index, amount in enumerate(request_of(pod.requests)[:3]):
+            used[index] += sign * amount
+
+
+class FairShare(QueueSort):
+    """The tenant that holds the smallest share of its dominant resource goes first. `weights` scales tenants' due."""
+
+    name = "fairshare"
+    trackers = (TenantUsage,)
+
+    def __init__(self, weights: Mapping[str, float] | None = None) -> None:
+        self._weights: dict[Hashable, float] = {tenant: float(weight) for tenant, weight in (weights or {}).items()}
+        if not all(weight > 0 for weight in self._weights.values()):
+            raise ValueError("weights must be more than 0")
+
+    def rank(self, pod: PodView) -> float:
+        return -pod.priority
+
+    def tenant(self, pod: PodView) -> Hashable:
+        return tenant_of(pod.document)
+
+    def share(self, tenant: Hashable, cluster: Cluster) -> float:
+        nodes = cluster.nodes
+        totals: list[int] = nodes.while_nodes_stay(
+            self.name, lambda: [max(1, int(nodes.allocatable_of(resource).sum())) for resource in _RESOURCES]
+        )
+        used = cluster.tracker(TenantUsage).used[tenant]
+        return max(used[0] / totals[0], used[1] / totals[1], used[2] / totals[2]) / self._weights.get(tenant, 1.0)

@@ -1,0 +1,155 @@
+"""Fractions of GPUs. A fraction must fit on one device, so a node's sum of free GPUs is not enough to know."""
+
+from collections import Counter
+from collections.abc import Hashable
+
+import numpy as np
+
+from kajitori.api.gpus import GPU, GPU_MILLI, GPUS_MAX, WHOLE
+from kajitori.lab.demand import gpu_milli_of
+from kajitori.scheduler.framework import Change, Cluster, Event, Filter, Reserve, Tracker, Unschedulable, passes_now
+from kajitori.scheduler.node_table import Column, Mask
+from kajitori.scheduler.pod_view import PodView
+
+Devices = tuple[int, ...]
+
+
+def split(gpu_milli: int) -> tuple[int, int]:
+    """The number of devices that a request takes, and the thousandths that it takes of each."""
+    return (gpu_milli // WHOLE, WHOLE) if gpu_milli >= WHOLE else (int(gpu_milli > 0), gpu_milli)
+
+
+def device_capacities(total_milli: Column, width: int) -> Column:
+    """The thousandths of each device, for nodes with these totals: one row per node, 0 where it has no device."""
+    return (total_milli[:, np.newaxis] - WHOLE * np.arange(width)).clip(0, WHOLE)
+
+
+class Gpus(Tracker):
+    """The devices of all nodes: `cluster.tracker(Gpus)`. Amounts are thousandths of a GPU, indexed by row.
+
+    A pod gets the fullest devices that fit, unless a Reserve plugin calls `move`.
+    """
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.free: Column = np.zeros((0, 1), np.int64)
+        """The free amount of each device: one row per node, one column per device."""
+        self.capacity: Column = np.zeros(0, np.int64)
+        self.total_free: Column = np.zeros(0, np.int64)
+        self.most_free: Column = np.zeros(0, np.int64)
+        """The free amount of each node's emptiest device."""
+        self.idle: Column = np.zeros(0, np.int64)
+        """The number of whole devices that no pod uses."""
+        self.kinds: list[Counter[int]] = []
+        """Each node's GPU pods by their number of whole GPUs; 0 for fractions."""
+        self._held: dict[str, Devices] = {}
+        self._pinned: dict[str, tuple[int, Devices]] = {}
+        """The devices of pods that run. They get the same ones back after a trial removal by preemption."""
+        self._resize(1)
+
+    def devices_of(self, uid: str) -> Devices:
+        return self._pinned.get(uid, (0, ()))[1]
+
+    def pin(self, uid: str, row: int) -> None:
+        if uid in self._held:
+            self._pinned[uid] = row, self._held[uid]
+
+    def move(self, pod: PodView, row: int, devices: Devices) -> None:
+        """Give other devices to a pod that was just placed on that node."""
+        self.pod_removed(pod, row)
+        self._pinned[pod.uid] = row, devices
+        self.pod_added(pod, row)
+
+    def free_without(self, pod: PodView, row: int) -> Column:
+        """The free amounts of the node's devices before this pod was placed there."""
+        free: Column = self.free[row].copy()
+        free[list(self._held.get(pod.uid, ()))] += split(gpu_milli_of(pod.requests))[1]
+        return free
+
+    def node_changed(self, row: int) -> None:
+        nodes = self.cluster.nodes
+        total = max(nodes.allocatable_of(GPU_MILLI).item(row), nodes.allocatable_of(GPU).item(row) * WHOLE)
+        total = min(total, GPUS_MAX * WHOLE)
+        self._resize(-(-total // WHOLE))
+        before, after = device_capacities(np.array([self.capacity[row], total]), self.free.shape[1])
+        self.free[row] += after - before
+        self.capacity[row] = total
+        self._summarize(row)
+
+    def pod_added(self, pod: PodView, row: int) -> None:
+        if not (asked := gpu_milli_of(pod.requests)):
+            return
+        count, each = split(asked)
+        self._resize(min(count, GPUS_MAX))
+        pinned_row, devices = self._pinned.get(pod.uid, (-1, ()))
+        if pinned_row != row:
+            # A nominated pod is counted while its victims still run; it then overdraws the emptiest devices.
+            free = self.free[row].tolist()
+            order = sorted(range(len(free)), key=lambda at: (0, free[at]) if free[at] >= each else (1, -free[at]))
+            devices = tuple(order[:count])
+        self._held[pod.uid] = devices
+        if pod.spec.get("nodeName"):
+            self.pin(pod.uid, row)
+        self._count(row, asked, devices, 1)
+
+    def pod_removed(self, pod: PodView, row: int) -> None:
+        if devices := self._held.pop(pod.uid, None):
+            self._count(row, gpu_milli_of(pod.requests), devices, -1)
+
+    def pod_released(self, uid: str) -> None:
+        self._pinned.pop(uid, None)
+
+    def _count(self, row: int, asked: int, devices: Devices, sign: int) -> None:
+        for device in devices:
+            self.free[row, device] -= sign * min(asked, WHOLE)
+        kinds, kind = self.kinds[row], asked // WHOLE
+        kinds[kind] += sign
+        if not kinds[kind]:
+            del kinds[kind]
+        self._summarize(row)
+
+    def _summarize(self, row: int) -> None:
+        free = self.free[row].tolist()
+        self.total_free[row], self.most_free[row], self.idle[row] = sum(free), max(free), free.count(WHOLE)
+
+    def _resize(self, width: int) -> None:
+        rows, columns = self.cluster.nodes.rows - len(self.free), max(0, width - self.free.shape[1])
+        if rows or columns:
+            self.free = np.pad(self.free, ((0, rows), (0, columns)))
+            self.capacity, self.total_free, self.most_free, self.idle = (
+                np.pad(column, (0, rows)) for column in (self.capacity, self.total_free, self.most_free, self.idle)
+            )
+            self.kinds += [Counter() for _ in range(rows)]
+
+
+class GpuShare(Filter, Reserve):
+    """Accepts nodes where a fraction fits on one device, or where enough whole devices are idle."""
+
+    name = "GpuShare"
+    refusal = "node(s) had no GPU with enough free capacity"
+    wakes_on = Change.NODE | Change.POD_LEFT
+    yields_to_preemption = True
+    trackers = (Gpus,)
+
+    def filter(self, pod: PodView, cluster: Cluster) -> Mask | None:
+        if not (asked := gpu_milli_of(pod.requests)):
+            return None
+        if asked > WHOLE and asked % WHOLE:
+            raise Unschedulable(f"request either whole GPUs as {GPU} or less than one as {GPU_MILLI}")
+        gpus = cluster.tracker(Gpus)
+        return gpus.most_free >= asked if asked < WHOLE else gpus.idle >= asked // WHOLE
+
+    def helped_by(self, pod: PodView, event: Event, cluster: Cluster) -> bool:
+        row = cluster.nodes.row(event.node)
+        may_preempt = row is not None and cluster.nodes.least_priority[row] < pod.priority
+        return bool(may_preempt) or passes_now(self, pod, event, cluster)
+
+    def alike(self, pod: PodView) -> Hashable:
+        return gpu_milli_of(pod.requests), pod.priority
+
+    def reserve(self, pod: PodView, node: str, cluster: Cluster) -> None:
+        if (row := cluster.nodes.row(node)) is not None:
+            cluster.tracker(Gpus).pin(pod.uid, row)
+
+    def unreserve(self, pod: PodView, node: str, cluster: Cluster) -> None:
+        """The devices are released when the pod leaves the node table."""

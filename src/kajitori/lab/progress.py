@@ -1,0 +1,41 @@
+"""Shows the progress of an experiment on standard error."""
+
+import sys
+import time
+
+from kajitori.lab.output.run_result import RunFailure, RunResult
+
+LOG_EVERY_S = 10.0
+"""The time between lines of progress if the output is not a terminal."""
+
+
+class Progress:
+    def __init__(self, total: int, *, enabled: bool) -> None:
+        self._total, self._enabled, self._finished = total, enabled, 0
+        self._began_s = self._shown_s = time.monotonic()
+        self._is_terminal = sys.stderr.isatty()
+
+    def advanced(self, share: float) -> None:
+        now_s = time.monotonic()
+        if 0 < share < 1 and now_s - self._shown_s > (0.2 if self._is_terminal else LOG_EVERY_S):
+            left_s = (now_s - self._began_s) * (1 - share) / share
+            left = f"{left_s / 60:.0f} min" if left_s > 120 else f"{left_s:.0f} s"
+            self._show(f"{share:.0%} done, about {left} left", keep=not self._is_terminal)
+
+    def finished(self, run: RunResult | RunFailure) -> None:
+        self._finished += 1
+        how = (
+            f"failed: {run.message}"
+            if isinstance(run, RunFailure)
+            else f"{run.metrics['pods']} pods, {run.cpu_s:.1f} s CPU"
+        )
+        self._show(f"[{self._finished}/{self._total}] {run.policy}, seed {run.seed}: {how}", keep=True)
+
+    def close(self) -> None:
+        self._show("", keep=False)
+
+    def _show(self, line: str, *, keep: bool) -> None:
+        self._shown_s = time.monotonic()
+        if self._enabled:
+            sys.stderr.write(("\r\x1b[K" if self._is_terminal else "") + line + ("\n" if keep else ""))
+            sys.stderr.flush()

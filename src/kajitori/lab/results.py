@@ -1,0 +1,99 @@
+"""The results of an experiment, and the files that hold them."""
+
+import csv
+from pathlib import Path
+from typing import Any
+
+from numpy.typing import NDArray
+
+from kajitori.kit.files import replace_file
+from kajitori.lab.inputs.experiment import Experiment
+from kajitori.lab.output.figures import Figure, figures
+from kajitori.lab.output.report import figures_html, report_html, table_html
+from kajitori.lab.output.run_result import Floats, RunFailure, RunResult
+from kajitori.lab.output.tables import as_text, columns_csv, comparison, csv_bytes
+
+SUMMARY, REPORT, FAILURES = "summary.csv", "report.html", "failures.csv"
+
+
+class Results:
+    """`summary`, `pods` and `timeline` can be passed to `pandas.DataFrame`. A notebook shows the table and figures."""
+
+    def __init__(self, experiment: Experiment) -> None:
+        self.experiment = experiment
+        self.runs: dict[tuple[str, int], RunResult] = {}
+        """The finished runs by policy and seed."""
+        self.failures: list[RunFailure] = []
+        self.interrupted = False
+
+    @property
+    def summary(self) -> list[dict[str, Any]]:
+        """The rows of summary.csv."""
+        runs = (run for each in self._by_policy().values() for run in each)
+        return [{"policy": run.policy, "seed": run.seed, **run.metrics} for run in runs]
+
+    def pods(self, policy: str, seed: int) -> dict[str, NDArray[Any]]:
+        return self.runs[policy, seed].pods
+
+    def timeline(self, policy: str, seed: int) -> dict[str, Floats]:
+        return self.runs[policy, seed].timeline
+
+    def figures(self) -> list[Figure]:
+        return list(figures(self._by_policy())) if self.runs else []
+
+    def __repr__(self) -> str:
+        return as_text(comparison(self._by_policy())) if self.runs else "no run finished"
+
+    def _repr_html_(self) -> str | None:
+        return table_html(self._by_policy()) + figures_html(self.figures()) if self.runs else None
+
+    def _by_policy(self) -> dict[str, list[RunResult]]:
+        """In the order of the experiment, whichever run finished first."""
+        names, seeds = (policy.name for policy in self.experiment.policies), self.experiment.seeds
+        found = {name: [self.runs[name, seed] for seed in seeds if (name, seed) in self.runs] for name in names}
+        return {name: runs for name, runs in found.items() if runs}
+
+    def save(self, directory: str | Path) -> None:
+        """Write all files, replacing earlier results there. Raises OSError."""
+        remove_results(Path(directory))
+        for run in self.runs.values():
+            self.save_run(Path(directory), run)
+        self.save_report(Path(directory))
+
+    def save_run(self, directory: Path, run: RunResult) -> None:
+        """Write the files of a run, and the summary of all runs so far."""
+        for folder, columns in (("pods", run.pods), ("timelines", run.timeline)):
+            _write(directory / folder / _file_name(run.policy, run.seed), columns_csv(columns))
+        rows = self.summary
+        _write(directory / SUMMARY, csv_bytes(rows[0], (row.values() for row in rows)))
+
+    def save_report(self, directory: Path) -> None:
+        drawn = self.figures()
+        for figure in drawn:
+            _write(directory / "figures" / f"{figure.name}.svg", figure.svg.encode())
+        if self.failures:
+            _write(directory / FAILURES, csv_bytes(RunFailure._fields, self.failures))
+        _write(directory / REPORT, report_html(self.experiment, self._by_policy(), self.failures, drawn).encode())
+
+
+def remove_results(directory: Path) -> None:
+    """Remove the files that the summary and the report in a directory name; other files stay."""
+    if (directory / SUMMARY).is_file():
+        for row in csv.DictReader((directory / SUMMARY).read_text("utf-8", "replace").splitlines()):
+            for folder in ("pods", "timelines"):
+                (directory / folder / Path(_file_name(row.get("policy"), row.get("seed"))).name).unlink(missing_ok=True)
+    if (directory / REPORT).is_file():
+        report = (directory / REPORT).read_text("utf-8", "replace")
+        for figure in (directory / "figures").glob("*.svg"):
+            if f'<figure id="{figure.stem}">' in report:
+                figure.unlink()
+    for name in (SUMMARY, REPORT, FAILURES):
+        (directory / name).unlink(missing_ok=True)
+
+
+def _file_name(policy: object, seed: object) -> str:
+    return f"{policy}-{seed}.csv"
+
+
+def _write(path: Path, content: bytes) -> None:
+    replace_file(path, content, 0o666)

@@ -1,0 +1,60 @@
+"""Runs all policies and seeds of an experiment."""
+
+from collections.abc import Mapping
+from contextlib import closing
+from pathlib import Path
+from tempfile import TemporaryFile
+from typing import Any
+
+from kajitori.lab.engine.workers import cores, run_all
+from kajitori.lab.inputs.experiment import Experiment, load
+from kajitori.lab.output.run_result import RunFailure
+from kajitori.lab.progress import Progress
+from kajitori.lab.results import Results, remove_results
+
+
+def run(
+    experiment: str | Path | Mapping[str, Any] | Experiment,
+    *,
+    out: str | Path | None = None,
+    jobs: int | None = None,
+    progress: bool = True,
+    **overrides: Any,
+) -> Results:
+    """Run an experiment on `jobs` cores, by default all. `overrides` are those of `load`.
+
+    With `out`, each run is saved there when it finishes; earlier results stay until the first one does. A run that
+    fails is listed in `failures`, and the others continue. After Ctrl-C the finished runs are returned, with
+    `interrupted` set. Raises BadConfiguration before anything runs, and OSError if `out` cannot be written.
+    """
+    if not isinstance(experiment, Experiment):
+        experiment = load(experiment, **overrides)
+    elif overrides:
+        raise TypeError(f"pass {', '.join(overrides)} to load(): this experiment is loaded already")
+    directory = None if out is None else Path(out)
+    if directory:
+        directory.mkdir(parents=True, exist_ok=True)
+        TemporaryFile(dir=directory).close()
+    results = Results(experiment)
+    shown = Progress(len(experiment.policies) * len(experiment.seeds), enabled=progress)
+    try:
+        with closing(run_all(experiment, max(1, jobs or cores()), shown.advanced)) as finished:
+            for each in finished:
+                if isinstance(each, RunFailure):
+                    results.failures.append(each)
+                else:
+                    if directory and not results.runs:
+                        remove_results(directory)
+                    results.runs[each.policy, each.seed] = each
+                    if directory:
+                        results.save_run(directory, each)
+                shown.finished(each)
+    except KeyboardInterrupt:
+        results.interrupted = True
+        if directory and results.runs:
+            results.save_run(directory, next(reversed(results.runs.values())))  # it may have been half written
+    finally:
+        shown.close()
+    if directory and results.runs:
+        results.save_report(directory)
+    return results
