@@ -255,8 +255,10 @@ async def test_read_write_once_pod_admits_one_pod(s):
 )
 @scenario
 async def test_the_node_expands_a_volume_when_the_resizer_is_done(s, fault, size, stages):
-    async def resizer(stage):
-        status = {"allocatedResources": {"storage": "2Gi"}, "allocatedResourceStatuses": {"storage": stage}}
+    async def resizer(stage, wanted="2Gi"):
+        spec = {"resources": {"requests": {"storage": wanted}}}
+        await s.client.patch(PERSISTENT_VOLUME_CLAIM, "data", {"spec": spec}, "default")
+        status = {"allocatedResources": {"storage": wanted}, "allocatedResourceStatuses": {"storage": stage}}
         await s.client.patch(PERSISTENT_VOLUME_CLAIM, "data", {"status": status}, "default", subresource="status")
 
     await s.install()
@@ -273,6 +275,12 @@ async def test_the_node_expands_a_volume_when_the_resizer_is_done(s, fault, size
     status = (await s.client.get(PERSISTENT_VOLUME_CLAIM, "data", "default"))["status"]
     assert (status["capacity"]["storage"], status.get("allocatedResourceStatuses")) == (size, stages)
     assert [each["type"] for each in status.get("conditions", ())] == (["NodeResizeError"] if fault else [])
+    if fault:
+        s.fail("Expand", None)
+        await resizer("NodeResizePending", "1536Mi")
+        await s.node.advance(11)
+        status = (await s.client.get(PERSISTENT_VOLUME_CLAIM, "data", "default"))["status"]
+        assert (status["capacity"]["storage"], status.get("conditions")) == ("1536Mi", None), "a smaller size recovers"
 
 
 @scenario

@@ -19,7 +19,7 @@ from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.csi import checkpoints, requests
 from kajitori.kubelet.csi.attachments import RESOURCE_EXHAUSTED, Attachments
 from kajitori.kubelet.csi.checkpoints import Checkpoint, staging_path, target_path
-from kajitori.kubelet.csi.client import STATS_TIMEOUT_S, Capability, CsiClient
+from kajitori.kubelet.csi.client import STATS_TIMEOUT_S, Capability, CsiClient, is_final
 from kajitori.kubelet.csi.drivers import UPDATE_PERIOD, DriverMissing, Drivers
 from kajitori.kubelet.csi.operations import NodeVolume
 from kajitori.kubelet.plugins.interface import CallFailed, PluginRejected
@@ -32,6 +32,7 @@ from kajitori.kubelet.volumes.problems import (
     AttachLimitExceeded,
     CannotGrow,
     ExpansionInfeasible,
+    ExpansionRejected,
     ExpansionWhileInUse,
     VolumePending,
     VolumeProblem,
@@ -45,7 +46,7 @@ ATTACH_TIMEOUT_S = 120.0
 FIRST_REPUBLISH_S, REPUBLISH_S = 0.5, 60.0
 """Upstream republishes at each sync of a pod: while it starts, and then about once a minute."""
 _FAILURES = (CallFailed, DriverMissing, MissingPart, StatusError, Disconnected, OSError, PluginRejected)
-_EXPANSION_ERRORS = {
+_EXPANSION_ERRORS: dict[str, type[CannotGrow]] = {
     "FailedPrecondition": ExpansionWhileInUse,
     **dict.fromkeys(("InvalidArgument", "OutOfRange", "NotFound"), ExpansionInfeasible),
 }
@@ -262,7 +263,9 @@ class CsiPlugin(VolumePlugin):
                         secrets=await requests.secrets(self._client, use, "nodeExpandSecretRef"),
                     )
         except (CallFailed, DriverMissing, MissingPart) as error:
-            failure = _EXPANSION_ERRORS.get(error.code, CannotGrow) if isinstance(error, CallFailed) else CannotGrow
+            failure = CannotGrow
+            if isinstance(error, CallFailed) and is_final(error):
+                failure = _EXPANSION_ERRORS.get(error.code, ExpansionRejected)
             raise failure(f"Expander.NodeExpand failed to expand the volume : {error}") from error
 
     async def stats(self, use: VolumeUse, path: Path) -> Object | None:

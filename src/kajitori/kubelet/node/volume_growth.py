@@ -17,11 +17,12 @@ from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.volumes.pod_volumes import MountedVolume
-from kajitori.kubelet.volumes.problems import ExpansionInfeasible, ExpansionWhileInUse
+from kajitori.kubelet.volumes.problems import ExpansionInfeasible, ExpansionRejected, ExpansionWhileInUse
 
 NOT_REQUIRED = "volume.kubernetes.io/node-expansion-not-required"
-CONTROLLER_POLL_S = 2.0
-"""The resizer updates the volume before the claim, and a node does not watch claims."""
+CONTROLLER_POLL_S, IDLE_POLL_S = 2.0, 10.0
+"""A node does not watch claims, so it polls one that is smaller than its volume. The resizer updates the volume before
+the claim, and does not update it at all when a user retries with a smaller size."""
 
 
 class VolumeGrowth:
@@ -52,12 +53,17 @@ class VolumeGrowth:
         if uid_of(claim) != reference.get("uid"):
             return None
         if size := wanted_size(volume, claim):
-            await self._expand(*user, claim, size)
+            try:
+                await self._expand(*user, claim, size)
+            except ExpansionWhileInUse:
+                return None
+            except ExpansionInfeasible:
+                return IDLE_POLL_S
         elif _is_behind_other_nodes(volume, claim, user[1]):
             await self._expand_file_system(user[1], _capacity(volume))
-        elif stage_of(claim) == "ControllerResizeInProgress" and compare(_status_size(claim), _capacity(volume)) < 0:
-            return CONTROLLER_POLL_S
-        return None
+        if compare(size or _status_size(claim), _capacity(volume)) >= 0:
+            return None
+        return CONTROLLER_POLL_S if stage_of(claim) == "ControllerResizeInProgress" else IDLE_POLL_S
 
     async def _expand(self, worker: PodWorker, mounted: MountedVolume, claim: Object, size: str) -> None:
         if stage_of(claim) == ON_NODE[0]:
@@ -65,14 +71,16 @@ class VolumeGrowth:
         try:
             await self._expand_file_system(mounted, size)
         except OSError as error:
-            is_infeasible = isinstance(error, ExpansionInfeasible)
+            # If the user has changed the request after a failure, giving up lets the resizer try the new size.
+            is_outdated = compare(claim["spec"]["resources"]["requests"]["storage"], size) != 0
+            is_infeasible = isinstance(error, ExpansionInfeasible) or (
+                isinstance(error, ExpansionRejected) and is_outdated
+            )
             if stage_of(claim):
                 failed = with_resize_error(claim, f"failed to expand pvc with {error}", self._clock.now())
                 await self._write(with_stage(failed, "NodeResizeInfeasible") if is_infeasible else failed)
             why = f'NodeExpandVolume.NodeExpandVolume failed for volume "{mounted.use.name}" : {error}'
             worker.tell(WARNING, "VolumeResizeFailed", why)
-            if is_infeasible or isinstance(error, ExpansionWhileInUse):
-                return
             raise
         done = f'MountVolume.NodeExpandVolume succeeded for volume "{mounted.use.name}" {self._node_name}'
         worker.tell(NORMAL, "FileSystemResizeSuccessful", done)

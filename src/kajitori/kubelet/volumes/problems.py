@@ -30,7 +30,11 @@ class CannotGrow(OSError):
     """A volume cannot be expanded; the message says why."""
 
 
-class ExpansionInfeasible(CannotGrow):
+class ExpansionRejected(CannotGrow):
+    """The driver has returned a final error, so no expansion is in progress."""
+
+
+class ExpansionInfeasible(ExpansionRejected):
     """Retrying with the same size will not help."""
 
 
