@@ -139,6 +139,8 @@ class CsiPlugin(VolumePlugin):
     async def _mount(self, volume: NodeVolume, use: VolumeUse, driver: Object) -> None:
         staging_step, publishing_step = _steps(use)
         with _step(use, publishing_step):
+            if not use.persistent:
+                self._client_for(volume, use)  # A missing driver is the more likely cause than its missing CSIDriver.
             requests.check_lifecycle_mode(use, driver)
             is_shared = any(uid != uid_of(use.pod) for uid in volume.record.targets.values())
             if is_shared and "ReadWriteOncePod" in (use.spec.get("accessModes") or ()):
