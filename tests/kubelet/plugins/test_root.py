@@ -6,6 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from kajitori.app.nodes import teardown
+from kajitori.app.nodes.teardown import check_purgeable
+from kajitori.app.state.layout import Layout
+from kajitori.cli.interface import CommandError
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.plugins import root
 from kajitori.kubelet.plugins.paths import NODE_DIRECTORIES, host_path
@@ -60,6 +64,18 @@ def test_the_directory_of_another_kubelet_is_left_alone(tmp_path, roots, entry):
     assert list(links.iterdir()) == [links / entry]
     root.release_root(roots[0], links)
     assert list(links.iterdir()) == [links / entry]
+
+
+def test_a_kubelet_that_is_installed_later_keeps_the_links_and_prevents_a_purge(tmp_path, roots, monkeypatch):
+    links, layout = tmp_path / "kubelet", Layout(tmp_path / "old")
+    monkeypatch.setattr(teardown, "STANDARD_ROOT", links)
+    root.share_root(roots[0], links)
+    check_purgeable(layout, "node-1")
+    (links / "config.yaml").touch()
+    root.release_root(roots[0], links)
+    assert (links / "pods").is_symlink()
+    with pytest.raises(CommandError, match="cannot purge node node-1: another kubelet uses"):
+        check_purgeable(layout, "node-1")
 
 
 UPGRADE = """

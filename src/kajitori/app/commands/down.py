@@ -31,6 +31,11 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
     nodes = sorted({*layout.node_folders(), *record.node_names})
     if nodes and os.geteuid() != 0:
         raise CommandError(f"only root can stop the nodes of {root}: sudo kajitori down --data-dir {root}")
+    if purge and nodes:
+        from kajitori.app.nodes.teardown import check_purgeable
+
+        for node in nodes:
+            check_purgeable(layout, node)
     if purge and not keep_volumes:
         _confirm_loss_of_volumes(layout, yes=yes)
     if purge and record.runs_etcd:

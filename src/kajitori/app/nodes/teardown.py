@@ -9,18 +9,28 @@ from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, node_number
 from kajitori.app.wiring.prepare import kubelet_serving
 from kajitori.cli.console import progress
+from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.mounts import remove_tree
 from kajitori.kubelet.node.leftovers import remove_shared_leftovers
 from kajitori.kubelet.node.logind import Logind
 from kajitori.kubelet.node.purge import halt_node, purge_node
-from kajitori.kubelet.plugins.root import release_root
+from kajitori.kubelet.plugins.paths import STANDARD_ROOT
+from kajitori.kubelet.plugins.root import other_kubelet_conflict, release_root
 from kajitori.kubelet.pods.log_places import purge_logs
 from kajitori.network.podnet.removal import remove_all, remove_node_network
 
 
+def check_purgeable(layout: Layout, node: str) -> None:
+    """Raises CommandError if a purge would delete another kubelet's volumes."""
+    if conflict := other_kubelet_conflict(layout.node(node).root / "kubelet", STANDARD_ROOT):
+        raise CommandError(f"cannot purge node {node}: {conflict}")
+
+
 async def stop_node(layout: Layout, record: ClusterRecord, node: str, *, purge: bool) -> None:
     """Stop the node. With `purge`, also delete containers, images and mounts. This may be repeated."""
+    if purge:
+        check_purgeable(layout, node)
     clock = SystemClock()
     if ingress_config(layout, record, node).directory.exists():
         await envoy(layout, record, node, clock).stop()

@@ -32,7 +32,9 @@ def share_root(root_dir: Path, links_dir: Path | None) -> None:
     if links_dir is None:
         return
     try:
-        if _is_foreign(links_dir):
+        if conflict := other_kubelet_conflict(root_dir, links_dir):
+            logger.warning("%s", conflict)
+        elif _is_foreign(links_dir):
             logger.info("%s belongs to another kubelet and is left alone; pods see %s instead", links_dir, root_dir)
         else:
             _link(root_dir, links_dir)
@@ -42,9 +44,8 @@ def share_root(root_dir: Path, links_dir: Path | None) -> None:
 
 def release_root(root_dir: Path, links_dir: Path | None) -> None:
     """Undo `share_root` after the node has stopped. The mount stays while volumes are mounted below it."""
-    if links_dir is not None:
-        links = [links_dir / name for name in NODE_DIRECTORIES]
-        own = [link for link in links if link.is_symlink() and link.resolve() == root_dir.resolve() / link.name]
+    if links_dir is not None and not other_kubelet_conflict(root_dir, links_dir):
+        own = _own_links(root_dir, links_dir)
         for link in own:
             link.unlink()
         if own:
@@ -54,13 +55,33 @@ def release_root(root_dir: Path, links_dir: Path | None) -> None:
         unmount(points[0])
 
 
+def other_kubelet_conflict(root_dir: Path, links_dir: Path | None) -> str:
+    """A message if a kubelet that was installed later follows this node's links, so that the node's directory may hold
+    its volumes; otherwise empty."""
+    if links_dir is None or not _own_links(root_dir, links_dir) or not _has_kubelet_files(links_dir):
+        return ""
+    return (
+        f"another kubelet uses {links_dir}, whose links lead to {root_dir}, so its volumes may be stored there: stop "
+        f"that kubelet, move what it needs out of {root_dir}, and delete the links in {links_dir}"
+    )
+
+
+def _own_links(root_dir: Path, links_dir: Path) -> list[Path]:
+    links = (links_dir / name for name in NODE_DIRECTORIES)
+    return [link for link in links if link.is_symlink() and link.resolve() == root_dir.resolve() / link.name]
+
+
+def _has_kubelet_files(links_dir: Path) -> bool:
+    return any((links_dir / name).exists() for name in _KUBELET_FILES)
+
+
 def _is_self_bind(root_dir: Path) -> bool:
     """False for a disk that an administrator has mounted there."""
     return root_dir.stat().st_dev == root_dir.parent.stat().st_dev
 
 
 def _is_foreign(links_dir: Path) -> bool:
-    if any((links_dir / name).exists() for name in _KUBELET_FILES):
+    if _has_kubelet_files(links_dir):
         return True
     entries = (links_dir / name for name in NODE_DIRECTORIES)
     return any(os.path.lexists(entry) and not _is_node_link(entry) for entry in entries)
