@@ -201,7 +201,7 @@ class SimulatedNodes:
         try:
             rules = read_rules(config_map)
         except BadConfiguration as error:
-            self._warn(config_map, "InvalidRules", f"The previous rules stay in force: {error}")
+            self._warn(config_map, "InvalidRules", f"The previous rules remain in effect: {error}")
             return
         for message in ignored(config_map, rules, in_test_cluster=self._config.in_test_cluster):
             self._warn(config_map, "IgnoredRule", message)
