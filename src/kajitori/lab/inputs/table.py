@@ -4,6 +4,7 @@ import csv
 import io
 import math
 import re
+import unicodedata
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import islice
@@ -18,9 +19,7 @@ DELIMITERS = ",;\t|"
 TITLE_ROWS_MAX = 50
 _PLAIN = re.compile(r"[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?", re.ASCII)
 _AMBIGUOUS = re.compile(r"[-+]?[1-9]\d{0,2}[.,]\d{3}")
-_GROUPED = re.compile(
-    r"[-+]?[1-9]\d{0,2}(?P<by>[., '\u2019\u00a0\u202f])\d{3}((?P=by)\d{3})*(?P<rest>(?!(?P=by))[.,]\d+)?"
-)
+_GROUPED = re.compile(r"[-+]?[1-9]\d{0,2}(?P<by>[., '\u2019])\d{3}((?P=by)\d{3})*(?P<rest>(?!(?P=by))[.,]\d+)?")
 _TOTALS = frozenset(("total", "totals", "sum", "grandtotal", "subtotal"))
 
 
@@ -78,14 +77,14 @@ class Table:
 
 def read_table(path: Path, required: Sequence[str], decimal: str = "") -> Table:
     """The header is the first row that has all required columns. Raises BadConfiguration."""
-    text = read_text(path)
+    text = unicodedata.normalize("NFKC", read_text(path))
     if text.startswith(("PK\x03\x04", "\x1f")) or "\0" in text:
         raise BadConfiguration(f"{path}: is not a text file: unpack it, or export it as CSV")
     delimiter, line, header = _header(path, text, required)
     keys, rows = list(map(_key, header)), []
     for number, cells in _rows(path, text, delimiter):
         is_header = cells[0].casefold() == header[0].casefold() and list(map(_key, cells[: len(keys)])) == keys
-        if number <= line or is_header or (cells[0].startswith("#") and len(cells) < len(header)):
+        if number <= line or is_header or (cells[0].startswith(("#", "```")) and len(cells) < len(header)):
             continue
         if len(cells) < len(header) or any(cells[len(header) :]):
             raise BadConfiguration(
@@ -115,7 +114,7 @@ def _rows(path: Path, text: str, delimiter: str) -> Iterator[tuple[int, list[str
     reader, line = csv.reader(io.StringIO(text), delimiter=delimiter, skipinitialspace=True, strict=False), 1
     try:
         for row in reader:
-            if any(cells := [cell.strip(" \t\u00a0\ufeff\x1a") for cell in row]):
+            if any(cells := [cell.strip(" \t\ufeff\x1a") for cell in row]):
                 if any("\n" in cell and cell.count(delimiter) >= len(cells) - 1 > 0 for cell in cells):
                     raise csv.Error("a quoted cell contains further rows")
                 yield line, cells

@@ -25,6 +25,8 @@ NODE_COLUMNS = ("name", "cpu", "memory", "gpus", "gpuModel", "zone")
 _TIMES = ("arrival", "duration", "end", "started")
 _UNITS = {**dict.fromkeys(_TIMES, 1.0), "cpu": 1000.0, "memory": 1.0, "gpus": 1000.0}
 _LIMITS = {"cpu": 1e9, "memory": 2.0**56, "gpus": 1e8, "duration": TIME_MAX_S}
+_SPREADSHEET_DAYS = (36526, 51136)
+"""The years 2000 to 2039 as spreadsheets number their days."""
 _LABEL_VALUE = re.compile(r"([A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?)?", re.ASCII)
 
 
@@ -63,6 +65,7 @@ def read_pods(entry: Section, path: Path, replaced: Collection[str]) -> Columns:
     elif "arrival" in replaced:
         replaced = set(replaced) - {"arrival"}  # an `end` is measured from it
     table, names, found = _read(entry, path, POD_FORMATS, POD_COLUMNS, replaced)
+    _reject_lookalikes(entry, table, names, found)
     if "gpuShare" in found and "gpus" in found:
         found["gpus"] = found["gpus"] * found["gpuShare"] // WHOLE
     for row, amount in enumerate(found.get("gpus", ())):
@@ -80,6 +83,19 @@ def read_pods(entry: Section, path: Path, replaced: Collection[str]) -> Columns:
         for row in np.flatnonzero(found["arrival"] > TIME_MAX_S).tolist():
             raise table.error(row, names["arrival"], "is over 10 years after the first arrival: check `units`")
     return {name: column for name, column in found.items() if name in POD_COLUMNS and name != "end"}
+
+
+def _reject_lookalikes(entry: Section, table: Table, names: Mapping[str, str], found: Columns) -> None:
+    """Cells that are valid, but probably mean something else."""
+    spellings: dict[str, str] = {}
+    for row, tenant in enumerate(found.get("tenant", ())):
+        if (first := spellings.setdefault(tenant.casefold().rstrip("."), tenant)) != tenant:
+            raise table.error(row, names["tenant"], f"an earlier row has {first!r}: spell each tenant in one way")
+    times, (first_day, last_day) = found.get("arrival", np.zeros(1)), _SPREADSHEET_DAYS
+    are_days = first_day < times.min() and times.max() < last_day and (times % 1).any()
+    if are_days and not entry.section("units").has("arrival"):
+        why = "may be a spreadsheet's date: set `units: {arrival: 1d}`, or 1s if it is seconds"
+        raise table.error(0, names["arrival"], why)
 
 
 def read_nodes(entry: Section, path: Path) -> tuple[Table, Mapping[str, str], Columns]:

@@ -70,7 +70,7 @@ def gpu_milli(section: Section, place: str, given: Any) -> int:
 def whole_number(least: int, most: int) -> Read:
     def read(section: Section, place: str, given: Any) -> int:
         if type(given) is not int or not least <= given <= most:
-            raise section.error(place, f"{given!r}: must be a whole number from {least} to {most}")
+            raise section.error(place, f"{given!r}: must be a whole number from {least} to {most}, without quotes")
         return given
 
     return read

@@ -8,7 +8,7 @@ import numpy as np
 
 from kajitori.lab.output.charts import Axis, group_plot, line_chart, linear_axis, seed_plot
 from kajitori.lab.output.metrics import SAMPLES
-from kajitori.lab.output.tables import ByPolicy, resource_label, values_of
+from kajitori.lab.output.tables import ByPolicy, is_saturated, resource_label, values_of
 
 GROUPS_MAX = 16
 _UNITS = ((4 * 86400, 86400, "days"), (4 * 3600, 3600, "hours"), (240, 60, "minutes"), (0, 1, "seconds"))
@@ -26,14 +26,6 @@ class Figure(NamedTuple):
 
 def figures(runs: ByPolicy) -> Iterator[Figure]:
     resource, label = resource_label(runs)
-    yield _by_seed(
-        runs,
-        "allocated",
-        f"{resource}_allocated_percent",
-        f"{label} allocated after the last arrival",
-        f"{label} allocated (% of capacity)",
-        "The axis covers only the range of the results.",
-    )
     yield _waiting(runs)
     for name, title in {resource: label, "cpu": "CPU", "memory": "Memory"}.items():
         if name == resource or any(any(values_of(each, f"{name}_utilization_percent")) for each in runs.values()):
@@ -46,6 +38,15 @@ def figures(runs: ByPolicy) -> Iterator[Figure]:
         yield _over_time(runs, "pending", "pending", "Pending pods", "", "The length of the scheduling queue.")
     if any(run.service for each in runs.values() for run in each):
         yield _fairness(runs)
+    if is_saturated(runs):
+        yield _by_seed(
+            runs,
+            "allocated",
+            f"{resource}_allocated_percent",
+            f"{label} allocated after the last arrival",
+            f"{label} allocated (% of capacity)",
+            "The axis covers only the range of the results.",
+        )
     none = "" if any(any(values_of(each, "preemptions")) for each in runs.values()) else "No pod was preempted."
     yield _by_seed(runs, "preemptions", "preemptions", "Preemptions", "Preempted pods", none, from_zero=True)
 
@@ -103,6 +104,7 @@ def _fairness(runs: ByPolicy) -> Figure:
     every = [run.service for each in runs.values() for run in each]
     names = list(dict.fromkeys(name for service in sorted(every, key=len, reverse=True) for name in service))
     caption = "The share of a pod's life that it ran instead of waiting, by tenant, or by pod size for a single tenant."
+    caption += " A pod that never ran counts as 0."
     if len(names) > GROUPS_MAX:
         names.sort(key=lambda name: float(np.mean([service[name] for service in every if name in service])))
         caption += f" These are the {GROUPS_MAX // 2} worst and best served of {len(names)}."

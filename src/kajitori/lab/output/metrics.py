@@ -46,7 +46,7 @@ class _Run:
             held = [(at, d) for at, each in enumerate(records) for d in each.devices if d < self._width]
             self._holder, self._device = np.array(held, np.int64).reshape(-1, 2).T
         else:
-            shapes = typical(mix)
+            shapes = typical(mix, 1.0)
             self._shapes = np.array([shape[:2] for shape in shapes], float).reshape(-1, 2)
             self._shares = np.array([count / shapes.total() for count in shapes.values()])
 

@@ -19,7 +19,8 @@ h1 { font-size: 1.7rem; margin-bottom: .3rem } h2 { font-size: 1.2rem; margin-to
 .scroll, pre { overflow-x: auto } pre { background: #f5f5f5; padding: .8rem; font-size: 12px }
 table { border-collapse: collapse; border-block: 1.5px solid; font: 13px/1.4 Helvetica, Arial, sans-serif; width: 100% }
 thead { border-bottom: 1px solid } th, td { padding: .35rem .5rem; text-align: right; vertical-align: bottom }
-td { white-space: nowrap; font-variant-numeric: tabular-nums } th:first-child { text-align: left }
+td { white-space: nowrap; font-variant-numeric: tabular-nums }
+th:first-child { text-align: left; white-space: nowrap }
 .figures { display: grid; grid-template-columns: repeat(auto-fit, minmax(min(100%, 330px), 1fr)); gap: 1.6rem 2.4rem }
 @media (min-width: 760px) { .figures { grid-template-columns: 1fr 1fr } }
 figure { margin: 0; break-inside: avoid; align-self: start } svg { width: 100%; height: auto }
@@ -30,8 +31,9 @@ dd { margin: 0; overflow-wrap: anywhere } @media print { details { display: none
 _DEFINITIONS = {
     "Allocated": "The requests of running pods after the last arrival, as a share of capacity.",
     "Utilization": "The same share, averaged over the run. Pods use what they request.",
-    "Fragmentation": "The free capacity that a pod drawn from the workload's most common shapes cannot use, as a share "
-    "of all capacity, averaged over the run (Weng et al., USENIX ATC 2023).",
+    "Fragmentation": "The free capacity that a pod drawn from the workload cannot use, as a share "
+    "of all capacity, averaged over the run. For GPUs it is the measure of Weng et al. (USENIX ATC 2023), over the "
+    "most common requests that cover 95 % of the pods.",
     "Nodes in use": "Nodes that run at least one pod, averaged over the run.",
     "Wait": "The time from submission to binding. Unscheduled pods are counted apart. A restarted pod is a new pod.",
     "Fairness": "Jain's index over the groups in the fairness figure: 1 if all are served equally.",

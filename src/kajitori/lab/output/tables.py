@@ -41,6 +41,11 @@ def resource_label(runs: ByPolicy) -> tuple[str, str]:
     return resource, _LABELS[resource]
 
 
+def is_saturated(runs: ByPolicy) -> bool:
+    """Whether any pod never got a node. Only then does the allocation after the last arrival compare policies."""
+    return any(run.metrics["unscheduled"] for each in runs.values() for run in each)
+
+
 def values_of(runs: Sequence[RunResult], metric: str) -> list[float]:
     return [run.metrics[metric] for run in runs if not math.isnan(run.metrics[metric])]
 
@@ -63,6 +68,8 @@ def comparison(runs: ByPolicy) -> list[list[str]]:
         "evictions": "evicted pods",
         "fairness": "fairness (Jain)",
     }
+    if not is_saturated(runs):
+        del metrics[f"{resource}_allocated_percent"]
     columns = [["policy", *runs], ["finished seeds", *(str(len(each)) for each in runs.values())]]
     for metric, title in metrics.items():
         samples = [values_of(each, metric) for each in runs.values()]

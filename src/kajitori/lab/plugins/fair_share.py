@@ -30,7 +30,7 @@ class TenantUsage(Tracker):
 
 
 class FairShare(QueueSort):
-    """The tenant that holds the smallest share of its dominant resource goes first. `weights` scales tenants' due."""
+    """The tenant that holds the smallest share of its dominant resource goes first. Shares are divided by `weights`."""
 
     name = "fairshare"
     trackers = (TenantUsage,)

@@ -19,10 +19,10 @@ _DEVICE = 2**17
 """More than the thousandths of all GPUs of a node."""
 
 
-def typical(mix: Mix) -> Mix:
-    """The most common requests, until they cover 95 % of the pods."""
+def typical(mix: Mix, covered: float = COVERED) -> Mix:
+    """The most common requests, until they cover that share of the pods."""
     found: Mix = Counter()
-    missing = COVERED * mix.total()
+    missing = covered * mix.total()
     for request, count in sorted(mix.items(), key=lambda item: (-item[1], item[0])):
         if missing <= 0:
             break
