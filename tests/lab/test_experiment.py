@@ -24,7 +24,7 @@ seeds: 1-2
 @pytest.mark.parametrize(
     ("old", "new", "message"),
     [
-        ("seeds", "seed", r"10: seed: .*known are .*seeds"),
+        ("seeds", "seed", r"10: seed: .*unknown field.*seeds"),
         ("1-2", "2-1", r"10: seeds: .*42-51"),
         ("cpu: 1", "cpu: 1\n  cpu: 2", r" line 6: .*keep one"),
         ("  cpu", "\tcpu", r"5: invalid YAML: .*no tabs"),

@@ -99,7 +99,7 @@ def _container(container: Object, *, is_init: bool) -> Object:
 
 
 class Snapshot:
-    """Its pods never finish. With `reschedule`, the policy places them anew, except those of DaemonSets and nodes."""
+    """Its pods never finish. With `reschedule`, the policy places them again, except those of DaemonSets and nodes."""
 
     def __init__(self, path: Path, *, reschedule: bool) -> None:
         self._reschedule = reschedule
