@@ -213,3 +213,14 @@ def test_a_nominated_pod_counts_for_the_reason_of_a_node_that_is_rejected_anyway
     drain(core, make_pod("nominated", cpu="3", preemptionPolicy="Never") | {"status": {"nominatedNodeName": "a"}})
     (attempt,) = drain(core, make_pod(cpu="3"))
     assert attempt.decision.message == "0/1 nodes are available: 1 Insufficient cpu."
+
+
+def test_a_victim_that_leaves_requeues_only_its_own_preemptor():
+    core = core_with()
+    drain(core, make_pod("low-1", cpu="3"), make_pod("low-2", cpu="3"))
+    first, _ = drain(core, make_pod("x", cpu="3", priority=1), make_pod("y", cpu="3", priority=1))
+    (victim,) = first.remedy.victims
+    condition = {"type": "DisruptionTarget", "status": "True", "reason": "PreemptionByScheduler"}
+    core.put_pod(victim.document | {"status": {"conditions": [condition]}}, victim.document)
+    core.remove_pod(victim.uid)
+    assert [(each.pod.name, each.node) for each in drain(core)] == [("x", first.remedy.node)]

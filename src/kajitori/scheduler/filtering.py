@@ -32,6 +32,8 @@ class Verdict:
     """Rejections with the nominated pods counted on their nodes."""
     crowded_rows: list[int] = field(default_factory=list)
     """The rows of those rejections that preemption may resolve."""
+    lost_to_nominated: bool = False
+    """Whether a node would be feasible without its nominated pods."""
     naming: list[Filter] = field(default_factory=list)
     """The filters that named the nodes worth checking."""
     unnamed: int = 0
@@ -56,6 +58,7 @@ class Verdict:
                 rows.pop(row, None)
             self.refusals = [each for each in self.refusals if each[1].any()]
             self.searched = [each for each in self.searched if each[1]]
+        self.lost_to_nominated |= bool(self.feasible[row])
         self.feasible[row] = False
         self.crowded.append((plugin, reasons))
 
@@ -232,7 +235,7 @@ def unschedulable(pod: PodView, cluster: Cluster, verdict: Verdict) -> Decision:
         reasons[plugin.name].update(counted)
     rejecting = [*verdict.naming, *(each[0] for each in masked), *(p for p, _ in verdict.crowded)]
     plugins = tuple({id(plugin): plugin for plugin in rejecting}.values())
-    wakes_on = Change.POD_CAME | Change.POD_LEFT if verdict.crowded else Change(0)
+    wakes_on = Change.POD_CAME | Change.POD_LEFT if verdict.lost_to_nominated else Change(0)
     for plugin in plugins:
         wakes_on |= plugin.wakes_on
     if opinions := verdict.opinions:

@@ -20,6 +20,7 @@ from kajitori.scheduler.framework import (
     errors_logged,
 )
 from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.preemption import is_preempted
 from kajitori.scheduler.queue import SchedulingQueue
 from kajitori.scheduler.records import Rejection
 
@@ -186,7 +187,11 @@ class Placements:
             nodes.remove_pod(uid)
             self._cluster.pod_released(uid)
         if nomination:
-            self._queue.something_changed(Event(Change.POD_LEFT, "AssignedPodDelete", nomination.node, nomination.pod))
+            node, elsewhere = nomination.node, set[str]()
+            if left and is_preempted(left):
+                # A victim's capacity goes to its preemptor. Pods that wait for their own victims need no new attempt.
+                elsewhere = {other for other, each in self._cluster.nominated.items() if each.node != node}
+            self._queue.something_changed(Event(Change.POD_LEFT, "AssignedPodDelete", node, nomination.pod), elsewhere)
 
     def _cancel(self, uid: str) -> None:
         attempt = self._unreserve(uid)

@@ -197,9 +197,9 @@ class _Search:
         return violating, harmless
 
 
-def _leaves_for_another(pod: PodView) -> bool:
+def is_preempted(pod: PodView) -> bool:
     condition = condition_of(pod.document, "DisruptionTarget") or {}
-    return pod.deleting and condition.get("status") == "True" and condition.get("reason") == BY_SCHEDULER
+    return condition.get("status") == "True" and condition.get("reason") == BY_SCHEDULER
 
 
 def _ineligible(pod: PodView, cluster: Cluster, refusal: Decision) -> str:
@@ -210,7 +210,7 @@ def _ineligible(pod: PodView, cluster: Cluster, refusal: Decision) -> str:
     row = cluster.nodes.row(nomination.node) if nomination else None
     if row is not None and row in refusal.preemptible:
         lower = (other for other in cluster.nodes.pods[row].values() if other.priority < pod.priority)
-        if any(_leaves_for_another(other) for other in lower):
+        if any(other.deleting and is_preempted(other) for other in lower):
             return "not eligible due to a terminating pod on the nominated node."
     return ""
 

@@ -6,7 +6,7 @@ While no other pod waits, a pod is tried before its back-off ends; only one that
 import asyncio
 import heapq
 from collections import Counter
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Container, Hashable
 from dataclasses import dataclass
 from functools import partial
 from math import floor, inf
@@ -162,11 +162,11 @@ class SchedulingQueue:
         self._is_tried(uid)
         self._known.pop(uid, None)
 
-    def something_changed(self, event: Event | Change) -> None:
-        """Wake the pods that wait for such a change: they are tried again once their back-off is over."""
+    def something_changed(self, event: Event | Change, but: Container[Hashable] = ()) -> None:
+        """Requeue the pods that wait for such a change, except those in `but`, which must have been singled out."""
         event = Event(event) if isinstance(event, Change) else event
         self._missed |= event.change
-        for key, group in list(self._groups.items()):
+        for key, group in [each for each in self._groups.items() if each[0] not in but]:
             waiting = self._known[next(reversed(group.members))]
             if waiting.wakes_on & event.change and (
                 waiting.gated or self._helps(waiting.pod, waiting.refused_by, event)
