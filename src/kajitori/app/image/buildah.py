@@ -79,7 +79,10 @@ def dotted(version: tuple[int, int]) -> str:
 
 
 def _limits() -> Iterator[str]:
-    """buildah raises these limits by default, which fails without CAP_SYS_RESOURCE."""
-    for name, kind in (("nofile", resource.RLIMIT_NOFILE), ("nproc", resource.RLIMIT_NPROC)):
-        hard = resource.getrlimit(kind)[1]
-        yield f"--ulimit={name}={hard}:{hard}"
+    """`RUN` gets the current limits, because raising one fails without CAP_SYS_RESOURCE."""
+    files, processes = (resource.getrlimit(kind)[1] for kind in (resource.RLIMIT_NOFILE, resource.RLIMIT_NPROC))
+    # buildah lowers its own limit of processes to pid_max.
+    pid_max = int(Path("/proc/sys/kernel/pid_max").read_text())
+    processes = pid_max if processes == resource.RLIM_INFINITY else min(processes, pid_max)
+    yield f"--ulimit=nofile={files}:{files}"
+    yield f"--ulimit=nproc={processes}:{processes}"
