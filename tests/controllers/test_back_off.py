@@ -23,7 +23,7 @@ from kajitori.api.core import (
     SERVICE,
     SERVICE_ACCOUNT,
 )
-from kajitori.api.dynamic_resources import RESOURCE_CLAIM, RESOURCE_CLAIM_TEMPLATE
+from kajitori.api.dynamic_resources import RESOURCE_CLAIM, RESOURCE_CLAIM_TEMPLATE, RESOURCE_SLICE
 from kajitori.api.errors import Conflict, Forbidden, StatusError
 from kajitori.api.networking import SERVICE_CIDR
 from kajitori.api.policy import POD_DISRUPTION_BUDGET
@@ -33,6 +33,7 @@ from kajitori.controllers.catalogue import CONTROLLERS
 from kajitori.controllers.discovery import DiscoveryController
 from kajitori.controllers.legacy_tokens import TRACKING
 from kajitori.controllers.settings import Settings
+from tests.support.devices import DRIVER, device, resource_claim, resource_slice, uses
 
 NOW_S = 1_800_000_000.0
 LONG_AGO = timestamp(NOW_S - 3 * 365 * 86400)
@@ -46,6 +47,15 @@ TEMPLATE = {"metadata": {"labels": {"app": "a"}}, "spec": {"containers": CONTAIN
 SELECTOR = {"matchLabels": {"app": "a"}}
 WORKLOAD = {"selector": SELECTOR, "template": TEMPLATE, "replicas": 2}
 RUNNING = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": LONG_AGO}]}
+ALLOCATED = {
+    "allocation": {"devices": {"results": [{"request": "gpu", "driver": DRIVER, "pool": "a", "device": "hot"}]}},
+    "reservedFor": [{"resource": "pods", "name": "p", "uid": "p"}],
+}
+CSI_VOLUME = {
+    "accessModes": ["ReadWriteOnce"],
+    "csi": {"driver": "disk.example.com", "volumeHandle": "1"},
+    "claimRef": {"namespace": "default", "name": "data", "uid": "data"},
+}
 
 
 def make(name: str, namespace: str = "default", **parts: Any) -> dict[str, Any]:
@@ -88,6 +98,11 @@ SCENE: dict[str, list[tuple[Any, dict[str, Any]]]] = {
     ],
     "daemonset-controller": [(DAEMON_SET, make("d", spec=WORKLOAD))],
     "deployment-controller": [(DEPLOYMENT, make("d", spec=WORKLOAD))],
+    "device-taint-eviction-controller": [
+        (POD, make("p", metadata={"uid": "p"}, spec={"nodeName": "a", **uses("hot")}, status=RUNNING)),
+        (RESOURCE_CLAIM, resource_claim("hot") | {"status": ALLOCATED}),
+        (RESOURCE_SLICE, resource_slice("a", device("hot", taints=[{"key": "hot", "effect": "NoExecute"}]))),
+    ],
     "disruption-controller": [(POD_DISRUPTION_BUDGET, make("b", spec={"selector": SELECTOR, "minAvailable": 1}))],
     "endpoint-controller": [(SERVICE, make("s", spec={"selector": {"app": "a"}, "ports": [{"port": 80}]}))],
     "endpoint-slice-controller": [
@@ -155,6 +170,27 @@ SCENE: dict[str, list[tuple[Any, dict[str, Any]]]] = {
     "node-ipam-controller": [(NODE, silent_node())],
     "node-lifecycle-controller": [(NODE, silent_node())],
     "node-role-controller": [(NODE, silent_node())],
+    "persistentvolume-attach-detach-controller": [
+        (
+            NODE,
+            make(
+                "n1", "", metadata={"annotations": {"volumes.kubernetes.io/controller-managed-attach-detach": "true"}}
+            ),
+        ),
+        (PERSISTENT_VOLUME, make("v", "", spec=CSI_VOLUME, status={"phase": "Bound"})),
+        (
+            PERSISTENT_VOLUME_CLAIM,
+            make("data", metadata={"uid": "data"}, spec={"volumeName": "v"}, status={"phase": "Bound"}),
+        ),
+        (
+            POD,
+            make(
+                "p",
+                spec={"nodeName": "n1", "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]},
+                status={"phase": "Pending"},
+            ),
+        ),
+    ],
     "persistentvolume-binder-controller": [(PERSISTENT_VOLUME, make("v", "", spec={"hostPath": {"path": "/x"}}))],
     "persistentvolume-controller": [(PERSISTENT_VOLUME_CLAIM, claim())],
     "pod-garbage-collector-controller": [
