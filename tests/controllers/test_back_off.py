@@ -186,7 +186,11 @@ SCENE: dict[str, list[tuple[Any, dict[str, Any]]]] = {
             POD,
             make(
                 "p",
-                spec={"nodeName": "n1", "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]},
+                spec={
+                    "nodeName": "n1",
+                    "containers": [{"name": "c", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}],
+                    "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}],
+                },
                 status={"phase": "Pending"},
             ),
         ),
