@@ -13,6 +13,7 @@ import pytest
         ("kajitori.api.validation.shown_schemas", "shown_schema"),
         ("kajitori.api.service_addresses", "CLUSTER_FAMILIES"),
         ("kajitori.api.deletions", "SHOWS_DELETED"),
+        ("kajitori.network.dns.customs_sources", "read_customs"),
     ],
 )
 def test_modules_are_found_where_they_were(path, name):
