@@ -8,6 +8,7 @@ from kajitori.api import core
 from kajitori.api.errors import BadRequest, RequestEntityTooLarge
 from kajitori.api.meta import Object, uid_of
 from kajitori.api.scheduler_queries import ANSWER, EXPLANATION, GROUP, QUERY, TRIAL_WORKLOADS_MAX
+from kajitori.api.schema.conform import conform_definition
 from kajitori.apiserver.pods.scheduler_relay import SchedulerRelay
 from kajitori.apiserver.requests.interfaces import Attributes, Authorizer, Objects, User, Verdict, decided
 from kajitori.apiserver.requests.refusals import forbidden
@@ -64,6 +65,7 @@ class Explanations:
             raise BadRequest("each workload needs a `pod` with metadata.namespace and a spec") from None
         for namespace in sorted(namespaces):
             await self._require(Attributes(user, "create", "", "v1", "pods", namespace=namespace))
+        decode_pods(workloads)
         return {"scheduler": scheduler, "workloads": workloads}
 
     async def _watch_queries(self, context: RequestContext) -> Response:
@@ -99,3 +101,9 @@ def _posted(context: RequestContext) -> Object:
     if not isinstance(body, dict):
         raise BadRequest("the request must be a JSON object")
     return body
+
+
+def decode_pods(workloads: list[Object]) -> None:
+    """Reject fields of a wrong type or range, as a create does: the scheduler relies on them. Raises StatusError."""
+    for workload in workloads:
+        conform_definition("io.k8s.api.core.v1.Pod", workload["pod"], kind="Pod")
