@@ -3,12 +3,13 @@
 Source: the "Resource Quotas" page: compute, storage and object count quotas, and quota scopes.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
 from kajitori.api import quantity
 from kajitori.api.meta import Object, name_of
 from kajitori.api.pods import is_sidecar, is_terminal, qos_class
 from kajitori.api.quantity import Quantity
+from kajitori.api.resource_claims import CLASS_RESOURCE_PREFIX
 from kajitori.api.times import parse_timestamp
 from kajitori.api.validation.resources import is_pod_level
 
@@ -19,7 +20,8 @@ Usage = dict[str, Quantity]
 ONE = quantity.parse(1)
 NOTHING = quantity.parse(0)
 _PODS, _SERVICES, _CLAIMS = ("", "pods"), ("", "services"), ("", "persistentvolumeclaims")
-_DEVICE_CLAIMS = ("resource.k8s.io", "resourceclaims")
+DEVICE_CLAIMS = ("resource.k8s.io", "resourceclaims")
+DEVICE_CLASSES = ("resource.k8s.io", "deviceclasses")
 _BY_DEVICE_CLASS = ".deviceclass.resource.k8s.io/devices"
 _DEVICES_MAX = 32
 """The most devices that a request for all devices can get. It is counted as this worst case."""
@@ -51,7 +53,7 @@ def usage_of(kind: Kind, obj: Object) -> Usage:
         usage |= _service(obj["spec"])
     elif kind == _CLAIMS:
         usage |= _claim(obj)
-    elif kind == _DEVICE_CLAIMS:
+    elif kind == DEVICE_CLAIMS:
         usage |= _devices(obj["spec"])
     return usage
 
@@ -64,22 +66,42 @@ def ends_s(kind: Kind, obj: Object) -> float | None:
     return parse_timestamp(meta["deletionTimestamp"]) + float(meta.get("deletionGracePeriodSeconds") or 0)
 
 
-def kind_counted(name: str) -> Kind | None:
-    """The kind that a name in `hard` counts; None if it matches no kind."""
+def kinds_counted(name: str) -> tuple[Kind, ...]:
+    """The kinds that a name in `hard` counts."""
     if name.startswith("count/"):
         plural, _, group = name.removeprefix("count/").partition(".")
-        return group, plural
+        return ((group, plural),)
     if name in ("services.loadbalancers", "services.nodeports"):
-        return _SERVICES
+        return (_SERVICES,)
     if name == "requests.storage" or ".storageclass.storage.k8s.io/" in name:
-        return _CLAIMS
+        return (_CLAIMS,)
     if name.endswith(_BY_DEVICE_CLASS):
-        return _DEVICE_CLAIMS
+        return (DEVICE_CLAIMS,)
     if name in _BARE_COUNTS:
-        return "", name
+        return (("", name),)
+    if name.startswith("requests.") and "/" in name:
+        return _PODS, DEVICE_CLAIMS
     if name.startswith(("requests.", "limits.")) or name in _STANDARD or name.startswith("hugepages-"):
-        return _PODS
-    return None
+        return (_PODS,)
+    return ()
+
+
+def extended_usage(claim: Object, find_class: Callable[[str], Object | None], covered: Usage) -> Usage:
+    """A ResourceClaim's devices as extended resources (KEP-5004), without the amounts in `covered`, which its pod is
+    already charged for."""
+    usage: Usage = {}
+    for name, amount in _devices(claim["spec"]).items():
+        device_class = name.removesuffix(_BY_DEVICE_CLASS)
+        usage[f"requests.{CLASS_RESOURCE_PREFIX}{device_class}"] = amount
+        if resource := ((find_class(device_class) or {}).get("spec") or {}).get("extendedResourceName"):
+            _add(usage, {f"requests.{resource}": amount})
+    return growth(usage, covered)
+
+
+def growth(new: Usage, old: Usage) -> Usage:
+    """The amounts by which `new` exceeds `old`."""
+    more = {name: amount.minus(old[name]) if name in old else amount for name, amount in new.items()}
+    return {name: amount for name, amount in more.items() if amount.nanos > 0}
 
 
 def _pod(pod: Object) -> Usage:

@@ -4,12 +4,13 @@ controllers and both kinds of node."""
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from kajitori.api.meta import Object, controller_of, key_of, name_of, uid_of
+from kajitori.api.meta import Object, annotations_of, controller_of, key_of, name_of, uid_of
 
 FINALIZER = "resource.kubernetes.io/delete-protection"
 CONSUMERS_MAX = 256
 CLASS_RESOURCE_PREFIX = "deviceclass.resource.kubernetes.io/"
 """Followed by the name of a DeviceClass, an extended resource for devices of that class."""
+EXTENDED_CLAIM_ANNOTATION = "resource.kubernetes.io/extended-resource-claim"
 FAILED_PREPARE = "FailedPrepareDynamicResources"
 
 
@@ -42,6 +43,12 @@ def claimed_resources(pod: Object) -> set[str]:
     """The extended resources that the pod gets through a claim instead of from its node's allocatable resources."""
     extended = (pod.get("status") or {}).get("extendedResourceClaimStatus") or {}
     return {mapping["resourceName"] for mapping in extended.get("requestMappings") or ()}
+
+
+def extended_claim_owner(claim: Object) -> str:
+    """The UID of the pod for whose extended resources the claim was created; "" for other claims."""
+    owner = controller_of(claim) if annotations_of(claim).get(EXTENDED_CLAIM_ANNOTATION) == "true" else None
+    return str(owner["uid"]) if owner and (owner["apiVersion"], owner["kind"]) == ("v1", "Pod") else ""
 
 
 def owned_claim(pod: Object, reference: ClaimReference, claim: Object | None) -> Object:

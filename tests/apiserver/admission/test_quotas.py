@@ -5,10 +5,11 @@ from typing import Any
 import pytest
 
 from kajitori.api import core
-from kajitori.api.dynamic_resources import RESOURCE_CLAIM
+from kajitori.api.dynamic_resources import DEVICE_CLASS, RESOURCE_CLAIM
 from kajitori.api.errors import Forbidden
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
+from kajitori.api.resource_claims import EXTENDED_CLAIM_ANNOTATION
 from kajitori.api.times import timestamp
 from kajitori.apiserver.admission.quota_status import QuotaStatus
 from kajitori.apiserver.admission.quotas import QuotaLedger, ResourceQuota
@@ -271,3 +272,78 @@ def test_a_create_looks_at_no_other_object(monkeypatch: pytest.MonkeyPatch) -> N
     for number in range(20):
         world.objects.put(core.POD, world.admit(core.POD, pod(f"p{number}")))
     assert "pods" not in looked
+
+
+GPU, IMPLICIT = "requests.example.com/gpu", "requests.deviceclass.resource.kubernetes.io/gold"
+GOLD_CLASS = {"metadata": {"name": "gold"}, "spec": {"extendedResourceName": "example.com/gpu"}}
+
+
+def gpu_pod(name, count):
+    found = pod(name)
+    found["spec"]["containers"][0]["resources"] = {"requests": {"example.com/gpu": str(count)}}
+    return found
+
+
+def gpu_claim(name, count, owner=""):
+    requests = [{"name": "a", "exactly": {"deviceClassName": "gold", "allocationMode": "ExactCount", "count": count}}]
+    metadata = {"name": name, "namespace": "default"}
+    if owner:
+        reference = {"apiVersion": "v1", "kind": "Pod", "name": owner, "uid": f"uid-of-{owner}", "controller": True}
+        metadata |= {"annotations": {EXTENDED_CLAIM_ANNOTATION: "true"}, "ownerReferences": [reference]}
+    return {"metadata": metadata, "spec": {"devices": {"requests": requests}}}
+
+
+def gpu_world(count):
+    world = World({GPU: str(count), IMPLICIT: "100"})
+    world.objects.put(DEVICE_CLASS, GOLD_CLASS)
+    world.objects.put(core.POD, world.admit(core.POD, gpu_pod("p", 2)))
+    return world
+
+
+def used_gpus(world):
+    used = world.ledger.used(world.objects.cached(core.RESOURCE_QUOTA, "q", "default"))
+    return str(used[GPU]), str(used[IMPLICIT])
+
+
+def test_claims_and_pods_share_the_quota_of_an_extended_resource():
+    world = gpu_world(3)
+    with pytest.raises(Forbidden, match=f"requested: {GPU}=2, used: {GPU}=2, limited: {GPU}=3"):
+        world.admit(RESOURCE_CLAIM, gpu_claim("c", 2))
+    world.objects.put(RESOURCE_CLAIM, world.admit(RESOURCE_CLAIM, gpu_claim("c", 1)))
+    assert used_gpus(world) == ("3", "1")
+    with pytest.raises(Forbidden, match="exceeded quota"):
+        world.admit(core.POD, gpu_pod("late", 1))
+
+
+def test_the_requests_of_a_pod_cover_one_claim_while_the_pod_counts():
+    world = gpu_world(2)
+    first = world.admit(RESOURCE_CLAIM, gpu_claim("first", 2, "p"))
+    with pytest.raises(Forbidden, match="exceeded quota"):
+        world.admit(RESOURCE_CLAIM, gpu_claim("at-the-same-time", 2, "p"))
+    first = world.objects.put(RESOURCE_CLAIM, first)
+    assert used_gpus(world) == ("2", "2")
+    with pytest.raises(Forbidden, match="exceeded quota"):
+        world.admit(RESOURCE_CLAIM, gpu_claim("another", 2, "p"))
+    with pytest.raises(Forbidden, match="exceeded quota"):
+        world.admit(RESOURCE_CLAIM, first | {"metadata": first["metadata"] | {"annotations": {}}}, old=first)
+    asyncio.run(world.objects.delete(RESOURCE_CLAIM, "first", "default"))
+    world.objects.put(RESOURCE_CLAIM, world.admit(RESOURCE_CLAIM, gpu_claim("second-attempt", 2, "p")))
+    asyncio.run(world.objects.delete(core.POD, "p", "default"))
+    assert used_gpus(world) == ("2", "2")
+
+
+def test_the_status_follows_the_extended_resource_name_of_a_class():
+    world = World({GPU: "5"})
+    world.objects.put(RESOURCE_CLAIM, gpu_claim("c", 2))
+
+    async def used_after_each_change():
+        task = asyncio.create_task(QuotaStatus(world.objects, world.ledger, world.clock).run())
+        seen = []
+        for spec in ({}, GOLD_CLASS["spec"], {"extendedResourceName": "example.com/other"}):
+            world.objects.put(DEVICE_CLASS, GOLD_CLASS | {"spec": spec})
+            await world.clock.advance(1)
+            seen.append(world.objects.cached(core.RESOURCE_QUOTA, "q", "default")["status"]["used"][GPU])
+        task.cancel()
+        return seen
+
+    assert asyncio.run(used_after_each_change()) == ["0", "2", "0"]

@@ -15,17 +15,18 @@ from kajitori.kit.clock import Clock
 @dataclass(slots=True)
 class Reservation:
     """The usage of an admitted write. `usage` is the object's total for each quota; `instead_of` is the resourceVersion
-    that the write replaces, empty for a new object."""
+    that the write replaces, empty for a new object. `owner` is the UID of the pod that a ResourceClaim is for."""
 
     kind: Kind
     instead_of: str
     usage: Mapping[str, Usage]
+    owner: str = ""
     until_s: float = 0.0
     settled: bool = False
 
     def document(self) -> Object:
         usage = {quota: {name: list(amount) for name, amount in of.items()} for quota, of in self.usage.items()}
-        return {"kind": list(self.kind), "insteadOf": self.instead_of, "usage": usage}
+        return {"kind": list(self.kind), "insteadOf": self.instead_of, "usage": usage, "owner": self.owner}
 
     @classmethod
     def of_document(cls, document: Object) -> "Reservation":
@@ -33,7 +34,7 @@ class Reservation:
         usage = {
             quota: {name: Quantity(*amount) for name, amount in of.items()} for quota, of in document["usage"].items()
         }
-        return cls((group, plural), document["insteadOf"], usage)
+        return cls((group, plural), document["insteadOf"], usage, document.get("owner", ""))
 
 
 class Reservations:

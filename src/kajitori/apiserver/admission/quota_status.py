@@ -7,7 +7,7 @@ from collections.abc import Callable
 from kajitori.api import core
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.meta import Object, name_of, namespace_of
-from kajitori.api.quota_usage import kind_counted
+from kajitori.api.quota_usage import DEVICE_CLAIMS, DEVICE_CLASSES, kinds_counted
 from kajitori.apiserver.admission.plugin import Kind
 from kajitori.apiserver.admission.quotas import QuotaLedger
 from kajitori.apiserver.requests.interfaces import Objects
@@ -63,8 +63,10 @@ class QuotaStatus:
             return
         names.add(name_of(quota))
         for name in quota["spec"].get("hard") or {}:
-            if (kind := kind_counted(name)) is not None:
+            for kind in kinds_counted(name):
                 self._follow(kind)
+                if kind == DEVICE_CLAIMS:
+                    self._follow(DEVICE_CLASSES)
         self._touch(namespace)
 
     def _follow(self, kind: Kind) -> None:
@@ -72,7 +74,11 @@ class QuotaStatus:
         if kind not in self._followed and resource is not None:
             # Registered first, because subscribing calls back immediately.
             self._followed[kind] = lambda: None
-            self._followed[kind] = self._objects.subscribe(resource, lambda _, obj: self._touch(namespace_of(obj)))
+            self._followed[kind] = self._objects.subscribe(resource, lambda _, obj: self._changed_one(kind, obj))
+
+    def _changed_one(self, kind: Kind, obj: Object) -> None:
+        for namespace in self._quotas if kind == DEVICE_CLASSES else (namespace_of(obj),):
+            self._touch(namespace)
 
     def _touch(self, namespace: str) -> None:
         if namespace in self._quotas:

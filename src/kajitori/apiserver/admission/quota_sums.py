@@ -9,10 +9,22 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from kajitori.api import core
-from kajitori.api.meta import Object, name_of, namespace_of, uid_of
-from kajitori.api.quota_usage import NOTHING, Usage, ends_s, falls_under, kind_counted, usage_of
+from kajitori.api.meta import Object, controller_of, name_of, namespace_of, uid_of
+from kajitori.api.quota_usage import (
+    DEVICE_CLAIMS,
+    DEVICE_CLASSES,
+    NOTHING,
+    Usage,
+    ends_s,
+    extended_usage,
+    falls_under,
+    kinds_counted,
+    usage_of,
+)
 from kajitori.api.resource import Resource
-from kajitori.apiserver.admission.plugin import Kind
+from kajitori.api.resource_claims import extended_claim_owner
+from kajitori.apiserver.admission.plugin import PODS, Kind
+from kajitori.apiserver.admission.quota_claims import ExtendedClaims
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.kit.clock import Clock
 
@@ -27,23 +39,48 @@ class Charge(NamedTuple):
 class Sum:
     """The total usage of stored objects for one quota."""
 
-    def __init__(self, quota: Object) -> None:
+    def __init__(self, quota: Object, find_class: Callable[[str], Object | None]) -> None:
         self.quota = quota
+        self._find_class = find_class
+        self._claims = ExtendedClaims()
         names = quota["spec"].get("hard") or {}
-        self.kinds = {kind for name in names if (kind := kind_counted(name)) is not None}
+        self.kinds = {kind for name in names for kind in kinds_counted(name)}
         self.used: Usage = dict.fromkeys(names, NOTHING)
         self.charges: dict[str, Charge] = {}
         """Charges by the object's uid."""
         self._uids: dict[tuple[Kind, str], str] = {}
         self._ends: list[tuple[float, str]] = []
 
+    def usage_of(self, kind: Kind, obj: Object, *, coverable: bool = True) -> Usage:
+        """The object's usage for this quota. Without `coverable`, a claim is charged in full."""
+        usage = usage_of(kind, obj)
+        if kind == DEVICE_CLAIMS:
+            usage |= extended_usage(obj, self._find_class, self._covered(obj) if coverable else {})
+        return {name: amount for name, amount in usage.items() if name in self.used}
+
+    def _covered(self, claim: Object) -> Usage:
+        owner = extended_claim_owner(claim)
+        is_pod = owner in self.charges and self._uids.get((PODS, (controller_of(claim) or {})["name"])) == owner
+        return self.charges[owner].usage if is_pod and self._claims.is_first(claim) else {}
+
     def put(self, kind: Kind, obj: Object) -> None:
-        self.drop(kind, name_of(obj))  # the name may now belong to another object
-        if not falls_under(self.quota, kind, obj):
-            return
-        usage = {name: amount for name, amount in usage_of(kind, obj).items() if name in self.used}
-        if usage:
-            self._uids[kind, name_of(obj)] = uid_of(obj)
+        name = name_of(obj)
+        is_same = self._uids.get((kind, name)) == uid_of(obj)  # the name may now belong to another object
+        if not is_same or (kind == DEVICE_CLAIMS and self._claims.owner_of(name) != extended_claim_owner(obj)):
+            self.drop(kind, name)
+        if kind == DEVICE_CLAIMS:
+            self._claims.put(obj)
+        self._charge(kind, obj)
+        self._charge_claim_of(uid_of(obj))
+
+    def _charge_claim_of(self, pod_uid: str) -> None:
+        if (claim := self._claims.first_of(pod_uid)) is not None:
+            self._charge(DEVICE_CLAIMS, claim)
+
+    def _charge(self, kind: Kind, obj: Object) -> None:
+        self._remove(uid_of(obj))
+        self._uids[kind, name_of(obj)] = uid_of(obj)
+        if falls_under(self.quota, kind, obj) and (usage := self.usage_of(kind, obj)):
             self.charges[uid_of(obj)] = Charge(str(obj["metadata"].get("resourceVersion") or ""), usage)
             for name, amount in usage.items():
                 self.used[name] = self.used[name].plus(amount)
@@ -53,6 +90,7 @@ class Sum:
     def drop(self, kind: Kind, name: str) -> None:
         if (uid := self._uids.pop((kind, name), None)) is not None:
             self._remove(uid)
+            self._charge_claim_of(self._claims.drop(name) if kind == DEVICE_CLAIMS else uid)
 
     def _remove(self, uid: str) -> None:
         charge = self.charges.pop(uid, None)
@@ -66,6 +104,7 @@ class Sum:
         while self._ends and self._ends[0][0] < now_s:
             _, uid = heapq.heappop(self._ends)
             self._remove(uid)
+            self._charge_claim_of(uid)
 
     @property
     def next_end_s(self) -> float | None:
@@ -98,7 +137,10 @@ class QuotaSums:
             unsubscribe()
 
     def _added_up(self, quota: Object) -> Sum:
-        found = Sum(quota)
+        classes = self._resource_of(DEVICE_CLASSES)
+        found = Sum(quota, lambda name: self._objects.cached(classes, name) if classes else None)
+        if classes and DEVICE_CLAIMS in found.kinds and DEVICE_CLASSES not in self._followed:
+            self._followed[DEVICE_CLASSES] = self._objects.subscribe(classes, self._class_changed)
         for kind in found.kinds:
             resource = self._resource_of(kind)
             if resource is not None and resource.namespaced:
@@ -106,6 +148,12 @@ class QuotaSums:
                 for obj in self._objects.cached_list(resource, namespace_of(quota)):
                     found.put(kind, obj)
         return found
+
+    def _class_changed(self, event: str, device_class: Object) -> None:
+        """Claims may now count as another extended resource, so their quotas are added up again."""
+        for sums in self._sums.values():
+            for name in [name for name, found in sums.items() if DEVICE_CLAIMS in found.kinds]:
+                del sums[name]
 
     def _follow(self, kind: Kind, resource: Resource) -> None:
         if kind in self._followed:

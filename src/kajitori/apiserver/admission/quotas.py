@@ -11,15 +11,18 @@ from kajitori.api import core
 from kajitori.api.errors import Forbidden
 from kajitori.api.meta import Object, name_of, uid_of
 from kajitori.api.quota_usage import (
+    DEVICE_CLAIMS,
     Usage,
     exceeded,
     falls_under,
-    kind_counted,
+    growth,
+    kinds_counted,
     unspecified,
     usage_of,
 )
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
+from kajitori.api.resource_claims import extended_claim_owner
 from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, kind_of, refusal, subject
 from kajitori.apiserver.admission.quota_reservations import Reservation, Reservations
 from kajitori.apiserver.admission.quota_sharing import QUOTA_RESERVATIONS, Decide, SharedReservations
@@ -83,6 +86,13 @@ class QuotaLedger:
             used |= {name: used[name].plus(amount) for name, amount in more.items() if name in used}
         return used
 
+    def usage_of(self, quota: Object, kind: Kind, obj: Object) -> Usage:
+        """The object's usage for a quota. A pod's requests do not cover a claim while another one is being written."""
+        owner = _owner(kind, obj)
+        admitted = self._reservations.active(quota["metadata"]["namespace"]) if owner else {}
+        has_rival = any(one.owner == owner and uid != uid_of(obj) for uid, one in admitted.items())
+        return self._sums.of(quota).usage_of(kind, obj, coverable=not has_rival)
+
     def next_end_s(self, quota: Object) -> float | None:
         """The next time at which usage drops without a change, because a deleted pod stops counting; None if there is
         none."""
@@ -122,18 +132,17 @@ class ResourceQuota(Plugin):
     def _decide(self, request: AdmissionRequest, kind: Kind) -> Reservation | None:
         """Returns the usage to reserve, or None. Raises Forbidden."""
         obj, old = subject(request), request.old
-        usage = usage_of(kind, obj)
         reserved: dict[str, Usage] = {}
         quotas = self._objects.cached_list(core.RESOURCE_QUOTA, request.namespace)
         for quota in sorted(quotas, key=lambda q: str(q["metadata"]["name"])):
-            names = [name for name in quota["spec"].get("hard") or {} if kind_counted(name) == kind]
+            names = [name for name in quota["spec"].get("hard") or {} if kind in kinds_counted(name)]
             if not names or not falls_under(quota, kind, obj):
                 continue
             name = quota["metadata"]["name"]
-            charged = usage
+            charged = usage = self._ledger.usage_of(quota, kind, obj)
             if old is not None and falls_under(quota, kind, old):
-                charged = _growth(usage, usage_of(kind, old))
-            if charged:
+                charged = growth(usage, self._ledger.usage_of(quota, kind, old))
+            if charged or old is None or _takes_more([quota], kind, obj, old):
                 if kind == PODS and (missing := unspecified(names, obj)):
                     raise refusal(request, f"failed quota: {name}: must specify {missing}")
                 wanted = {n: charged[n] for n in names if n in charged}
@@ -142,17 +151,16 @@ class ResourceQuota(Plugin):
             reserved[name] = {n: usage[n] for n in names if n in usage}
         if not reserved or request.dry_run:
             return None
-        return Reservation(kind, old["metadata"].get("resourceVersion", "") if old is not None else "", reserved)
+        instead_of = old["metadata"].get("resourceVersion", "") if old is not None else ""
+        return Reservation(kind, instead_of, reserved, _owner(kind, obj))
 
 
 def _takes_more(quotas: list[Object], kind: Kind, obj: Object, old: Object) -> bool:
     """Whether an update can increase the usage. Most do not."""
-    if _growth(usage_of(kind, obj), usage_of(kind, old)):
+    if growth(usage_of(kind, obj), usage_of(kind, old)) or _owner(kind, obj) != _owner(kind, old):
         return True
     return any(falls_under(quota, kind, obj) and not falls_under(quota, kind, old) for quota in quotas)
 
 
-def _growth(new: Usage, old: Usage) -> Usage:
-    """The usage that an update adds."""
-    more = {name: amount.minus(old[name]) if name in old else amount for name, amount in new.items()}
-    return {name: amount for name, amount in more.items() if amount.nanos > 0}
+def _owner(kind: Kind, obj: Object) -> str:
+    return extended_claim_owner(obj) if kind == DEVICE_CLAIMS else ""

@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from kajitori.api.cel.errors import CelError
-from kajitori.api.expressions.devices import evaluate_selector
 from kajitori.api.node_fit import tolerates
 from kajitori.api.quantity import Quantity, parse
 from kajitori.scheduler.devices.capacity import consumption
@@ -23,7 +22,6 @@ DEVICES_MAX = 32
 """The API's limit for one claim."""
 NODE_STEPS_MAX = 100_000
 ATTEMPT_STEPS_MAX = 300_000
-_SELECTORS_CACHED = 64
 NO_FIT = "cannot allocate all claims"
 INVALID_POOLS = "invalid resource pools were encountered"
 TOO_COMPLEX = f"timed out trying to allocate devices (no result in {NODE_STEPS_MAX} search steps)"
@@ -193,13 +191,10 @@ class _Search:
             if selected is None:
                 self._step()
                 try:
-                    selected, cost = evaluate_selector(expression, device.variable)
+                    selected, cost = device.evaluate(expression)
                 except CelError as error:
                     raise AllocationError(f"{owner}: selector #{index}: CEL runtime error: {error}") from None
                 self._budget.steps -= cost
-                if len(device.selected) >= _SELECTORS_CACHED:
-                    device.selected.clear()
-                device.selected[expression] = selected
             if not selected:
                 return False
         return True

@@ -3,12 +3,10 @@
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from kajitori.api.meta import Object, annotations_of, controller_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.pods import is_sidecar
 from kajitori.api.quantity import value
-from kajitori.api.resource_claims import CLASS_RESOURCE_PREFIX
-
-ANNOTATION = "resource.kubernetes.io/extended-resource-claim"
+from kajitori.api.resource_claims import CLASS_RESOURCE_PREFIX, EXTENDED_CLAIM_ANNOTATION
 
 
 class ExtendedClaim(NamedTuple):
@@ -29,11 +27,6 @@ def classes_by_resource(classes: Iterable[Object]) -> dict[str, str]:
     return found
 
 
-def extended_claim_owner(claim: Object) -> str:
-    """The UID of the pod for whose extended resources the claim was created; "" for other claims."""
-    return str((controller_of(claim) or {}).get("uid", "")) if annotations_of(claim).get(ANNOTATION) == "true" else ""
-
-
 def extended_claim(pod: Object, classes: Mapping[str, str]) -> ExtendedClaim:
     """`classes` maps the resources to claim to their DeviceClasses."""
     requests: list[Object] = []
@@ -49,7 +42,7 @@ def extended_claim(pod: Object, classes: Mapping[str, str]) -> ExtendedClaim:
         "namespace": namespace_of(pod),
         "uid": uid_of(pod),
         "ownerReferences": [owner],
-        "annotations": {ANNOTATION: "true"},
+        "annotations": {EXTENDED_CLAIM_ANNOTATION: "true"},
     }
     return ExtendedClaim(
         {"metadata": metadata, "spec": {"devices": {"requests": sorted(requests, key=lambda each: each["name"])}}},

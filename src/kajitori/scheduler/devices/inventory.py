@@ -5,8 +5,8 @@ from collections.abc import Iterable
 from kajitori.api.dynamic_resources import DEVICE_CLASS, RESOURCE_CLAIM, RESOURCE_SLICE
 from kajitori.api.meta import Object, ObjectKey, key_of, uid_of
 from kajitori.api.resource import Resource
-from kajitori.api.resource_claims import allocation_of
-from kajitori.scheduler.devices.extended import classes_by_resource, extended_claim_owner
+from kajitori.api.resource_claims import allocation_of, extended_claim_owner
+from kajitori.scheduler.devices.extended import classes_by_resource
 from kajitori.scheduler.devices.reachability import Reachability
 from kajitori.scheduler.devices.usage import Usage
 from kajitori.scheduler.framework import Change, Cluster, Event, Tracker
@@ -40,6 +40,13 @@ class DeviceInventory(Tracker):
 
     def device_class(self, name: str) -> Object | None:
         return self.cluster.objects(DEVICE_CLASS).get(ObjectKey("", name))
+
+    def tally(self, resource: str, row: int) -> tuple[int, int]:
+        """The used and the existing amount of an extended resource that a class backs, on one node."""
+        name, site = self.extended_classes[resource], self.reachability.site(row)
+        if name not in site.tallies:
+            site.tallies[name] = self.usage.tally(site.reach, self.device_class(name) or {})
+        return site.tallies[name]
 
     def is_assumed(self, claim_uid: str) -> bool:
         return claim_uid in self._assumed

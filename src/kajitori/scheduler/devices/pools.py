@@ -5,10 +5,12 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from kajitori.api.expressions.devices import device_variable
+from kajitori.api.expressions.devices import device_variable, evaluate_selector
 from kajitori.api.meta import Object, name_of
 from kajitori.api.node_fit import matches_terms
 from kajitori.api.quantity import parse
+
+_SELECTORS_CACHED = 64
 
 CounterId = tuple[str, str]
 """The name of a counter set and of a counter in it."""
@@ -56,6 +58,14 @@ class Device:
     def variable(self) -> dict[str, Any]:
         """The device as CEL selectors see it."""
         return device_variable(self.pool.id.driver, self.document)
+
+    def evaluate(self, expression: str) -> tuple[bool, int]:
+        """The result of a selector, which is also stored in `selected`, and its cost. Raises CelError."""
+        result, cost = evaluate_selector(expression, self.variable)
+        if len(self.selected) >= _SELECTORS_CACHED:
+            self.selected.clear()
+        self.selected[expression] = result
+        return result, cost
 
     def attribute(self, qualified_name: str) -> tuple[str, Any] | None:
         """The type and value of an attribute. A name without a domain is in the driver's domain."""

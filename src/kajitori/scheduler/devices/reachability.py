@@ -19,6 +19,8 @@ class Site:
     def __init__(self, reach: Reach) -> None:
         self.reach = reach
         self.results: dict[Hashable, Solution | str] = {}
+        self.tallies: dict[str, tuple[int, int]] = {}
+        """Used and existing devices, by DeviceClass."""
 
     def remember(self, key: Hashable, result: Solution | str) -> None:
         if len(self.results) >= RESULTS_MAX:
@@ -56,6 +58,7 @@ class Reachability:
         for pool in self._pools if pools is None else pools:
             for site in self._sites_of.get(pool, ()):
                 site.results.clear()
+                site.tallies.clear()
 
     def site(self, row: int) -> Site:
         while self._stale:

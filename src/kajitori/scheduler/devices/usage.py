@@ -3,10 +3,11 @@
 from collections import Counter
 from typing import TypeVar
 
+from kajitori.api.cel.errors import CelError
 from kajitori.api.meta import Object
 from kajitori.api.quantity import parse
 from kajitori.api.resource_claims import allocated_devices
-from kajitori.scheduler.devices.pools import CounterId, DeviceId, Pool, PoolId, device_of
+from kajitori.scheduler.devices.pools import CounterId, DeviceId, Pool, PoolId, Reach, device_of
 
 Key = TypeVar("Key")
 
@@ -32,6 +33,17 @@ class Usage:
             for name, amount in (result.get("consumedCapacity") or {}).items():
                 _add(self.consumed, (device, name), step * parse(amount).nanos)
         return pools
+
+    def tally(self, reach: Reach, device_class: Object) -> tuple[int, int]:
+        """The number of a class's devices that are in use, and of all its devices. Zeros if a selector fails."""
+        devices = reach.devices
+        try:
+            for selector in (device_class.get("spec") or {}).get("selectors") or ():
+                text = selector["cel"]["expression"]
+                devices = tuple(d for d in devices if (d.selected[text] if text in d.selected else d.evaluate(text)[0]))
+        except CelError:
+            return 0, 0
+        return sum(device.id in self.exclusive or device.id in self.shares for device in devices), len(devices)
 
     def free_counters(self, pool: Pool) -> dict[CounterId, int]:
         free = dict(pool.counters)
