@@ -8,6 +8,7 @@ from kajitori.api.core import POD
 from kajitori.api.dynamic_resources import RESOURCE_CLAIM
 from kajitori.api.meta import condition_of
 from kajitori.api.resource_claims import FINALIZER, allocated_devices, allocation_of, consumers_of
+from kajitori.scheduler.configuration.document import configuration_of
 from tests.support.devices import (
     DRIVER,
     attribute,
@@ -157,3 +158,22 @@ async def test_the_claim_for_extended_resources_is_deleted_when_the_binding_fail
         assert allocated_devices(allocation_of(claim))[0]["device"] == "plain"
         bound = await cluster.plane.client.get(POD, "p", "default")
         assert bound["status"]["extendedResourceClaimStatus"]["resourceClaimName"] == claim["metadata"]["name"]
+
+
+@pytest.mark.parametrize(("strategy", "expected"), [("MostAllocated", "bbaaa"), ("LeastAllocated", "aabaa")])
+def test_the_scoring_strategy_counts_the_devices_of_an_extended_resource(strategy, expected):
+    """Node a has five devices of the class. Node b has two, and four of another model."""
+    arguments = {"scoringStrategy": {"type": strategy, "resources": [{"name": GPU, "weight": 1}]}}
+    document = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+    document["profiles"] = [{"pluginConfig": [{"name": "NodeResourcesFit", "args": arguments}]}]
+    gpus = [device(f"gpu-{number}", {"model": "new" if number < 5 else "old"}) for number in range(9)]
+    slices = resource_slice("a", *gpus[:5]), resource_slice("b", *gpus[3:])
+    new = device_class(extendedResourceName=GPU, selectors=wanted(f'{attribute("model")} == "new"')["selectors"])
+
+    async def nodes_in_order():
+        async with running(node("a"), node("b"), new, *slices, profiles=configuration_of(document).profiles) as cluster:
+            for number in range(5):
+                await cluster.add(with_gpus(f"p{number}", 1))
+            return "".join((await cluster.placed()).values())
+
+    assert asyncio.run(nodes_in_order()) == expected

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from kajitori.scheduler.devices.inventory import DeviceInventory
 from kajitori.scheduler.framework import SCORE_MAX, Cluster, Score, Scores
 from kajitori.scheduler.node_table import BASIC_RESOURCES, Column, Mask, NodeTable
 from kajitori.scheduler.plugins.strategies import (
@@ -17,7 +18,7 @@ from kajitori.scheduler.plugins.strategies import (
 )
 from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.resource_fit import Amounts, ResourceFilter
-from kajitori.scheduler.row_cache import Rows
+from kajitori.scheduler.row_cache import ALL, Rows
 
 
 class ResourcesFit(ResourceFilter, Score):
@@ -56,12 +57,35 @@ class ResourcesFit(ResourceFilter, Score):
             used = [column.item(row) + more for column, more in zip(there, asked, strict=True)]
             return float(strategy.score(used, [column.item(row) for column in room], NUMBERS))
 
+        if nodes.delegated and _count_devices(
+            cluster, feasible, [r for r, _ in strategy.resources], there, room, asked
+        ):
+            return compute(ALL)
         return nodes.remember((self.name, "score", strategy, asked), compute, at)
 
 
 def _counting(nodes: NodeTable, resource: str, asked: int) -> Column:
     """The resource on each node; zeros for an extended resource that the pod does not request: it does not count."""
     return nodes.allocatable_of(resource) if asked or resource in BASIC_RESOURCES else nodes.column()
+
+
+def _count_devices(
+    cluster: Cluster,
+    feasible: Mask,
+    resources: Sequence[str],
+    used: list[Column],
+    room: list[Column],
+    asked: Sequence[int],
+) -> bool:
+    """Replace the columns of requested resources that a DeviceClass backs, for nodes without a device plugin for them.
+    Returns whether there is such a resource. Scores then also depend on claims, and cannot be cached by node."""
+    backed = [index for index, name in enumerate(resources) if asked[index] and name in cluster.nodes.delegated]
+    for index in backed:
+        inventory = cluster.tracker(DeviceInventory)
+        used[index], room[index] = used[index].copy(), room[index].copy()
+        for row in np.flatnonzero(feasible & (room[index] == 0)).tolist():
+            used[index][row], room[index][row] = inventory.tally(resources[index], row)
+    return bool(backed)
 
 
 class BalancedAllocation(Score):
@@ -92,6 +116,8 @@ class BalancedAllocation(Score):
             then = [now + more for now, more in zip(used, asked, strict=True)]
             return float(_improvement(_evenness(used, have, NUMBERS), _evenness(then, have, NUMBERS)))
 
+        if nodes.delegated and _count_devices(cluster, feasible, self._resources, there, room, asked):
+            return compute(ALL)
         return nodes.remember((self.name, self._resources, asked), compute, at if len(asked) == 2 else None)
 
 
