@@ -2,6 +2,9 @@
 
 A user creates an Explanation. The server checks the user's permissions and sends a Query to the scheduler, which
 watches queries and creates an Answer. The response is the response to the user's request.
+
+A Query's spec names the `user`, and `expires` when the server stops waiting (seconds since the epoch). An Answer's
+status is the explanation, or an `error`; with `retryAfterSeconds`, the scheduler had no time left for that user.
 """
 
 from kajitori.api.resource import Resource

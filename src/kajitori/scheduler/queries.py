@@ -1,6 +1,7 @@
 """Answers the queries of `kajitori why`; `kajitori.api.scheduler_queries` describes the protocol."""
 
 import logging
+import math
 
 from kajitori.api.errors import Forbidden, NotFound, StatusError
 from kajitori.api.meta import Object, name_of
@@ -10,6 +11,7 @@ from kajitori.kit.backoff import Backoff
 from kajitori.scheduler.core import SchedulingCore
 from kajitori.scheduler.framework import Permit, PreBind, PreEnqueue
 from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.query_budget import Allowance, QueryBudget
 from kajitori.scheduler.trial import Trial, unschedulable_now
 
 logger = logging.getLogger("kajitori.scheduler")
@@ -19,14 +21,36 @@ _UNSUPPORTED_RETRY_S = 300.0
 """Upstream's API server and earlier releases do not serve queries; the latter may be upgraded."""
 
 
+class Queries:
+    """Trials and queries about pods have separate budgets, so that long trials do not hold up the others."""
+
+    def __init__(self, core: SchedulingCore) -> None:
+        self._core = core
+        self._trials = QueryBudget(of_all=Allowance(0.2, 3.0), of_each=Allowance(0.1, 1.5))
+        self._pods = QueryBudget(of_all=Allowance(0.1, 2.0), of_each=Allowance(0.05, 1.0))
+
+    def respond(self, question: Object) -> Object:
+        """A query that has expired or exceeds its budget is rejected without work."""
+        clock, user = self._core.clock, question.get("user", "")
+        if clock.now() > question.get("expires", math.inf):
+            return {"error": "the query expired before the scheduler read it: check that the machines' clocks agree"}
+        budget, began_s = self._trials if "workloads" in question else self._pods, clock.monotonic()
+        if wait_s := math.ceil(budget.wait_s(user, began_s)):
+            error = f"recent queries have used up their share of the scheduler's time: try again in {wait_s} s"
+            return {"error": error, "retryAfterSeconds": wait_s}
+        found = answer(question, self._core)
+        budget.charge(user, began_s, clock.monotonic() - began_s)
+        return found
+
+
 async def serve_queries(client: Client, core: SchedulingCore) -> None:
     """Answer queries until cancelled."""
-    failures = 0
+    failures, queries = 0, Queries(core)
     while True:
         try:
             async for event in client.watch(QUERY, resource_version="", label_selector=",".join(core.profiles)):
                 failures = 0
-                status = answer(event.object["spec"], core)
+                status = queries.respond(event.object["spec"])
                 await client.create(ANSWER, {"metadata": {}, "query": name_of(event.object), "status": status})
         except (NotFound, Forbidden):
             await core.clock.sleep(_UNSUPPORTED_RETRY_S)
@@ -69,9 +93,6 @@ def _about_pod(uid: str, core: SchedulingCore) -> Object:
             if message := plugin.holds_back(pod, cluster):
                 return found | {"waitingFor": {"plugin": plugin.name, "message": message}}
         attempt = core.try_pod(pod)
-        if attempt.node:
-            core.placements.undo(attempt)
-            found["now"] = core.record_of(attempt).document()
-        else:
-            found["now"] = unschedulable_now(attempt, core)
+        core.placements.undo(attempt)
+        found["now"] = core.record_of(attempt).document() if attempt.node else unschedulable_now(attempt, core)
     return found

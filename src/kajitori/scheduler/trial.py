@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from contextlib import ExitStack
 
 import numpy as np
 
@@ -25,33 +26,34 @@ class Trial:
 
     def __init__(self, core: SchedulingCore) -> None:
         self._core = core
-        self._assumed: list[Attempt] = []
+        self._undoing = ExitStack()
         self._tried = 0
         self._until_s = core.clock.monotonic() + TRIAL_MAX_S
 
     def run(self, workloads: Sequence[Object]) -> list[Object]:
         """A workload has a `pod` and `replicas`; without `replicas`, it is a DaemonSet."""
-        try:
+        with self._undoing:
             return [self._place(workload) for workload in workloads]
-        finally:
-            for attempt in reversed(self._assumed):
-                self._core.placements.undo(attempt)
+
+    def _is_over(self) -> bool:
+        return self._tried >= TRIAL_PODS_MAX or self._core.clock.monotonic() > self._until_s
 
     def _place(self, workload: Object) -> Object:
         template, replicas = workload["pod"], workload.get("replicas")
-        first = self._pod(template)
-        targets = self._daemon_nodes(first) if replicas is None else []
+        is_unchecked = replicas is None and self._is_over()
+        targets = self._daemon_nodes(self._pod(template)) if replicas is None and not is_unchecked else []
         wanted = len(targets) if replicas is None else replicas
         placed: Counter[str] = Counter()
-        result: Object = {"replicas": wanted, "complete": True, "firstUnschedulable": None}
+        result: Object = {"replicas": wanted, "complete": not is_unchecked, "firstUnschedulable": None}
         for pod in self._pods(template, wanted, targets):
-            if self._tried >= TRIAL_PODS_MAX or self._core.clock.monotonic() > self._until_s:
+            if self._is_over():
                 result["complete"] = False
                 break
             self._tried += 1
             attempt = self._core.try_pod(pod)
+            # An attempt that ended in an error may have left the pod on a node, too.
+            self._undoing.callback(self._core.placements.undo, attempt)
             if attempt.node:
-                self._assumed.append(attempt)
                 placed[attempt.node] += 1
                 continue
             result["firstUnschedulable"] = result["firstUnschedulable"] or unschedulable_now(attempt, self._core)

@@ -174,7 +174,7 @@ async def _place(client: Client, workloads: Sequence[_Workload]) -> None:
             "nodes": placed["nodes"],
             "nodeCount": placed["nodeCount"],
         }
-        result.ok = fitting == wanted
+        result.ok = fitting == wanted and placed["complete"]
         verdict = "would fit" if result.ok else "would not fit" if not fitting else "would fit in part"
         if not placed["complete"]:
             verdict = "was checked in part"
@@ -183,7 +183,7 @@ async def _place(client: Client, workloads: Sequence[_Workload]) -> None:
         if decision := placed["firstUnschedulable"]:
             result.decision = decision
             result.causes += decision_causes(decision)
-        elif workload.replicas is None and not wanted:
+        elif workload.replicas is None and not wanted and placed["complete"]:
             result.ok, result.summary = False, "would run on no node"
             message = "no node matches the pod template's nodeSelector, node affinity and tolerations"
             result.causes.append(Cause("scheduling", "NoEligibleNode", message, "label a node, or add tolerations"))

@@ -5,10 +5,14 @@ from collections.abc import Mapping
 import orjson
 
 from kajitori.api import core
-from kajitori.api.errors import BadRequest, RequestEntityTooLarge
+from kajitori.api.defaults.pods import default_pod
+from kajitori.api.errors import BadRequest, Invalid, RequestEntityTooLarge
 from kajitori.api.meta import Object, uid_of
+from kajitori.api.metadata import validate_labels
 from kajitori.api.scheduler_queries import ANSWER, EXPLANATION, GROUP, QUERY, TRIAL_WORKLOADS_MAX
 from kajitori.api.schema.conform import conform_definition
+from kajitori.api.validation.pods import validate_new_pod
+from kajitori.apiserver.offload import Aside
 from kajitori.apiserver.pods.scheduler_relay import SchedulerRelay
 from kajitori.apiserver.requests.interfaces import Attributes, Authorizer, Objects, User, Verdict, decided
 from kajitori.apiserver.requests.refusals import forbidden
@@ -25,6 +29,7 @@ class Explanations:
         self._objects = objects
         self._authorizer = authorizer
         self._relay = relay
+        self._aside = Aside()
 
     def handlers(self) -> Mapping[HandlerKey, Handler]:
         return {
@@ -38,12 +43,12 @@ class Explanations:
         body, user = _posted(context), context.user
         await self._require(Attributes(user, "list", "", "v1", "nodes"))
         if "workloads" in body:
-            question = await self._trial(body["workloads"], user)
+            question = await self._trial(body["workloads"], user, len(context.body))
         else:
             question = await self._about_pod(body.get("pod"), context.namespace, user)
         verdict, _ = await decided(self._authorizer, Attributes(user, "list", "", "v1", "pods"))
         question["namesOtherPods"] = verdict is Verdict.ALLOW
-        return Response(200, orjson.dumps(await self._relay.ask(question)))
+        return Response(200, orjson.dumps(await self._relay.ask(question, user.name)))
 
     async def _about_pod(self, name: object, namespace: str, user: User) -> Object:
         if not isinstance(name, str) or not name or not namespace:
@@ -52,7 +57,7 @@ class Explanations:
         pod = await self._objects.get(core.POD, name, namespace)
         return {"scheduler": pod["spec"].get("schedulerName") or _DEFAULT_SCHEDULER, "uid": uid_of(pod)}
 
-    async def _trial(self, workloads: object, user: User) -> Object:
+    async def _trial(self, workloads: object, user: User, size_bytes: int) -> Object:
         """A trial shows where a pod would run, so it needs the permission to create that pod."""
         if not isinstance(workloads, list) or not 0 < len(workloads) <= TRIAL_WORKLOADS_MAX:
             raise BadRequest(f"`workloads` must be a list of 1 to {TRIAL_WORKLOADS_MAX} entries")
@@ -65,7 +70,7 @@ class Explanations:
             raise BadRequest("each workload needs a `pod` with metadata.namespace and a spec") from None
         for namespace in sorted(namespaces):
             await self._require(Attributes(user, "create", "", "v1", "pods", namespace=namespace))
-        decode_pods(workloads)
+        await self._aside.run(size_bytes, decode_pods, workloads)
         return {"scheduler": scheduler, "workloads": workloads}
 
     async def _watch_queries(self, context: RequestContext) -> Response:
@@ -104,6 +109,22 @@ def _posted(context: RequestContext) -> Object:
 
 
 def decode_pods(workloads: list[Object]) -> None:
-    """Reject fields of a wrong type or range, as a create does: the scheduler relies on them. Raises StatusError."""
+    """Decode, default and validate the pods, as a create does: the scheduler relies on that. Raises StatusError."""
     for workload in workloads:
-        conform_definition("io.k8s.api.core.v1.Pod", workload["pod"], kind="Pod")
+        pod, replicas = workload["pod"], workload.get("replicas")
+        if replicas is not None and (type(replicas) is not int or replicas < 0):
+            raise BadRequest("`replicas` must be a whole number, 0 or more; leave it out for a DaemonSet")
+        conform_definition("io.k8s.api.core.v1.Pod", pod, kind="Pod")
+        if not pod["metadata"].get("name") or not pod.get("spec"):
+            raise BadRequest("the `pod` of each workload needs metadata.name and a spec")
+        _drop_claims(pod["spec"])
+        default_pod(pod)
+        if errors := validate_labels(pod["metadata"].get("labels") or {}, "metadata.labels") + validate_new_pod(pod):
+            raise Invalid.of("", "Pod", pod["metadata"]["name"], errors)
+
+
+def _drop_claims(spec: Object) -> None:
+    """Devices are allocated only for real pods."""
+    spec.pop("resourceClaims", None)
+    for container in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ())):
+        (container.get("resources") or {}).pop("claims", None)

@@ -7,6 +7,7 @@ datastore as an object that no API path serves, and that is deleted at once.
 import asyncio
 import logging
 import uuid
+from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -26,6 +27,8 @@ log = logging.getLogger(__name__)
 
 OPEN_MAX = 32
 """Queries that wait for a response on this server. Further ones are rejected with 429."""
+USER_OPEN_MAX = 8
+"""The same for one user's queries about pods. Each user has one trial at a time."""
 TIMEOUT_S = 10.0
 _ABANDONED_S = 300.0
 """The age at which a stored query counts as left behind by a server that crashed."""
@@ -61,6 +64,8 @@ class SchedulerRelay:
         self._clock = clock
         self._connections: list[_Connection] = []
         self._open: dict[str, asyncio.Future[Object]] = {}
+        self._open_by: Counter[tuple[str, bool]] = Counter()
+        """The number of open queries by user, and by whether they are trials."""
         self._unsubscribe: Callable[[], None] | None = None
 
     def connect(self, profiles: Sequence[str]) -> Source:
@@ -71,10 +76,24 @@ class SchedulerRelay:
         if self._unsubscribe:
             self._unsubscribe()
 
-    async def ask(self, question: Object) -> Object:
+    async def ask(self, question: Object, user: str) -> Object:
         """The response of the scheduler that `question["scheduler"]` names. Raises StatusError."""
+        is_trial = "workloads" in question
+        if self._open_by[user, is_trial] >= (1 if is_trial else USER_OPEN_MAX):
+            what = "a trial" if is_trial else f"{USER_OPEN_MAX} queries"
+            raise TooManyRequests(f"the user {user!r} already has {what} waiting for the scheduler: try again")
         if len(self._open) >= OPEN_MAX:
             raise TooManyRequests("too many queries are waiting for the scheduler: try again")
+        self._open_by[user, is_trial] += 1
+        try:
+            status = await self._exchange(question | {"user": user, "expires": self._clock.now() + TIMEOUT_S})
+        finally:
+            self._open_by -= Counter([(user, is_trial)])
+        if wait_s := status.get("retryAfterSeconds"):
+            raise TooManyRequests(status["error"], wait_s)
+        return status
+
+    async def _exchange(self, question: Object) -> Object:
         name, stored = str(uuid.uuid4()), False
         query = {"apiVersion": QUERY.api_version, "kind": QUERY.kind, "metadata": {"name": name}, "spec": question}
         absent = ServiceUnavailable(f"no running Kajitori scheduler has the profile {question['scheduler']!r}")
