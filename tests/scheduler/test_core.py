@@ -10,6 +10,7 @@ from kajitori.api.meta import ObjectKey
 from kajitori.scheduler.configuration.document import configuration_of
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import Change, Event, Filter, NodeFilter, Permit, QueueSort, Reserve, Score, Tracker
+from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.records import DecisionRecords
 from kajitori.scheduler.tie_break import TieBreak
 from tests.scheduler.conftest import make_node, make_pod
@@ -26,6 +27,37 @@ def test_a_pod_preempts_and_is_bound_once_its_victim_is_removed():
     assert placed(drain(core)) == {"high": "a"}
     assert not core.cluster.nominated
     assert not len(core.queue)
+
+
+def test_a_preemptor_waits_until_all_its_victims_are_evicted():
+    core = core_with(nodes="a")
+    drain(core, make_pod("one", cpu="2"), make_pod("two", cpu="2"))
+    (attempt,) = drain(core, make_pod("high", cpu="4", priority=10))
+    first, second = attempt.remedy.victims
+    core.remove_pod(first.uid)
+    assert not drain(core)
+    core.remove_pod(second.uid)
+    assert placed(drain(core)) == {"high": "a"}
+
+
+def test_the_sums_of_nominations_follow_nominations_and_nodes():
+    core = core_with(nodes="ab")
+    nodes, nominated = core.cluster.nodes, core.cluster.nominated
+    low, high, other = (PodView(make_pod(cpu=cpu, priority=rank)) for cpu, rank in (("1", 1), ("2", 2), ("3", 1)))
+
+    def reserved(pod):
+        return {nodes.names[row]: cpu for row, cpu in enumerate(nominated.reserved("cpu", pod).tolist()) if cpu}
+
+    assert reserved(other) == {}
+    for pod, node in ((low, "a"), (high, "a"), (other, "c")):
+        core.placements.nominate(pod, node)
+    assert (reserved(other), reserved(low), reserved(high)) == ({"a": 3000}, {"a": 2000}, {})
+    core.placements.nominate(high, "b")
+    assert reserved(other) == {"a": 1000, "b": 2000}
+    core.remove_node("a")
+    core.put_node(make_node("c"))
+    core.remove_pod(high.uid)
+    assert (reserved(other), reserved(low)) == ({}, {"c": 3000})
 
 
 def test_a_forgotten_pod_frees_its_node():

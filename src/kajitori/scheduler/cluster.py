@@ -11,6 +11,7 @@ from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector
 from kajitori.scheduler.match_counts import MatchCounts
 from kajitori.scheduler.node_table import NodeTable
+from kajitori.scheduler.nominations import Nominations
 from kajitori.scheduler.pod_view import PodView
 
 logger = logging.getLogger("kajitori.scheduler")
@@ -48,14 +49,6 @@ class Event:
     claim: ObjectKey | None = None
     before: Object | None = None
     """The node before the change."""
-
-
-@dataclass(frozen=True, slots=True)
-class Nomination:
-    """A pod that preempted others on a node. The capacity that they free is reserved for it."""
-
-    pod: PodView
-    node: str
 
 
 class Tracker:
@@ -105,7 +98,7 @@ class Cluster:
     csi_drivers: Store = field(default_factory=dict)
     storage_capacities: Store = field(default_factory=dict)
     volume_attachments: Store = field(default_factory=dict)
-    nominated: dict[str, Nomination] = field(default_factory=dict)
+    nominated: Nominations = field(init=False)
     """Nominations by pod UID. Only `Placements` changes them."""
     reserved_volumes: dict[str, ObjectKey] = field(default_factory=dict)
     """Volumes chosen for a claim, until the claim is bound."""
@@ -122,6 +115,9 @@ class Cluster:
     now: Callable[[], float] = lambda: 0.0
     """Seconds since the epoch, on the scheduler's clock."""
     trackers: dict[type[Tracker], Any] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        self.nominated = Nominations(self.nodes)
 
     def objects(self, resource: Resource) -> Store:
         """The objects of a kind that a Tracker watches."""

@@ -145,7 +145,7 @@ class SchedulingCore(SchedulerState):
             self.queue.failed(pod, decision.wakes_on, decision.refused_by, for_all=for_all)
             if nominated:
                 attempt.displaced = self.placements.displace(pod, nominated)
-                self.placements.nominate(pod, nominated)
+                self.placements.nominate(pod, nominated, attempt.remedy.victims)
             elif nominated is not None:
                 self.placements.vacate(pod.uid)
         if self._recording and pod.uid in self.queue:

@@ -156,7 +156,7 @@ class Profile:
         if not feasible:
             decision = unschedulable(pod, cluster, verdict)
             return replace(decision, victims=opinions.victims) if opinions else decision
-        nominated = cluster.nominated.get(pod.uid)
+        nominated = cluster.nominated.of(pod.uid)
         if nominated and (row := nodes.row(nominated.node)) is not None and verdict.feasible[row]:
             return Decision(nominated.node, feasible=feasible, rejections=verdict.rejections())
         try:

@@ -44,7 +44,7 @@ def _mismatch(what: str, actual: set[str], known: set[str]) -> Iterator[str]:
 def _node(row: int, name: str, cluster: Cluster) -> str:
     nodes = cluster.nodes
     pods = list(nodes.pods[row].values())
-    nominated = [nomination.pod for nomination in cluster.nominated.values() if nomination.node == name]
+    nominated = cluster.nominated.on(name)
     lines = [
         f"Node name: {name}",
         f"Deleted: {str(not nodes.alive[row]).lower()}",

@@ -5,7 +5,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from copy import copy
 from dataclasses import dataclass, field
-from itertools import islice
 
 import numpy as np
 
@@ -14,10 +13,10 @@ from kajitori.scheduler.framework import Change, Cluster, Decision, Filter, Node
 from kajitori.scheduler.node_table import Mask, NodeTable
 from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.records import EXTENDERS, REASONS_MAX, Rejection
-from kajitori.scheduler.resource_fit import free_resources
+from kajitori.scheduler.resource_fit import FreeResources, free_resources
 
 _REASONS_RECHECKED_MAX = 32
-"""Rejected nodes whose reason is determined again with their nominated pods. The others keep the one without."""
+"""Rejected nodes whose filters run again with their nominated pods. The others keep their first reason."""
 
 
 @dataclass(slots=True)
@@ -28,9 +27,9 @@ class Verdict:
     refusals: list[tuple[Filter, Mask]] = field(default_factory=list)
     searched: list[tuple[Filter, dict[int, str]]] = field(default_factory=list)
     """Rejections by filters that are called per node, with the reason for each row."""
-    crowded: list[tuple[Filter, Counter[str]]] = field(default_factory=list)
-    """Rejections with the nominated pods counted on their nodes."""
-    crowded_rows: list[int] = field(default_factory=list)
+    crowded: list[tuple[Filter, Counter[str], int]] = field(default_factory=list)
+    """Rejections with the nominated pods counted on their nodes, each with its number of nodes."""
+    crowded_helped: Mask | None = None
     """The rows of those rejections that preemption may resolve."""
     lost_to_nominated: bool = False
     """Whether a node would be feasible without its nominated pods."""
@@ -47,33 +46,40 @@ class Verdict:
         if (kept != self.feasible).any():
             self.opinions, self.feasible = opinions, kept
 
-    def was_rejected(self, row: int) -> bool:
-        return any(lost[row] for _, lost in self.refusals) or any(row in rows for _, rows in self.searched)
+    def rejected(self) -> Mask:
+        """The nodes that a filter rejected. Those that the pod did not name were not checked at all."""
+        found = np.zeros_like(self.feasible)
+        for _, lost in self.refusals:
+            found |= lost
+        for _, rows in self.searched:
+            found[list(rows)] = True
+        return found
 
-    def replace_rejection(self, row: int, plugin: Filter, reasons: Counter[str]) -> None:
-        if not self.feasible[row]:
-            for _, lost in self.refusals:
-                lost[row] = False
-            for _, rows in self.searched:
-                rows.pop(row, None)
-            self.refusals = [each for each in self.refusals if each[1].any()]
-            self.searched = [each for each in self.searched if each[1]]
-        self.lost_to_nominated |= bool(self.feasible[row])
-        self.feasible[row] = False
-        self.crowded.append((plugin, reasons))
+    def replace_rejections(self, rows: Mask, plugin: Filter, reasons: Counter[str], helped: Mask) -> None:
+        """The plugin rejects these nodes with their nominated pods. Preemption may resolve that on `helped`."""
+        if np.count_nonzero(rows > self.feasible):
+            refusals = [(other, lost > rows) for other, lost in self.refusals]
+            searched = [(other, {r: why for r, why in found.items() if not rows[r]}) for other, found in self.searched]
+            self.refusals = [each for each in refusals if np.count_nonzero(each[1])]
+            self.searched = [each for each in searched if each[1]]
+        self.lost_to_nominated |= bool(np.count_nonzero(rows & self.feasible))
+        self.feasible = self.feasible > rows
+        self.crowded.append((plugin, reasons, int(np.count_nonzero(rows))))
+        self.crowded_helped = helped if self.crowded_helped is None else helped | self.crowded_helped
 
     def rejections(self, reasons: Mapping[str, Counter[str]] | None = None) -> tuple[Rejection, ...]:
         """The number of rejected nodes per plugin, with the `reasons` of each plugin if they are given."""
         if not (self.refusals or self.searched or self.crowded or self.unnamed or self.opinions):
             return ()
-        counts: Counter[str] = Counter()
+        counts: defaultdict[str, int] = defaultdict(int)
         if self.unnamed:
             counts[self.naming[0].name] = self.unnamed
         for plugin, lost in self.refusals:
             counts[plugin.name] += int(np.count_nonzero(lost))
         for plugin, rows in self.searched:
             counts[plugin.name] += len(rows)
-        counts.update(plugin.name for plugin, _ in self.crowded)
+        for plugin, _, count in self.crowded:
+            counts[plugin.name] += count
         if self.opinions:
             counts[EXTENDERS] = len(self.opinions.refused.keys() | self.opinions.hopeless.keys())
         if reasons is None:
@@ -126,46 +132,49 @@ class Filters:
         return verdict
 
     def _keep_nominated(self, pod: PodView, cluster: Cluster, verdict: Verdict) -> bool:
-        own = cluster.nominated.get(pod.uid)
+        own = cluster.nominated.of(pod.uid)
         row = cluster.nodes.row(own.node) if own else None
         if own is None or row is None or not verdict.feasible[row]:
             return False
-        if others := nominated_before(pod, cluster).get(own.node):
-            self._recheck(pod, cluster, verdict, [(row, others)])
+        only = cluster.nodes.mask_of([own.node])
+        if nominated_before(pod, own.node, cluster):
+            self._recheck(pod, cluster, verdict, only, free_resources(self._filters, pod, cluster))
         if verdict.feasible[row]:
-            verdict.feasible = cluster.nodes.mask_of([own.node])
+            verdict.feasible = only
         return bool(verdict.feasible[row])
 
     def _count_nominated(self, pod: PodView, cluster: Cluster, verdict: Verdict) -> None:
         """If no node is left, rejected nodes are checked too, because nominated pods may change their reason."""
-        nominated, names, feasible = nominated_before(pod, cluster), cluster.nodes.names, verdict.feasible
-        rows = cluster.nodes.mask_of(nominated)
-        rejected = rows & ~feasible
-        self._recheck(
-            pod, cluster, verdict, [(r, nominated[names[r]]) for r in (rows & feasible).nonzero()[0].tolist()]
-        )
-        if not verdict.feasible.any():
-            # Nodes that the pod did not name were not checked at all.
-            checked = islice(filter(verdict.was_rejected, rejected.nonzero()[0].tolist()), _REASONS_RECHECKED_MAX)
-            self._recheck(pod, cluster, verdict, [(row, nominated[names[row]]) for row in checked])
+        rows = cluster.nominated.reserved("pods", pod) > 0
+        if not np.count_nonzero(rows):
+            return
+        free = free_resources(self._filters, pod, cluster)
+        self._recheck(pod, cluster, verdict, rows & verdict.feasible, free)
+        if not np.count_nonzero(verdict.feasible):
+            self._recheck(pod, cluster, verdict, rows & verdict.rejected(), free, _REASONS_RECHECKED_MAX)
 
     def _recheck(
-        self, pod: PodView, cluster: Cluster, verdict: Verdict, rows: Sequence[tuple[int, list[PodView]]]
+        self,
+        pod: PodView,
+        cluster: Cluster,
+        verdict: Verdict,
+        rows: Mask,
+        free: FreeResources | None,
+        tried_max: int | None = None,
     ) -> None:
-        free = free_resources(self._filters, pod, cluster) if rows else None
-        for row, others in rows:
-            found: tuple[Filter, Counter[str]] | None
-            if free and free.allowed[row] and free.decides_among(others):
-                short = free.shortages(free.left(row, beside=others))
-                found, helped = (free.filter, short) if short else None, free.fits_when_empty(row)
-            else:
-                with placed(others, cluster.nodes.names[row], cluster):
-                    found = next(self.rejecting(pod, row, cluster), None)
-                    only = cluster.nodes.mask_of([cluster.nodes.names[row]])
-                    helped = found is not None and bool(found[0].helped_by_preemption(pod, only, cluster)[row])
-            if found:
-                verdict.replace_rejection(row, *found)
-                verdict.crowded_rows += [row] if helped else []
+        """Check nodes with their nominated pods: by sums where they decide, and up to `tried_max` by the filters."""
+        if free and free.decides_among_nominated:
+            short, reasons = free.short_with_nominated(rows & free.allowed, cluster)
+            if reasons:
+                helped = free.filter.helped_by_preemption(pod, short, cluster)
+                verdict.replace_rejections(short, free.filter, reasons, helped)
+            rows = rows > free.allowed
+        for row in rows.nonzero()[0][:tried_max].tolist():
+            node = cluster.nodes.names[row]
+            with placed(nominated_before(pod, node, cluster), node, cluster):
+                if found := next(self.rejecting(pod, row, cluster), None):
+                    only = cluster.nodes.mask_of([node])
+                    verdict.replace_rejections(only, *found, only & found[0].helped_by_preemption(pod, only, cluster))
 
     def fits(self, pod: PodView, row: int, cluster: Cluster) -> bool:
         """Whether one node is feasible, without regard to nominated pods."""
@@ -220,8 +229,7 @@ def _search(plugin: NodeFilter, pod: PodView, cluster: Cluster, verdict: Verdict
 def unschedulable(pod: PodView, cluster: Cluster, verdict: Verdict) -> Decision:
     """The decision for a verdict without a feasible node."""
     reasons: defaultdict[str, Counter[str]] = defaultdict(Counter)
-    helped = np.zeros(cluster.nodes.rows, bool)
-    helped[verdict.crowded_rows] = True
+    helped = np.zeros(cluster.nodes.rows, bool) if verdict.crowded_helped is None else verdict.crowded_helped
     if verdict.unnamed:
         names = " ".join(sorted(plugin.name for plugin in verdict.naming))
         reasons[verdict.naming[0].name][f"node(s) didn't satisfy plugin(s) [{names}]"] = verdict.unnamed
@@ -231,9 +239,9 @@ def unschedulable(pod: PodView, cluster: Cluster, verdict: Verdict) -> Decision:
     for plugin, lost, counted in masked:
         reasons[plugin.name].update(counted)
         helped |= plugin.helped_by_preemption(pod, lost, cluster)
-    for plugin, counted in verdict.crowded:
+    for plugin, counted, _ in verdict.crowded:
         reasons[plugin.name].update(counted)
-    rejecting = [*verdict.naming, *(each[0] for each in masked), *(p for p, _ in verdict.crowded)]
+    rejecting = [*verdict.naming, *(each[0] for each in masked), *(each[0] for each in verdict.crowded)]
     plugins = tuple({id(plugin): plugin for plugin in rejecting}.values())
     wakes_on = Change.POD_CAME | Change.POD_LEFT if verdict.lost_to_nominated else Change(0)
     for plugin in plugins:
@@ -259,17 +267,16 @@ def availability(nodes: int, reasons: Mapping[str, int]) -> str:
     return f"0/{nodes} nodes are available: {listed}."
 
 
-def nominated_before(pod: PodView, cluster: Cluster) -> dict[str, list[PodView]]:
-    """Maps a node to the pods nominated for it that do not rank below this one."""
-    found: dict[str, list[PodView]] = {}
-    for uid, nomination in cluster.nominated.items():
-        if uid != pod.uid and nomination.pod.priority >= pod.priority:
-            other = nomination.pod
+def nominated_before(pod: PodView, node: str, cluster: Cluster) -> list[PodView]:
+    """The other pods that are nominated for the node and do not rank below this one."""
+    found = []
+    for other in cluster.nominated.on(node):
+        if other.uid != pod.uid and other.priority >= pod.priority:
+            found.append(other)
             if other.required_anti_affinity and not _has_affinity_rules(pod, cluster):
                 # Upstream skips InterPodAffinity for such a pod, and with it the terms of nominated pods.
-                other = copy(other)
-                vars(other)["required_anti_affinity"] = ()
-            found.setdefault(nomination.node, []).append(other)
+                found[-1] = copy(other)
+                vars(found[-1])["required_anti_affinity"] = ()
     return found
 
 

@@ -33,9 +33,9 @@ from kajitori.kit.clock import Clock
 from kajitori.scheduler.cluster import Change as Change
 from kajitori.scheduler.cluster import Cluster as Cluster
 from kajitori.scheduler.cluster import Event as Event
-from kajitori.scheduler.cluster import Nomination as Nomination
 from kajitori.scheduler.cluster import Tracker as Tracker
 from kajitori.scheduler.node_table import Mask
+from kajitori.scheduler.nominations import Nomination as Nomination
 from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.records import Ranking, Rejection
 

@@ -38,7 +38,7 @@ Obstacle = tuple[str, str]
 
 def near_misses(pod: PodView, profile: Profile, cluster: Cluster) -> list[Object]:
     """The closest nodes, each with all its obstacles. Empty if a filter rejects the pod for all nodes."""
-    nodes, nominated = cluster.nodes, nominated_before(pod, cluster)
+    nodes = cluster.nodes
     try:
         distance = _distance(pod, profile, cluster)
     except Unschedulable:
@@ -46,14 +46,14 @@ def near_misses(pod: PodView, profile: Profile, cluster: Cluster) -> list[Object
     found = []
     for row in np.argsort(distance, kind="stable")[: min(NEAR_MISSES_MAX, len(nodes))].tolist():
         node = nodes.names[row]
-        with placed(nominated.get(node, ()), node, cluster):
+        with placed(nominated := nominated_before(pod, node, cluster), node, cluster):
             obstacles = [
                 {"plugin": plugin.name, "problem": problem, "fix": fix}
                 for plugin, reasons in profile.filtering.rejecting(pod, row, cluster)
                 for problem, fix in _described(plugin, pod, row, nodes, list(reasons))
             ]
         if obstacles:
-            found.append({"node": node, "obstacles": obstacles[:_OBSTACLES_MAX], "nominated": node in nominated})
+            found.append({"node": node, "obstacles": obstacles[:_OBSTACLES_MAX], "nominated": bool(nominated)})
     return found
 
 

@@ -1,11 +1,11 @@
 """The one owner of where pods are: assumed, bound, or nominated for a node."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Hashable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 
 from kajitori.api.meta import Object, ObjectKey, is_deleting
-from kajitori.scheduler.cluster import Change, Cluster, Event, Nomination
+from kajitori.scheduler.cluster import Change, Cluster, Event
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.filtering import availability, away, placed
 from kajitori.scheduler.framework import (
@@ -19,6 +19,7 @@ from kajitori.scheduler.framework import (
     Unschedulable,
     errors_logged,
 )
+from kajitori.scheduler.nominations import Nomination
 from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.preemption import is_preempted
 from kajitori.scheduler.queue import SchedulingQueue
@@ -145,27 +146,29 @@ class Placements:
         self._cancel(uid)
         self.vacate(uid)
 
-    def nominate(self, pod: PodView, node: str) -> None:
-        """Reserve capacity on the node for the pod."""
-        self._cluster.nominated[pod.uid] = Nomination(pod, node)
+    def nominate(self, pod: PodView, node: str, victims: Sequence[PodView] = ()) -> None:
+        """Reserve capacity on the node for the pod. Without `victims`, those of its nomination there remain."""
+        before = self._cluster.nominated.of(pod.uid)
+        uids = tuple(each.uid for each in victims) or (before.victims if before and before.node == node else ())
+        self._cluster.nominated[pod.uid] = Nomination(pod, node, uids)
         self._queue.single_out(pod.uid)
 
     def displace(self, pod: PodView, node: str) -> tuple[PodView, ...]:
         """End the node's nominations of pods with a lower priority than this one, and return those pods."""
         nominated = self._cluster.nominated
-        others = tuple(n.pod for n in nominated.values() if n.node == node and n.pod.priority < pod.priority)
+        others = tuple(other for other in nominated.on(node) if other.priority < pod.priority)
         for other in others:
             del nominated[other.uid]
         return others
 
     def end_nomination(self, uid: str) -> None:
         """The pod got a node, so its nomination frees nothing."""
-        self._cluster.nominated.pop(uid, None)
+        self._cluster.nominated.take(uid)
 
     @contextmanager
     def nomination_hidden(self, uid: str) -> Iterator[None]:
         """Within this context the pod's nomination does not count, because the pod itself is on a node."""
-        nomination = self._cluster.nominated.pop(uid, None)
+        nomination = self._cluster.nominated.take(uid)
         try:
             yield
         finally:
@@ -181,16 +184,17 @@ class Placements:
     def vacate(self, uid: str) -> None:
         """Stop counting a pod on the node that it had or was nominated for."""
         nodes = self._cluster.nodes
-        left, nomination = nodes.pod(uid), self._cluster.nominated.pop(uid, None)
+        left, nomination = nodes.pod(uid), self._cluster.nominated.take(uid)
         if left:
             nomination = Nomination(left, nodes.node_of_pod(uid))
             nodes.remove_pod(uid)
             self._cluster.pod_released(uid)
         if nomination:
-            node, elsewhere = nomination.node, set[str]()
+            node = nomination.node
+            elsewhere: Container[Hashable] = ()
             if left and is_preempted(left):
                 # A victim's capacity goes to its preemptor. Pods that wait for their own victims need no new attempt.
-                elsewhere = {other for other, each in self._cluster.nominated.items() if each.node != node}
+                elsewhere = self._cluster.nominated.elsewhere(node)
             self._queue.something_changed(Event(Change.POD_LEFT, "AssignedPodDelete", node, nomination.pod), elsewhere)
 
     def _cancel(self, uid: str) -> None:

@@ -58,6 +58,15 @@ class SpreadConstraint:
     honours_taints: bool
 
 
+_NO_AFFINITY = dict.fromkeys(("required_affinity", "required_anti_affinity", "preferred_affinity"), ())
+_WITHOUT: tuple[tuple[str, Mapping[str, Any]], ...] = (
+    ("affinity", {**_NO_AFFINITY, "node_affinity": {}, "named_nodes": None}),
+    ("topologySpreadConstraints", {"spread": ()}),
+    ("volumes", {"claims": {}, "disks": (), "image_volumes": ()}),
+)
+"""The attributes of a pod without each field. To compute them one by one takes a twentieth of a decision's time."""
+
+
 class PodView:
     """A read-only view of the pod's document."""
 
@@ -73,6 +82,9 @@ class PodView:
         self.deleting = is_deleting(pod)
         self.state: dict[str, Any] = {}
         """Data that plugins pass between the steps of one attempt, by plugin name. Each attempt starts empty."""
+        for field, values in _WITHOUT:
+            if not self.spec.get(field):
+                vars(self).update(values)
 
     def renew(self, pod: Object) -> None:
         """Take another version of the document that asks for the same."""
@@ -82,15 +94,15 @@ class PodView:
     def _needs(self) -> "_Needs":
         return needs_of(self.document)
 
-    @property
+    @once
     def requests(self) -> Amounts:
         """The pod's requests. One "pod" is among them, so that the pod limit is a resource like the others."""
         return self._needs.requests
 
-    @once
+    @property
     def requests_key(self) -> tuple[tuple[str, int], ...]:
         """The pod's requests as a key: pods with equal keys fit on the same nodes."""
-        return tuple((resource, amount) for resource, amount in sorted(self.requests.items()) if amount > 0)
+        return self._needs.key
 
     @once
     def resources_named(self) -> frozenset[str]:
@@ -258,6 +270,7 @@ class _Needs:
     requests: Amounts
     on_node: Amounts
     asking: Amounts
+    key: tuple[tuple[str, int], ...]
 
 
 def needs_of(pod: Object) -> _Needs:
@@ -281,7 +294,8 @@ def _needs_of(spec_text: bytes) -> _Needs:
         on_node = pod_requests({"spec": _at_least(missing, spec)})
     asking = pod_requests({"spec": {**_at_least(SMALL_CONTAINER, spec), "resources": None}})
     counted = {"cpu": on_node.get("cpu", 0), "memory": on_node.get("memory", 0)}
-    return _Needs({**plain, "pods": 1}, counted, asking)
+    requests = {**plain, "pods": 1}
+    return _Needs(requests, counted, asking, tuple(each for each in sorted(requests.items()) if each[1] > 0))
 
 
 def _at_least(least: Mapping[str, str], spec: Object) -> Object:

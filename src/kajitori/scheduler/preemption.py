@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 import numpy as np
+from numpy.typing import NDArray
 
 from kajitori.api.meta import Object, condition_of, namespace_of
 from kajitori.api.selectors import LabelSelector, from_label_selector
@@ -25,6 +26,7 @@ NOT_HELPFUL = "Preemption is not helpful for scheduling"
 NO_VICTIMS = "No preemption victims found for incoming pod"
 _NOT_STARTED = "~"
 """Sorts after any timestamp."""
+Rows = NDArray[np.intp]
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,6 +82,15 @@ class _Candidate:
         # Shifted above zero, so that several pods of very low priority do not outweigh one.
         return self.violations, max(priorities), sum(priority + 2**31 for priority in priorities), len(priorities)
 
+    @once
+    def first_start(self) -> str:
+        """The earliest start among the most important victims."""
+        return _rank(self.victims[0])[1]
+
+
+_Reasons = list[str]
+"""Why evictions do not help on a node."""
+
 
 @dataclass
 class _Search:
@@ -90,71 +101,63 @@ class _Search:
     cluster: Cluster
     budgets: Sequence[Budget]
     reasons: Counter[str] = field(default_factory=Counter)
-    _promised: Mapping[str, Sequence[PodView]] = field(init=False)
-
-    def __post_init__(self) -> None:
-        self._promised = nominated_before(self.pod, self.cluster)
 
     @once
     def _free(self) -> FreeResources | None:
         return free_resources(self.profile.filters, self.pod, self.cluster)
 
-    def in_search_order(self, rows: Sequence[int]) -> list[int]:
-        """Nodes with nominated pods come last: in a burst of preemptions there are many, and they rarely help."""
-        if not self._promised:
-            return list(rows)
-        among = np.array(rows, np.intp)
-        taken = self.cluster.nodes.mask_of(self._promised)[among]
-        return [*among[~taken].tolist(), *among[taken].tolist()]
+    def candidates(self, rows: Rows) -> Iterator[_Candidate]:
+        """Nodes with nominated pods come last: in a burst of preemptions there are many, and they rarely help.
 
-    def candidate(self, row: int) -> _Candidate | None:
-        """Like `_search`. Where only sums decide, a result is kept until the node's pods or the request change."""
+        Where only sums decide, a node's result is kept until its pods or the request change.
+        """
+        if not len(rows):
+            return
+        pod, cluster, free, nodes = self.pod, self.cluster, self._free, self.cluster.nodes
+        taken = cluster.nominated.reserved("pods", pod)[rows] > 0
+        keeps = free.allowed if free and not self.budgets else None
+        request = free and free.filter, pod.requests_key, pod.priority, nodes.delegated
+        known: dict[int, tuple[object, _Candidate | _Reasons]] = nodes.while_nodes_stay("preemption results", dict)
+        failed: _Reasons = []
+        for is_taken, some in ((False, rows[~taken]), (True, rows[taken])):
+            for row in some.tolist():
+                promised = nominated_before(pod, nodes.names[row], cluster) if is_taken else []
+                if keeps is None or not keeps[row] or (promised and pod.claims):
+                    found = self._search(row, promised)
+                else:
+                    inputs = request, promised, [each.document for each in nodes.pods[row].values()]
+                    if row not in known or known[row][0] != inputs:
+                        known[row] = inputs, self._search(row, promised)
+                    found = known[row][1]
+                if isinstance(found, list):
+                    failed += found
+                else:
+                    yield found
+        self.reasons.update(failed)
+
+    def _search(self, row: int, promised: Sequence[PodView]) -> _Candidate | _Reasons:
+        """The fewest pods that must leave this node."""
         nodes, free = self.cluster.nodes, self._free
-        if self.budgets or not free or not free.allowed[row] or nodes.names[row] in self._promised:
-            return self._search(row)
-        inputs = (free.filter, self._request, [pod.document for pod in nodes.pods[row].values()])
-        known = self._known.get(row)
-        if known is None or known[0] != inputs:
-            if (found := self._search(row)) is None:
-                return None
-            known = self._known[row] = inputs, found
-        return known[1]
-
-    @once
-    def _request(self) -> object:
-        return self.pod.requests_key, self.pod.priority, self.cluster.nodes.delegated
-
-    @once
-    def _known(self) -> dict[int, tuple[object, _Candidate]]:
-        known: dict[int, tuple[object, _Candidate]] = self.cluster.nodes.while_nodes_stay("preemption candidates", dict)
-        return known
-
-    def _search(self, row: int) -> _Candidate | None:
-        """The fewest pods that must leave this node; None if that does not help, and then the reason is counted."""
-        nodes = self.cluster.nodes
         lower = sorted((p for p in nodes.pods[row].values() if p.priority < self.pod.priority), key=_rank)
         violating, harmless = self._by_budgets(lower)
-        promised = self._promised.get(nodes.names[row], ())
-        if self._free and self._free.allowed[row] and self._free.decides_among(promised):
-            victims = self._by_sums(self._free, row, (*violating, *harmless), promised)
+        if free and free.allowed[row] and (free.decides_among_nominated or not promised):
+            victims = self._by_sums(free, row, (*violating, *harmless), promised)
         else:
             victims = self._by_trying(row, (*violating, *harmless), promised)
-        if victims is None:
-            return None
+        if isinstance(victims, list):
+            return victims
         if not victims:
-            self.reasons[f'expected at least one victim pod on node "{nodes.names[row]}"'] += 1
-            return None
+            return [f'expected at least one victim pod on node "{nodes.names[row]}"']
         broken = sum(p.uid in victims for p in violating)
         return _Candidate(row, tuple(p for p in lower if p.uid in victims), broken)
 
     def _by_sums(
         self, sums: FreeResources, row: int, lower: Sequence[PodView], promised: Sequence[PodView]
-    ) -> set[str] | None:
-        """The uids of the pods that must leave, found by adding up requests; None when evicting all does not help."""
+    ) -> set[str] | _Reasons:
+        """The uids of the pods that must leave, found by adding up requests."""
         free = sums.left(row, without=lower, beside=promised)
         if short := sums.shortages(free):
-            self.reasons.update(short)
-            return None
+            return short
         victims = set()
         for pod in lower:
             with_it = sums.after(free, pod)
@@ -164,14 +167,13 @@ class _Search:
                 free = with_it
         return victims
 
-    def _by_trying(self, row: int, lower: Sequence[PodView], promised: Sequence[PodView]) -> set[str] | None:
+    def _by_trying(self, row: int, lower: Sequence[PodView], promised: Sequence[PodView]) -> set[str] | _Reasons:
         """The same by applying the filters again, for pods to which others matter by more than their requests."""
         cluster = self.cluster
         node = cluster.nodes.names[row]
         with placed(promised, node, cluster), away(lower, node, cluster):
             if not self.profile.fits(self.pod, row, cluster):
-                self.reasons.update(self.profile.reasons(self.pod, row, cluster))
-                return None
+                return list(self.profile.reasons(self.pod, row, cluster).elements())
             return {pod.uid for pod in lower if not self._may_stay(pod, row)}
 
     def _may_stay(self, pod: PodView, row: int) -> bool:
@@ -206,7 +208,7 @@ def _ineligible(pod: PodView, cluster: Cluster, refusal: Decision) -> str:
     """The reason why the pod may not have others evicted; empty when it may."""
     if pod.spec.get("preemptionPolicy") == "Never":
         return "not eligible due to preemptionPolicy=Never."
-    nomination = cluster.nominated.get(pod.uid)
+    nomination = cluster.nominated.of(pod.uid)
     row = cluster.nodes.row(nomination.node) if nomination else None
     if row is not None and row in refusal.preemptible:
         lower = (other for other in cluster.nodes.pods[row].values() if other.priority < pod.priority)
@@ -259,13 +261,10 @@ def less_important_on(rows: Sequence[int], pod: PodView, cluster: Cluster) -> in
     return len(_with_less_important(rows, pod, cluster))
 
 
-def _with_less_important(rows: Sequence[int], pod: PodView, cluster: Cluster) -> list[int]:
+def _with_less_important(rows: Sequence[int], pod: PodView, cluster: Cluster) -> Rows:
     lower = cluster.nodes.least_priority < pod.priority
-    if not lower.any():
-        return []
-    among = np.array(rows, np.intp)
-    found: list[int] = among[lower[among]].tolist()
-    return found
+    among = np.fromiter(rows if np.count_nonzero(lower) else (), np.intp)
+    return among[lower[among]]
 
 
 def _chosen(victims: Mapping[str, tuple[Sequence[str], int]], cluster: Cluster) -> Iterator[_Candidate]:
@@ -283,28 +282,21 @@ def _candidates(search: _Search, maybe: Sequence[int], wanted: Enough, rng: rand
     rows = _with_less_important(maybe, search.pod, search.cluster)
     search.reasons[NO_VICTIMS] = len(maybe) - len(rows)
     search.reasons[NOT_HELPFUL] = len(nodes) - len(maybe)
-    offset = rng.randrange(len(rows)) if rows else 0
+    offset = rng.randrange(len(rows)) if len(rows) else 0
     found: list[_Candidate] = []
     harmless = False
-    for row in search.in_search_order(rows[offset:] + rows[:offset]):
-        candidate = search.candidate(row)
-        if candidate is not None:
-            found.append(candidate)
-            harmless = harmless or not candidate.violations
-            if harmless and len(found) >= enough:
-                break
+    for candidate in search.candidates(np.concatenate((rows[offset:], rows[:offset]))):
+        found.append(candidate)
+        harmless = harmless or not candidate.violations
+        if harmless and len(found) >= enough:
+            break
     return found
 
 
 def _best(candidates: list[_Candidate]) -> _Candidate:
     """Chooses by fewest broken budgets, lowest top priority of victims, lowest sum, fewest victims, latest start."""
     least = min(candidate.harm for candidate in candidates)
-    return max((candidate for candidate in candidates if candidate.harm == least), key=_first_start)
-
-
-def _first_start(candidate: _Candidate) -> str:
-    """The earliest start among the most important victims."""
-    return _rank(candidate.victims[0])[1]
+    return max((candidate for candidate in candidates if candidate.harm == least), key=lambda each: each.first_start)
 
 
 def _rank(pod: PodView) -> tuple[int, str]:

@@ -5,7 +5,7 @@ from collections.abc import Hashable, Mapping
 
 from kajitori.scheduler.cluster import Change, Cluster, Event
 from kajitori.scheduler.decide import Profile
-from kajitori.scheduler.framework import Filter, PreEnqueue, QueueSort, errors_logged
+from kajitori.scheduler.framework import Filter, Nomination, PreEnqueue, QueueSort, errors_logged
 from kajitori.scheduler.pod_view import PodView
 
 logger = logging.getLogger("kajitori.scheduler")
@@ -48,12 +48,18 @@ class QueueHints:
         return None
 
     def helps(self, pod: PodView, refused_by: tuple[Filter, ...], event: Event) -> bool:
-        nomination = self._cluster.nominated.get(pod.uid)
+        nomination = self._cluster.nominated.of(pod.uid)
         if nomination and event.node == nomination.node:
             # Either the reserved capacity is free now, or the nomination must stop keeping other pods away.
-            return True
+            return not (event.change & Change.POD_LEFT and self._is_evicting(nomination))
         concerned = [plugin for plugin in refused_by if plugin.wakes_on & event.change]
         return not concerned or any(self._is_helped(pod, plugin, event) for plugin in concerned)
+
+    def _is_evicting(self, nomination: Nomination) -> bool:
+        """Half-way through its evictions a pod is not tried: it could choose further victims on another node."""
+        nodes = self._cluster.nodes
+        there = (nodes.pod(uid) for uid in nomination.victims if nodes.node_of_pod(uid) == nomination.node)
+        return any(victim and not victim.deleting for victim in there)
 
     def _is_helped(self, pod: PodView, plugin: Filter, event: Event) -> bool:
         with errors_logged(plugin, pod):

@@ -84,15 +84,23 @@ class FreeResources:
     def __init__(self, filter_: ResourceFilter, pod: PodView, allowed: Mask, nodes: NodeTable) -> None:
         self.filter = filter_
         self.allowed = allowed
-        self._alone = not pod.claims
+        self.decides_among_nominated = not pod.claims
+        """Whether nominated pods would only use resources: they share no volumes with the pod."""
+        self._pod = pod
         self._asked = filter_.asked(pod)
         self._amounts: dict[int, tuple[object, list[int]]] = {}
         """The requests of other pods in the order of `_asked`. Pods of one controller share one mapping."""
         self._columns = [(nodes.limit_of(r), nodes.requested_of(r)) for r, _ in self._asked]
 
-    def decides_among(self, promised: Iterable[PodView]) -> bool:
-        """Whether these pods would only use resources: they neither keep others away nor share volumes with the pod."""
-        return all(self._alone and not other.required_anti_affinity for other in promised)
+    def short_with_nominated(self, among: Mask, cluster: Cluster) -> tuple[Mask, Counter[str]]:
+        """Those of the nodes where the pod does not fit beside the nominated pods, and their number by reason."""
+        short, reasons = np.zeros_like(among), Counter[str]()
+        for (allocatable, requested), (resource, asked) in zip(self._columns, self._asked, strict=True):
+            lacking = among & (requested + cluster.nominated.reserved(resource, self._pod) + asked > allocatable)
+            if count := int(np.count_nonzero(lacking)):
+                short |= lacking
+                reasons[_shortage(resource)] = count
+        return short, reasons
 
     def left(self, row: int, *, without: Iterable[PodView] = (), beside: Iterable[PodView] = ()) -> list[int]:
         """The amount of each resource that is free once the pod has come; below 0 where it does not fit.
@@ -116,13 +124,9 @@ class FreeResources:
             amounts = self._amounts[key] = pod.requests, [pod.requests.get(resource, 0) for resource, _ in self._asked]
         return list(map(sub if sign > 0 else add, free, amounts[1]))
 
-    def fits_when_empty(self, row: int) -> bool:
-        sizes = zip(self._columns, self._asked, strict=True)
-        return all(resource == "pods" or column.item(row) >= asked for (column, _), (resource, asked) in sizes)
-
-    def shortages(self, free: Sequence[int]) -> Counter[str]:
+    def shortages(self, free: Sequence[int]) -> list[str]:
         """The reasons why the pod does not fit; empty when it does."""
-        return Counter(_shortage(r) for left, (r, _) in zip(free, self._asked, strict=True) if left < 0)
+        return [_shortage(r) for left, (r, _) in zip(free, self._asked, strict=True) if left < 0]
 
 
 def free_resources(filters: Sequence[Filter], pod: PodView, cluster: Cluster) -> FreeResources | None:

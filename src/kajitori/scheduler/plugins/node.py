@@ -34,7 +34,7 @@ class NodeUnschedulable(Filter):
 
     def filter(self, pod: PodView, cluster: Cluster) -> Mask | None:
         nodes = cluster.nodes
-        if not nodes.unschedulable.any() or pod.tolerates(*_UNSCHEDULABLE_TAINT):
+        if not np.count_nonzero(nodes.unschedulable) or pod.tolerates(*_UNSCHEDULABLE_TAINT):
             return None
         result: Mask = ~nodes.unschedulable
         return result
