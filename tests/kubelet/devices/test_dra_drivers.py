@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from kajitori.api.core import POD
+from kajitori.api.core import EVENT, POD
 from kajitori.api.dynamic_resources import RESOURCE_CLAIM, RESOURCE_SLICE
 from kajitori.api.resource_claims import as_consumer
 from kajitori.kubelet.plugins.interface import CallFailed
@@ -87,6 +87,23 @@ async def test_the_claim_of_a_pod_that_was_deleted_while_no_agent_ran_is_unprepa
     await driver.register(node)
     await node.advance(31)
     assert driver.calls == [("prepare", "c"), ("unprepare", "c")]
+
+
+@scenario
+async def test_a_new_claim_waits_until_the_old_one_of_its_name_is_unprepared(node, driver):
+    await node.run_pods("old")
+    uid = (await node.client.get(RESOURCE_CLAIM, "c", "default"))["metadata"]["uid"]
+    driver.failures["NodeUnprepareResources"] = CallFailed("Internal", "busy")
+    await node.client.delete(POD, "old", "default", grace_period_s=0)
+    await node.client.delete(RESOURCE_CLAIM, "c", "default")
+    await node.run_pods("web")
+    assert "FailedPrepareDynamicResources" in await node.reasons()
+    messages = "".join(event["message"] for event in (await node.client.list(EVENT, "default")).items)
+    assert f"old ResourceClaim with same name c and different UID {uid} still exists" in messages
+    assert (await node.pod())["status"]["phase"] == "Pending"
+    driver.failures.clear()
+    await node.advance(30)
+    assert (await node.pod())["status"]["phase"] == "Running"
 
 
 @scenario

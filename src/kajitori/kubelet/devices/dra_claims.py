@@ -86,8 +86,11 @@ class DraClaims:
         allocated = [[each["pool"], each["device"]] for each in allocated_devices(allocation_of(claim))]
         new = {"uid": uid_of(claim), "drivers": drivers, "allocated": allocated, "pods": []}
         record: Object = self._checkpoint.entries.get(str(key_of(claim)), new)
-        if any(record[name] != new[name] for name in ("uid", "drivers", "allocated")):
-            earlier = f"an earlier allocation of ResourceClaim {name_of(claim)} (UID {record['uid']})"
+        if record["uid"] != new["uid"]:
+            old = f"old ResourceClaim with same name {name_of(claim)} and different UID {record['uid']}"
+            raise DeviceProblem(f"{old} still exists (previous pod force-deleted?!)")
+        if any(record[name] != new[name] for name in ("drivers", "allocated")):
+            earlier = f"an earlier allocation of ResourceClaim {name_of(claim)}"
             raise DeviceProblem(f"{earlier} is still prepared, for a pod that was probably force-deleted")
         return record | {"pods": sorted({*record["pods"], pod_uid})}
 
