@@ -89,7 +89,7 @@ class NodeAuthorizer:
 
     def _volume(self, node: str, asked: Attributes) -> _Answer:
         # Not in upstream: the node reports its work on a directory. NodeRestriction checks what it changes.
-        if asked.verb == "patch" and not asked.subresource and self._graph.has_work_on(node, asked.name):
+        if asked.verb in ("get", "patch") and not asked.subresource and self._graph.has_work_on(node, asked.name):
             return _ALLOW
         return self._get(node, asked)
 
