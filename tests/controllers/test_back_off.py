@@ -33,6 +33,7 @@ from kajitori.controllers.catalogue import CONTROLLERS
 from kajitori.controllers.discovery import DiscoveryController
 from kajitori.controllers.legacy_tokens import TRACKING
 from kajitori.controllers.settings import Settings
+from kajitori.controllers.snapshots.base import SnapshotLoop
 from tests.support.devices import DRIVER, device, resource_claim, resource_slice, uses
 
 NOW_S = 1_800_000_000.0
@@ -253,7 +254,8 @@ SCENE: dict[str, list[tuple[Any, dict[str, Any]]]] = {
     "ttl-controller": [(NODE, silent_node())],
     "volumeattributesclass-protection-controller": [(VOLUME_ATTRIBUTES_CLASS, make("gold", ""))],
 }
-LOOPS = [loop for loop in CONTROLLERS if loop is not DiscoveryController]
+LOOPS = [loop for loop in CONTROLLERS if loop is not DiscoveryController and not issubclass(loop, SnapshotLoop)]
+"""The snapshot controllers need discovery, and have this test in `snapshots/`."""
 REFUSALS: tuple[Callable[[], StatusError], ...] = (
     lambda: Conflict("the object has been modified"),
     lambda: Forbidden("exceeded quota: small"),

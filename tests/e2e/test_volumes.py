@@ -24,7 +24,7 @@ def with_claim(name: str, **spec: object) -> tuple[dict[str, object], dict[str, 
     return obj("PersistentVolumeClaim", name, spec=wanted), pod(name, main, volumes=volumes)
 
 
-def test_a_sized_volume_is_limited_cloned_and_expanded(space: Space) -> None:
+def test_a_sized_volume_is_limited_cloned_restored_and_expanded(space: Space) -> None:
     fields = {"parameters": {"enforceSize": "true"}, "allowVolumeExpansion": True}
     space.apply(obj("StorageClass", "sized", "storage.k8s.io/v1", provisioner="kajitori.io/local-path", **fields))
     first = with_claim("first", storageClassName="sized")
@@ -35,6 +35,11 @@ def test_a_sized_volume_is_limited_cloned_and_expanded(space: Space) -> None:
     space.apply(*with_claim("clone", dataSource={"kind": "PersistentVolumeClaim", "name": "first"}))
     space.ready("clone")
     assert space.sh("clone", "cat /data/file") == "kept"
+    group, source = "snapshot.storage.k8s.io", {"persistentVolumeClaimName": "first"}
+    space.apply(obj("VolumeSnapshot", "before", f"{group}/v1", spec={"source": source}))
+    space.apply(*with_claim("restored", dataSource={"apiGroup": group, "kind": "VolumeSnapshot", "name": "before"}))
+    space.ready("restored")
+    assert space.sh("restored", "cat /data/file") == "kept"
     space.kubectl("patch", "pvc", "first", "-p", '{"spec": {"resources": {"requests": {"storage": "64Mi"}}}}')
     space.kubectl("delete", "pod", "first", "--grace-period=1")
     space.apply(first[1])

@@ -9,6 +9,8 @@ A directory is created once. A new volume has `NEW_ANNOTATION`; its node creates
 removes the annotation before that pod starts. Without the annotation, a missing directory means lost data.
 Volumes for which `is_created_in_advance` holds are created by their node at once, and pods wait for that.
 
+The data of a VolumeSnapshot is a clone with `SNAPSHOT_ANNOTATION`, reserved for a name that no claim can have.
+
 The cluster's class is named `standard`, which leaves `local-path` to the add-on that is known by this name. Claims of
 the first releases named `local-path`: the provisioner makes that class when a claim asks for it and nobody else has.
 """
@@ -26,6 +28,12 @@ SIZED_ANNOTATION = "kajitori.io/local-path-sized"
 SOURCE_ANNOTATION = "kajitori.io/local-path-source"
 """The directory of the volume that this one was cloned from."""
 SIZED_SOURCE_ANNOTATION = "kajitori.io/local-path-source-sized"
+SNAPSHOT_ANNOTATION = "kajitori.io/local-path-snapshot"
+"""`CONSISTENT` if the copy must show one point in time."""
+CONSISTENT = "consistent"
+SNAPSHOT_PREFIX = "snapshot-"
+FAILURE_ANNOTATION = "kajitori.io/local-path-failure"
+"""Why the node's last attempt to create a snapshot failed."""
 IMAGE_FILE = "disk.img"
 ENFORCE_SIZE = "enforceSize"
 """The parameter of a StorageClass whose volumes have an enforced size."""
@@ -64,6 +72,10 @@ def enforces_size(storage_class: Object) -> bool:
 
 def is_sized(volume: Object) -> bool:
     return is_local_path(volume) and SIZED_ANNOTATION in annotations_of(volume)
+
+
+def is_snapshot(volume: Object) -> bool:
+    return is_local_path(volume) and SNAPSHOT_ANNOTATION in annotations_of(volume)
 
 
 def is_created_in_advance(volume: Object) -> bool:

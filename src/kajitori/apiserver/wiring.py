@@ -17,6 +17,7 @@ from kajitori.api import certificates, core, dynamic_resources, rbac
 from kajitori.api.gateway.definitions import definitions as gateway_definitions
 from kajitori.api.pod_groups import POD_GROUP
 from kajitori.api.registry import Registry
+from kajitori.api.snapshot_definitions import definitions as snapshot_definitions
 from kajitori.apiserver.admission.default_plugins import default_plugins
 from kajitori.apiserver.admission.evaluation_context import Surroundings
 from kajitori.apiserver.admission.plugin import Plugin
@@ -255,7 +256,8 @@ def build(
     take_keys()
     kubelets, endpoints = Kubelets(objects, config.pki.directory), ServiceEndpoints(objects, rng)
     webhooks = WebhookCaller(objects, endpoints, clock)
-    custom = definitions.CustomResourceDefinitions(objects, registry, clock, webhooks.call, rng)
+    fallbacks = snapshot_definitions() if config.has_volumes else ()
+    custom = definitions.CustomResourceDefinitions(objects, registry, clock, webhooks.call, rng, fallbacks)
     around = Surroundings(objects, authorizer, registry, Versions(registry), clock)
     node_ranges = config.joining.node_network.split(",") if config.joining else ()
     plugins = default_plugins(around, ledger, webhooks, rng, config.plugin_settings, node_ranges)

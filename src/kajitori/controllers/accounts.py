@@ -18,6 +18,8 @@ ACCOUNTS = {
     "job-orphan-controller": "job-controller",
     "kajitori.io/local-path": "local-path-provisioner",
     "legacy-serviceaccount-token-cleaner-controller": "legacy-service-account-token-cleaner",
+    "local-path-snapshot-content-controller": "local-path-provisioner",
+    "local-path-snapshot-controller": "local-path-provisioner",
     "namespace-controller": "namespace-controller",
     "node-ipam-controller": "node-controller",
     "node-lifecycle-controller": "node-controller",

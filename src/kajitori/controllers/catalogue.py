@@ -31,6 +31,8 @@ from kajitori.controllers.pod_groups import PodGroupProtection
 from kajitori.controllers.replicaset import ReplicaSetController, ReplicationControllerController
 from kajitori.controllers.resource_claims import ClaimReleaseController, PodClaimController
 from kajitori.controllers.service_cidrs import ServiceCidrController
+from kajitori.controllers.snapshots.binder import SnapshotBinder
+from kajitori.controllers.snapshots.contents import SnapshotContents
 from kajitori.controllers.stale_disruptions import StaleDisruptionController
 from kajitori.controllers.statefulset.controller import StatefulSetController
 from kajitori.controllers.volumes.attach_detach import AttachDetachController
@@ -56,7 +58,7 @@ LOOPS: dict[str, tuple[Factory, ...]] = {
     "horizontal-pod-autoscaler-controller": (HorizontalPodAutoscalerController,),
     "job-controller": (JobController, OrphanedJobPodController),
     "legacy-serviceaccount-token-cleaner-controller": (LegacyTokenCleaner,),
-    "local-path-provisioner": (LocalPathProvisioner,),
+    "local-path-provisioner": (LocalPathProvisioner, SnapshotBinder, SnapshotContents),
     "namespace-controller": (NamespaceController,),
     "node-ipam-controller": (NodeIpamController,),
     "node-lifecycle-controller": (NodeLifecycleController,),

@@ -304,7 +304,7 @@ def test_discovery_and_openapi_are_merged(tmp_path: Path) -> None:
         await w.condition(NAME, "Passed")
         _, groups = await w.ask("GET", "/apis", accept=DISCOVERY)
         names = [item["metadata"]["name"] for item in groups["items"]]
-        assert names.index(GROUP) == len(names) - 2  # before metrics.k8s.io, which has a lower priority
+        assert names.index(GROUP) < names.index("metrics.k8s.io")  # which has a lower priority
         (version,) = next(item for item in groups["items"] if item["metadata"]["name"] == GROUP)["versions"]
         assert (version["freshness"], version["resources"][0]["resource"]) == ("Current", "flunders")
         _, listed = await w.ask("GET", "/apis")

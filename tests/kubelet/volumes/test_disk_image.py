@@ -11,10 +11,12 @@ import pytest
 
 from kajitori.api import local_path
 from kajitori.api.core import PERSISTENT_VOLUME
+from kajitori.api.meta import ObjectKey
 from kajitori.client.events import EventRecorder
-from kajitori.controllers.volumes.local_path_volume import make_volume
+from kajitori.controllers.volumes.local_path_volume import make_volume, snapshot_volume
 from kajitori.kubelet.node.local_path_creation import LocalPathCreation
 from kajitori.kubelet.volumes.disk_image import mount_image, unmount_image
+from kajitori.kubelet.volumes.tree_copy import frozen, require_space
 from kajitori.testing.cluster import ControlPlane
 from kajitori.testing.node import NODE_NAME, FakeNode
 
@@ -54,6 +56,22 @@ async def scenario(top: Path) -> None:
         await mount_image((await create("again", sized=True, source=plain))[1], top / "again")
         assert (top / "again/file").read_text() == "kept"
 
+        async with frozen(one):
+            writer = await asyncio.create_subprocess_exec("touch", str(other / "late"))
+            while "State:\tD" not in Path(f"/proc/{writer.pid}/status").read_text():
+                await asyncio.sleep(0.01)
+            assert not (one / "late").exists()
+        assert await writer.wait() == 0
+        node, key = {"metadata": {"name": NODE_NAME}}, ObjectKey("default", "nightly")
+        snapshot = snapshot_volume("snapshot-1", volume, node, key, is_consistent=True)
+        await creation.look(await plane.client.create(PERSISTENT_VOLUME, snapshot))
+        (one / "late").unlink()
+        assert sorted(path.name for path in (top / "snapshot-1").iterdir()) == ["file", "late"]
+        (top / "large").mkdir()
+        (top / "large/file").write_bytes(b"x" * 16 * MIB)
+        with pytest.raises(OSError, match="no space left on the node for a copy of 17Mi"):
+            await require_space(top / "large", one)
+
         await unmount_image(one)
         await unmount_image(other)
         await mount_image(directory, one, 64 * MIB)
@@ -62,7 +80,7 @@ async def scenario(top: Path) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or not Path("/dev/loop-control").exists(), reason="needs root and loop devices")
-def test_a_sized_volume_is_shared_limited_cloned_and_expanded(tmp_path):
+def test_a_sized_volume_is_shared_limited_cloned_frozen_and_expanded(tmp_path):
     subprocess.run([*PRIVATE, sys.executable, __file__, str(tmp_path)], check=True)
 
 

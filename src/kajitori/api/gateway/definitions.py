@@ -6,9 +6,9 @@ The annotations are those of the API's own releases: tools read from them which 
 from collections.abc import Iterator, Mapping
 
 from kajitori.api.gateway import gateways, kinds, policies, routes
-from kajitori.api.gateway.shapes import text
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
+from kajitori.api.shapes import column, definition, version
 
 RELEASE = "v1.6.1"
 VERSION_ANNOTATION = "gateway.networking.k8s.io/bundle-version"
@@ -71,46 +71,12 @@ def definitions() -> Iterator[Object]:
 
 
 def _definition(resource: Resource) -> Object:
-    lower = resource.kind.lower()
-    names: Object = {
-        "kind": resource.kind,
-        "listKind": f"{resource.kind}List",
-        "plural": resource.plural,
-        "singular": lower,
-        "categories": ["gateway-api"],
-    }
+    names = {"categories": ["gateway-api"]}
     if short := _SHORT_NAMES.get(resource):
         names["shortNames"] = [short]
-    versions = sorted({resource.version, _ALSO_SERVED.get(resource, resource.version)})
-    meta: Object = {
-        "name": resource.qualified_name,
-        "annotations": {VERSION_ANNOTATION: RELEASE, _CHANNEL_ANNOTATION: "standard", **_APPROVAL},
-    }
+    meta: Object = {"annotations": {VERSION_ANNOTATION: RELEASE, _CHANNEL_ANNOTATION: "standard", **_APPROVAL}}
     if resource is kinds.BACKEND_TLS_POLICY:
         meta["labels"] = {"gateway.networking.k8s.io/policy": "Direct"}
-    return {
-        "apiVersion": "apiextensions.k8s.io/v1",
-        "kind": "CustomResourceDefinition",
-        "metadata": meta,
-        "spec": {
-            "group": resource.group,
-            "names": names,
-            "scope": "Namespaced" if resource.namespaced else "Cluster",
-            "versions": [_version(resource, version) for version in versions],
-        },
-    }
-
-
-def _version(resource: Resource, version: str) -> Object:
-    shape = SHAPES[resource]
-    every = {"apiVersion": text(), "kind": text(), "metadata": {"type": "object"}}
-    columns = [{"name": name, "type": "string", "jsonPath": path} for name, path in _COLUMNS.get(resource, {}).items()]
-    columns.append({"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"})
-    return {
-        "name": version,
-        "served": True,
-        "storage": version == resource.version,
-        "subresources": {"status": {}} if "status" in shape["properties"] else {},
-        "additionalPrinterColumns": columns,
-        "schema": {"openAPIV3Schema": {**shape, "properties": {**every, **shape["properties"]}}},
-    }
+    columns = [column(name, path) for name, path in _COLUMNS.get(resource, {}).items()]
+    served = sorted({resource.version, _ALSO_SERVED.get(resource, resource.version)})
+    return definition(resource, [version(resource, name, SHAPES[resource], columns) for name in served], meta, **names)

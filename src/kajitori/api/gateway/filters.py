@@ -1,8 +1,8 @@
 """Shapes of the filters of HTTP and gRPC routes."""
 
 from kajitori.api.gateway.references import BACKEND, HEADER_NAME, HOST, LOCAL_REFERENCE, PORT
-from kajitori.api.gateway.shapes import Rule, choice, listing, number, struct, text
 from kajitori.api.meta import Object
+from kajitori.api.shapes import Rule, choice, listing, number, struct, text
 
 _HEADERS = listing(struct("name value", name=HEADER_NAME, value=text(4096)), 16, keys=("name",))
 _HEADER_CHANGES = struct(set=_HEADERS, add=_HEADERS, remove=listing(text(), 16, is_set=True))

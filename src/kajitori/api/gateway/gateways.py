@@ -16,8 +16,8 @@ from kajitori.api.gateway.references import (
     conditions,
     status_with,
 )
-from kajitori.api.gateway.shapes import SUBDOMAIN, Rule, choice, listing, number, struct, table, text
 from kajitori.api.meta import Object
+from kajitori.api.shapes import SUBDOMAIN, Rule, choice, listing, number, struct, table, text
 
 _ADDRESS_TYPE = text(
     253, rf"^Hostname|IPAddress|NamedAddress|{SUBDOMAIN}\/[A-Za-z0-9\/\-._~%!$&'()*+,;=:]+$", default="IPAddress"

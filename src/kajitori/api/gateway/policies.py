@@ -13,7 +13,7 @@ from kajitori.api.gateway.references import (
     group,
     kind,
 )
-from kajitori.api.gateway.shapes import SUBDOMAIN, Rule, choice, listing, struct, text
+from kajitori.api.shapes import SUBDOMAIN, Rule, choice, listing, struct, text
 
 REFERENCE_GRANT = struct(
     "spec",

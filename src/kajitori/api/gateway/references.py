@@ -1,8 +1,8 @@
 """Shapes that several kinds of the Gateway API share: names, references, conditions, and the parents of a route."""
 
 from kajitori.api.gateway.kinds import GROUP
-from kajitori.api.gateway.shapes import NAME_PART, SUBDOMAIN, Rule, choice, listing, number, struct, table, text
 from kajitori.api.meta import Object
+from kajitori.api.shapes import NAME_PART, SUBDOMAIN, Rule, choice, listing, number, struct, table, text
 
 HOST = text(253, f"^{SUBDOMAIN}$")
 HOST_OR_WILDCARD = text(253, rf"^(\*\.)?{SUBDOMAIN}$")

@@ -11,8 +11,8 @@ from kajitori.api.gateway.references import (
     SECTION,
     weighted_backend,
 )
-from kajitori.api.gateway.shapes import Rule, choice, listing, struct, text
 from kajitori.api.meta import Object
+from kajitori.api.shapes import Rule, choice, listing, struct, text
 
 _RULES_MAX = 16
 _MATCHES_MAX = 128

@@ -221,7 +221,8 @@ class NodeRestriction(Plugin):
         raise refusal(request, f"can only {done} ResourceSlice with the same NodeName as the requesting node")
 
     def _volume(self, request: AdmissionRequest, node: str) -> None:
-        """A node may report that it has created or removed the directory of a local-path volume, and nothing else."""
+        """A node may report that it has created or removed the directory of a local-path volume, or why it could not
+        create it, and nothing else."""
         old, new = request.old, request.object
         if old and new and local_path.node_of(old) == node and _is_creation_report(new, old):
             return
@@ -280,7 +281,11 @@ def _without_finalizers(volume: Object) -> Object:
 
 
 def _is_creation_report(new: Object, old: Object) -> bool:
-    annotations = {key: value for key, value in annotations_of(old).items() if key != local_path.NEW_ANNOTATION}
+    if local_path.NEW_ANNOTATION not in annotations_of(old):
+        return False
+    reported = (local_path.NEW_ANNOTATION, local_path.FAILURE_ANNOTATION)
+    annotations = {key: value for key, value in annotations_of(old).items() if key not in reported}
+    annotations |= {key: value for key, value in annotations_of(new).items() if key in reported}
     wanted = {**old, "metadata": {**old["metadata"], "annotations": annotations}}
     same_finalizers = new["metadata"].get("finalizers") == old["metadata"].get("finalizers")
     return same_finalizers and _without_finalizers(new) == _without_finalizers(wanted)

@@ -104,6 +104,10 @@ _OF_LOOPS = {
         "patch core persistentvolumes",
         "update core persistentvolumeclaims/status",
         "create storage.k8s.io storageclasses",
+        "create snapshot.storage.k8s.io volumesnapshotclasses",
+        "patch snapshot.storage.k8s.io volumesnapshots",
+        "create,delete,patch snapshot.storage.k8s.io volumesnapshotcontents",
+        "update snapshot.storage.k8s.io volumesnapshots/status,volumesnapshotcontents/status",
     ),
 }
 _UPSTREAM, _OWN = "system:controller:", "system:kajitori:controller:"

@@ -46,8 +46,17 @@ class CustomResourceDefinitions(RestHooks):
     The registry follows the stored definitions, also those that other servers wrote; so a restart restores every kind.
     """
 
-    def __init__(self, objects: Objects, registry: Registry, clock: Clock, call: Call, rng: random.Random) -> None:
-        """`call` sends requests to conversion webhooks."""
+    def __init__(
+        self,
+        objects: Objects,
+        registry: Registry,
+        clock: Clock,
+        call: Call,
+        rng: random.Random,
+        fallbacks: Iterable[Object] = (),
+    ) -> None:
+        """`call` sends requests to conversion webhooks. The kinds of `fallbacks` are served whenever no CRD of the same
+        name is established; these definitions are not stored."""
         self._objects = objects
         self._registry = registry
         self._clock = clock
@@ -58,6 +67,9 @@ class CustomResourceDefinitions(RestHooks):
         self._leaving: dict[str, Callable[[], None]] = {}
         self._refused: set[str] = set()
         self._work = asyncio.Event()
+        self._fallbacks = {name_of(each): each for each in fallbacks}
+        for name in self._fallbacks:
+            self._fall_back(name)
         self._unsubscribe = objects.subscribe(CRD, self._changed)
 
     def stop(self) -> None:
@@ -111,6 +123,7 @@ class CustomResourceDefinitions(RestHooks):
         name = name_of(definition)
         if event == "DELETED":
             self._withdraw(name)
+            self._fall_back(name)
             self._refused.discard(name)
             if unsubscribe := self._leaving.pop(name, None):
                 unsubscribe()
@@ -140,12 +153,20 @@ class CustomResourceDefinitions(RestHooks):
             self._withdraw(name, ends=spec != definition["spec"])
             if self._refused:
                 self._work.set()  # names may have become free
-        if not established:
-            return
+        if established:
+            self._register(definition, state)
+        else:
+            self._fall_back(name)
+
+    def _fall_back(self, name: str) -> None:
+        if fallback := self._fallbacks.get(name):
+            self._register(fallback, ("", fallback["spec"]))
+
+    def _register(self, definition: Object, state: tuple[object, ...]) -> None:
         kinds = self._kinds(definition)
         for resource in kinds.served:
             self._registry.add(resource)
-        self._served[name] = (state, kinds)
+        self._served[name_of(definition)] = (state, kinds)
 
     def _withdraw(self, name: str, *, ends: bool = True) -> None:
         """Stops serving the kinds. With `ends`, their watches end, so that clients list again and see the new

@@ -50,7 +50,7 @@ def refuse_foreign(layout: Layout) -> None:
     """Raises CommandError for a directory with files of other programs. Volumes of an earlier cluster may be there."""
     found = entries(layout)
     if layout.volumes.is_dir() and all(
-        path.name.startswith(("pvc-", "lost+found")) for path in volume_directories(layout)
+        path.name.startswith(("pvc-", "snapshot-", "lost+found")) for path in volume_directories(layout)
     ):
         found.remove(layout.volumes)
     if layout.restore_draft in found:  # a restore was killed

@@ -2,19 +2,18 @@
 
 from collections.abc import Iterable
 
-from kajitori.api import local_path
+from kajitori.api import local_path, snapshots
 from kajitori.api.claim_resize import grown, with_resize_pending
 from kajitori.api.core import NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
+from kajitori.api.machines import SIMULATED
 from kajitori.api.meta import (
     Object,
     ObjectKey,
-    annotations_of,
     is_deleting,
     key_of,
     labels_of,
     name_of,
     namespace_of,
-    uid_of,
 )
 from kajitori.api.quantity import compare
 from kajitori.api.storage import STORAGE_CLASS
@@ -24,11 +23,11 @@ from kajitori.controllers.volumes.claims import BY_CLASS, REMINDED_S, looking_in
 from kajitori.controllers.volumes.local_path_fields import ignored, source_of, unfit_source, unsupported
 from kajitori.controllers.volumes.local_path_volume import make_volume, share_machine
 from kajitori.controllers.volumes.matching import class_of, requested, selected_node, waits_for_consumer
+from kajitori.controllers.volumes.snapshot_catalog import SnapshotCatalog, being_cloned
 
 # The keys of this loop: a claim has its own key, a volume one in a namespace that no claim can have.
 VOLUMES = "//volumes"
 BY_HOST = "node that has the directory"
-BY_SOURCE = "directory that is being cloned"
 
 
 class LocalPathProvisioner(Controller):
@@ -43,7 +42,16 @@ class LocalPathProvisioner(Controller):
         self.events = context.recorder(self.name)
         self.claims.add_index(BY_CLASS, looking_in)
         self.volumes.add_index(BY_HOST, _host_of)
-        self.volumes.add_index(BY_SOURCE, _being_cloned)
+        self.catalog = SnapshotCatalog(context)
+
+    def attach(self) -> None:
+        super().attach()
+        self.catalog.subscribe(self._snapshot_changed)
+
+    def _snapshot_changed(self, kind: str, obj: Object) -> None:
+        key = snapshots.snapshot_key(obj) if kind == snapshots.SNAPSHOT_CONTENT.kind else key_of(obj)
+        for claim in self.catalog.restoring(key):
+            self.queue.add(key_of(claim))
 
     def sources(self) -> Iterable[Source]:
         return (
@@ -73,7 +81,7 @@ class LocalPathProvisioner(Controller):
             return None
         if not claim["spec"].get("volumeName"):
             return await self._provision(claim)
-        volume = self._volume_of(claim)
+        volume = self.catalog.volume_of(claim)
         if volume is not None and local_path.is_local_path(volume):
             for reason, message in ignored(claim):
                 self.events.event(claim, "Warning", reason, message)
@@ -81,11 +89,14 @@ class LocalPathProvisioner(Controller):
                 await self._expand(claim, volume)
         return None
 
-    def _volume_of(self, claim: Object | None) -> Object | None:
-        """The volume that is bound to the claim."""
-        volume = self.volumes.get(ObjectKey("", claim["spec"].get("volumeName") or "")) if claim else None
-        is_bound = claim and volume and (volume["spec"].get("claimRef") or {}).get("uid") == uid_of(claim)
-        return volume if is_bound else None
+    def _source(self, claim: Object) -> tuple[Object | None, str]:
+        """The volume to copy, and the reason why that is not possible now."""
+        name = source_of(claim)["name"]
+        if not snapshots.names_snapshot(source_of(claim)):
+            volume = self.catalog.volume_of(self.claims.get(ObjectKey(namespace_of(claim), name)))
+            return volume, unfit_source(claim, volume)
+        volume, why = self.catalog.data_for(claim)
+        return volume, f'claim.spec.dataSource "{name}" {why}' if why else unfit_source(claim, volume)
 
     async def _expand(self, claim: Object, volume: Object) -> None:
         """A plain directory only needs the new number. An image is grown by a node whose pods use it."""
@@ -116,8 +127,7 @@ class LocalPathProvisioner(Controller):
             why = "no node matches its allowedTopologies"
         source = None
         if not why and source_of(claim):
-            source = self._volume_of(self.claims.get(ObjectKey(namespace_of(claim), source_of(claim)["name"])))
-            why = unfit_source(claim, source)
+            source, why = self._source(claim)
         if not why and source and node and not share_machine(name_of(node), local_path.node_of(source)):
             # The scheduler notices that the volume is not on its node, and places the pod again.
             node = self.nodes.get(ObjectKey("", local_path.node_of(source)))
@@ -151,14 +161,16 @@ class LocalPathProvisioner(Controller):
             return
         released = (volume.get("status") or {}).get("phase") == "Released"
         if released and not is_deleting(volume) and local_path.removes_data(volume):
-            if not self.volumes.by_index(BY_SOURCE, local_path.path_of(volume)):
+            if not self.catalog.is_being_copied(volume):
                 await self.writes.delete(PERSISTENT_VOLUME, volume)
-        elif local_path.awaits_cleanup(volume, local_path.node_of(volume)) and not self._node_exists(volume):
+        elif local_path.awaits_cleanup(volume, local_path.node_of(volume)) and not self._has_agent(volume):
             meta = {"finalizers": None, "resourceVersion": volume["metadata"]["resourceVersion"]}
             await self.writes.patch(PERSISTENT_VOLUME, volume, {"metadata": meta})
 
-    def _node_exists(self, volume: Object) -> bool:
-        return self.nodes.get(ObjectKey("", local_path.node_of(volume))) is not None
+    def _has_agent(self, volume: Object) -> bool:
+        """Whether a node will remove the volume's directory."""
+        node = self.nodes.get(ObjectKey("", local_path.node_of(volume)))
+        return node is not None and SIMULATED not in labels_of(node)
 
 
 def _is_allowed(node: Object, storage_class: Object) -> bool:
@@ -177,17 +189,11 @@ def _is_expanding(claim: Object) -> bool:
     return bool(size) and compare(requested(claim), size or "0") > 0
 
 
-def _being_cloned(volume: Object) -> list[str]:
-    notes = annotations_of(volume)
-    is_pending = local_path.SOURCE_ANNOTATION in notes and local_path.NEW_ANNOTATION in notes
-    return [notes[local_path.SOURCE_ANNOTATION]] if is_pending else []
-
-
 def _host_of(volume: Object) -> list[str]:
     return [local_path.node_of(volume)] if local_path.is_local_path(volume) else []
 
 
 def _volume_key(volume: Object) -> list[ObjectKey]:
     """The volume itself, and the one that it is being cloned from, which is named like its directory."""
-    names = [name_of(volume), *(path.rpartition("/")[2] for path in _being_cloned(volume))]
+    names = [name_of(volume), *(path.rpartition("/")[2] for path in being_cloned(volume))]
     return [ObjectKey(VOLUMES, name) for name in names] if local_path.is_local_path(volume) else []

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 
-from kajitori.api import local_path
+from kajitori.api import local_path, snapshots
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.quantity import compare
 from kajitori.controllers.volumes.matching import mode_of, requested
@@ -31,8 +31,9 @@ def unsupported(claim: Object, storage_class: Object | None = None) -> str:
     if mode_of(claim) == "Block":
         return "a directory cannot be a block device: use volumeMode Filesystem"
     source = source_of(claim)
-    if source and (source.get("apiGroup") or source["kind"] != "PersistentVolumeClaim" or source.get("namespace")):
-        why = "use a PersistentVolumeClaim in the same namespace, or a class of a CSI driver"
+    is_claim = not source.get("apiGroup") and source.get("kind") == "PersistentVolumeClaim"
+    if source and (not (is_claim or snapshots.names_snapshot(source)) or source.get("namespace")):
+        why = "use a PersistentVolumeClaim or VolumeSnapshot in the same namespace, or a class of a CSI driver"
         return f"claim.spec.dataSourceRef of kind {source['kind']} is not supported: {why}"
     for key, value in ((storage_class or {}).get("parameters") or {}).items():
         if (key, value) not in _PARAMETERS:

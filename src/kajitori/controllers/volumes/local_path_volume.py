@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 from kajitori.api import local_path, quantity
 from kajitori.api.machines import OF_FIRST_MACHINE, SIMULATED
-from kajitori.api.meta import Object, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, ObjectKey, labels_of, name_of, namespace_of, uid_of
 from kajitori.controllers.volumes.matching import modes_of, requested
 from kajitori.controllers.volumes.protection import VOLUME_FINALIZER
 
@@ -28,18 +28,10 @@ def make_volume(
 ) -> Object:
     """`nodes` are all nodes of the cluster; `source` is the volume to clone."""
     name, size = f"pvc-{uid_of(claim)}", requested(claim)
-    annotations = {
-        local_path.PROVISIONED_BY_ANNOTATION: local_path.PROVISIONER,
-        local_path.NODE_ANNOTATION: name_of(node),
-        local_path.NEW_ANNOTATION: "true",
-    }
+    annotations = _annotations(node, source)
     if local_path.enforces_size(storage_class):
         annotations[local_path.SIZED_ANNOTATION] = "true"
         size = max(size, SIZED_MIN, key=quantity.value)
-    if source is not None:
-        annotations[local_path.SOURCE_ANNOTATION] = local_path.path_of(source)
-        if local_path.is_sized(source):
-            annotations[local_path.SIZED_SOURCE_ANNOTATION] = "true"
     return {
         "apiVersion": "v1",
         "kind": "PersistentVolume",
@@ -66,6 +58,40 @@ def make_volume(
             },
         },
     }
+
+
+def snapshot_volume(name: str, source: Object, node: Object, snapshot: ObjectKey, *, is_consistent: bool) -> Object:
+    """The volume that holds a snapshot of `source`, as a plain directory beside it."""
+    consistency = local_path.CONSISTENT if is_consistent else "unchecked"
+    return {
+        "apiVersion": "v1",
+        "kind": "PersistentVolume",
+        "metadata": {
+            "name": name,
+            "annotations": _annotations(node, source) | {local_path.SNAPSHOT_ANNOTATION: consistency},
+            "finalizers": [VOLUME_FINALIZER, local_path.CLEANUP_FINALIZER],
+        },
+        "spec": {
+            "capacity": source["spec"]["capacity"],
+            "accessModes": ["ReadOnlyMany"],
+            "persistentVolumeReclaimPolicy": "Delete",
+            "hostPath": {"path": local_path.directory(local_path.path_of(source).rpartition("/")[0], name)},
+            "nodeAffinity": source["spec"].get("nodeAffinity"),
+            "claimRef": {"namespace": snapshot.namespace, "name": f"snapshot:{snapshot.name}"},
+        },
+    }
+
+
+def _annotations(node: Object, source: Object | None) -> dict[str, str]:
+    """A simulated node has no directories to create."""
+    found = {local_path.PROVISIONED_BY_ANNOTATION: local_path.PROVISIONER, local_path.NODE_ANNOTATION: name_of(node)}
+    if SIMULATED not in labels_of(node):
+        found[local_path.NEW_ANNOTATION] = "true"
+    if source is not None:
+        found[local_path.SOURCE_ANNOTATION] = local_path.path_of(source)
+        if local_path.is_sized(source):
+            found[local_path.SIZED_SOURCE_ANNOTATION] = "true"
+    return found
 
 
 def _nodes(claim: Object, node: Object, nodes: Iterable[Object]) -> Object:

@@ -1,5 +1,5 @@
-"""Creates the local-path volumes that do not wait for their first pod: clones, and those with an enforced size or
-several nodes (contract: `kajitori.api.local_path`)."""
+"""Creates the local-path volumes that do not wait for their first pod: clones, snapshots, and those with an
+enforced size or several nodes (contract: `kajitori.api.local_path`)."""
 
 import asyncio
 from collections.abc import AsyncIterator, Iterator, Mapping
@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 from kajitori.api import local_path
+from kajitori.api.core import PERSISTENT_VOLUME
 from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, namespace_of
 from kajitori.api.pod_claims import claims_of
 from kajitori.api.quantity import value
@@ -17,8 +18,12 @@ from kajitori.kit.tar import copy_tree
 from kajitori.kubelet.command import run
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.pods.worker import PodWorker
-from kajitori.kubelet.volumes.disk_image import create_image, mount_image, unmount_image
+from kajitori.kubelet.volumes.disk_image import create_image, locked, mount_image, unmount_image
 from kajitori.kubelet.volumes.local_directory import create_directory, draft_of
+from kajitori.kubelet.volumes.tree_copy import frozen, require_space, unchanged
+
+COPIES_MAX = 4
+"""Clones and snapshots that a node copies at a time; further ones wait."""
 
 
 class LocalPathCreation:
@@ -29,6 +34,7 @@ class LocalPathCreation:
         self._events = events
         self._config = config
         self._workers = workers
+        self._copies = asyncio.Semaphore(COPIES_MAX)
 
     def concerns(self, volume: Object) -> bool:
         is_due = local_path.awaits_creation(volume, self._config.node_name) and not is_deleting(volume)
@@ -38,17 +44,24 @@ class LocalPathCreation:
         try:
             await create_directory(self._client, volume, lambda draft: self._fill(volume, draft))
         except OSError as error:
-            message = f"cannot create volume {name_of(volume)}: {error}"
-            reference = volume["spec"].get("claimRef") or {}
-            claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": reference}
-            self._events.event(claim if reference else volume, WARNING, "ProvisioningFailed", message)
-            for worker in self._users(volume):
-                worker.tell(WARNING, "FailedMount", message)
             with suppress(OSError):
                 await asyncio.to_thread(remove_tree, draft_of(volume))
+            await self._report(volume, error)
             raise
         for worker in self._users(volume):
             worker.objects_changed()
+
+    async def _report(self, volume: Object, error: OSError) -> None:
+        if local_path.is_snapshot(volume):
+            failure = {local_path.FAILURE_ANNOTATION: str(error)}
+            await self._client.patch(PERSISTENT_VOLUME, name_of(volume), {"metadata": {"annotations": failure}})
+            return
+        message = f"cannot create volume {name_of(volume)}: {error}"
+        reference = volume["spec"].get("claimRef") or {}
+        claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": reference}
+        self._events.event(claim if reference else volume, WARNING, "ProvisioningFailed", message)
+        for worker in self._users(volume):
+            worker.tell(WARNING, "FailedMount", message)
 
     def _users(self, volume: Object) -> Iterator[PodWorker]:
         reference = volume["spec"].get("claimRef") or {}
@@ -65,8 +78,11 @@ class LocalPathCreation:
             _open_to_all(target)
             if source := notes.get(local_path.SOURCE_ANNOTATION):
                 is_source_sized = local_path.SIZED_SOURCE_ANNOTATION in notes
-                async with self._opened(Path(source), f"{name_of(volume)}.source", is_sized=is_source_sized) as origin:
-                    await copy_tree(origin, target)
+                opened = self._opened(Path(source), f"{name_of(volume)}.source", is_sized=is_source_sized)
+                async with self._copies, opened as origin:
+                    await require_space(origin, draft)
+                    async with _steady(volume, Path(source), origin):
+                        await copy_tree(origin, target)
         await run("sync", "--file-system", str(draft))
 
     @asynccontextmanager
@@ -83,6 +99,19 @@ class LocalPathCreation:
         finally:
             await unmount_image(target)
             await asyncio.to_thread(target.rmdir)
+
+
+@asynccontextmanager
+async def _steady(volume: Object, directory: Path, files: Path) -> AsyncIterator[None]:
+    """Makes a copy of `files` show one point in time, if the new volume requires that. `directory` is the source's."""
+    if annotations_of(volume).get(local_path.SNAPSHOT_ANNOTATION) != local_path.CONSISTENT:
+        yield
+    elif files == directory:
+        async with unchanged(files):
+            yield
+    else:
+        async with locked(directory), frozen(files):
+            yield
 
 
 def _claim_names(pod: Object) -> set[str]:

@@ -7,7 +7,8 @@ from weakref import WeakValueDictionary
 
 from kajitori.api.core import PERSISTENT_VOLUME
 from kajitori.api.errors import StatusError
-from kajitori.api.meta import Object, ObjectKey, name_of, namespace_of
+from kajitori.api.local_path import FAILURE_ANNOTATION
+from kajitori.api.meta import Object, ObjectKey, annotations_of, name_of, namespace_of
 from kajitori.api.pod_claims import claims_of
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
@@ -72,7 +73,9 @@ class VolumeDuties:
                 if not is_done:
                     self._tasks.add(name)
 
-    def _changed(self, kind: WatchEventType, volume: Object, _old: Object | None) -> None:
+    def _changed(self, kind: WatchEventType, volume: Object, old: Object | None) -> None:
+        if old is not None and _failure_of(volume) not in ("", _failure_of(old)):
+            return  # this node's report of a failure must not end the backoff
         if kind is not WatchEventType.DELETED and any(duty.concerns(volume) for duty in self._duties):
             self._tasks.add(name_of(volume))
 
@@ -83,6 +86,10 @@ class VolumeDuties:
                 if (volume := self._volumes.get(ObjectKey("", name))) is not None and duty.concerns(volume):
                     again_s = await duty.look(volume) or again_s
         return again_s
+
+
+def _failure_of(volume: Object) -> str:
+    return annotations_of(volume).get(FAILURE_ANNOTATION, "")
 
 
 def _claim_of(volume: Object) -> list[str]:

@@ -18,6 +18,8 @@ from kajitori.kubelet.volumes.problems import CannotGrow
 
 SIZE_FILE = "size"
 """The size of the file system in bytes. The image is larger after an expansion that failed halfway."""
+_LOCK_POLL_S = 0.05
+"""A snapshot holds the lock for long. Waiting in threads could use up the pool that all pods share."""
 _REPAIRED = 1
 """The exit status of e2fsck after it has corrected errors."""
 
@@ -35,7 +37,7 @@ async def mount_image(directory: Path, target: Path, size_bytes: int = 0) -> Non
     if is_mount(target):
         return
     image = str(directory / IMAGE_FILE)
-    async with _locked(directory):
+    async with locked(directory):
         if _size(directory) < size_bytes and not await _loop_device(directory):
             await _run("e2fsck", "-f", "-p", image, also_fine=_REPAIRED)
             await _grow(directory, size_bytes, "")
@@ -49,7 +51,7 @@ async def unmount_image(target: Path) -> None:
 
 
 async def grow_mounted_image(directory: Path, size_bytes: int) -> None:
-    async with _locked(directory):
+    async with locked(directory):
         if _size(directory) >= size_bytes:
             return
         if not (device := await _loop_device(directory)):
@@ -83,14 +85,23 @@ def _record_size(directory: Path, size_bytes: int) -> None:
 
 
 @asynccontextmanager
-async def _locked(directory: Path) -> AsyncIterator[None]:
+async def locked(directory: Path) -> AsyncIterator[None]:
     """Excludes the machine's other nodes: two loop devices for one image would corrupt it."""
     descriptor = os.open(directory, os.O_RDONLY | os.O_CLOEXEC)
     try:
-        await asyncio.to_thread(fcntl.flock, descriptor, fcntl.LOCK_EX)
+        while not _try_lock(descriptor):  # noqa: ASYNC110
+            await asyncio.sleep(_LOCK_POLL_S)
         yield
     finally:
         os.close(descriptor)
+
+
+def _try_lock(descriptor: int) -> bool:
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
 
 
 async def _run(*words: str, also_fine: int = 0) -> str:

@@ -32,8 +32,9 @@ async def create_directory(client: Client, volume: Object, fill: Fill | None = N
         _make(draft)
         await fill(draft)
         await asyncio.to_thread(draft.rename, path)
+    done = dict.fromkeys((local_path.NEW_ANNOTATION, local_path.FAILURE_ANNOTATION))
     try:
-        await client.patch(PERSISTENT_VOLUME, name, {"metadata": {"annotations": {local_path.NEW_ANNOTATION: None}}})
+        await client.patch(PERSISTENT_VOLUME, name, {"metadata": {"annotations": done}})
     except Forbidden:
         # The permission ends with the annotation, which the mount for another pod may just have removed.
         if await _is_new(client, name):

@@ -1,4 +1,4 @@
-"""A short notation for structural schemas.
+"""A short notation for structural schemas and their CustomResourceDefinitions.
 
 A rule is a CEL expression with the message for those who break it. Shapes are shared between the places that use them,
 so never change one.
@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from kajitori.api.meta import Object
+from kajitori.api.resource import Resource
 
 Rule = tuple[str, str]
 
@@ -77,3 +78,36 @@ def table(value: Object, most: int = 0, *rules: Rule) -> Object:
 def _ruled(shape: Object, rules: Iterable[Rule]) -> Object:
     found = [{"rule": rule, "message": message} for rule, message in rules]
     return {**shape, "x-kubernetes-validations": found} if found else shape
+
+
+def column(name: str, path: str, kind: str = "string") -> Object:
+    return {"name": name, "type": kind, "jsonPath": path}
+
+
+def version(resource: Resource, name: str, shape: Object, columns: Iterable[Object]) -> Object:
+    """An entry of a CRD's `versions`. The version of `resource` is the stored one."""
+    every = {"apiVersion": text(), "kind": text(), "metadata": {"type": "object"}}
+    return {
+        "name": name,
+        "served": True,
+        "storage": name == resource.version,
+        "subresources": {"status": {}} if "status" in shape["properties"] else {},
+        "additionalPrinterColumns": [*columns, column("Age", ".metadata.creationTimestamp", "date")],
+        "schema": {"openAPIV3Schema": {**shape, "properties": {**every, **shape["properties"]}}},
+    }
+
+
+def definition(resource: Resource, versions: list[Object], metadata: Object, **more_names: list[str]) -> Object:
+    kind = resource.kind
+    names = {"kind": kind, "listKind": f"{kind}List", "plural": resource.plural, "singular": kind.lower()}
+    return {
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": resource.qualified_name, **metadata},
+        "spec": {
+            "group": resource.group,
+            "names": names | more_names,
+            "scope": "Namespaced" if resource.namespaced else "Cluster",
+            "versions": versions,
+        },
+    }

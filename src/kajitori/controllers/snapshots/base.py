@@ -1,0 +1,90 @@
+"""The base of the two snapshot controllers: the watch of the snapshot kinds, finalizers and errors."""
+
+from collections.abc import Iterable
+from typing import ClassVar
+
+from kajitori.api import local_path
+from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.api.resource import Resource
+from kajitori.api.times import timestamp
+from kajitori.controllers.context import Context
+from kajitori.controllers.controller import Controller
+from kajitori.controllers.volumes.snapshot_catalog import SnapshotCatalog
+
+FINALIZER = "kajitori.io/local-path-snapshot"
+"""On a snapshot, its content and the volume with its data. It also marks a snapshot as ours once the rest is gone."""
+ERROR_PREFIX = f"{local_path.PROVISIONER}: "
+_UPSTREAM_FINALIZERS = "snapshot.storage.kubernetes.io/"
+_LISTED_S = 1.0
+
+
+class Problem(Exception):
+    """The reason why a snapshot is not ready, with the fix."""
+
+
+class SnapshotLoop(Controller):
+    kind: ClassVar[Resource]
+    workers = 2
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self.catalog = SnapshotCatalog(context)
+        self.events = context.recorder(local_path.PROVISIONER)
+
+    def affected(self, kind: str, obj: Object) -> Iterable[ObjectKey]:
+        """The keys to reconcile after a change of a snapshot, content or class."""
+        raise NotImplementedError
+
+    async def sync(self, obj: Object) -> float | None:
+        raise NotImplementedError
+
+    def attach(self) -> None:
+        super().attach()
+        self.catalog.subscribe(self._changed)
+
+    def _changed(self, kind: str, obj: Object) -> None:
+        for key in self.affected(kind, obj):
+            self.queue.add(key)
+
+    def look_again(self) -> None:
+        for obj in self.catalog.all(self.kind):
+            self.queue.add(key_of(obj))
+
+    async def reconcile(self, key: ObjectKey) -> float | None:
+        if not self.catalog.is_complete:
+            return _LISTED_S if self.context.kinds.cached(self.kind) is not None else None
+        obj = self.catalog.get(self.kind, key.name, key.namespace)
+        return None if obj is None else await self.sync(obj)
+
+    async def protect(self, kind: Resource, obj: Object) -> Object:
+        present = finalizers_of(obj)
+        return obj if FINALIZER in present else await self._set_finalizers(kind, obj, [*present, FINALIZER])
+
+    async def release(self, kind: Resource, obj: Object) -> None:
+        """Also removes the finalizers of upstream's snapshot-controller, which leaves some of them to the driver."""
+        kept = [name for name in finalizers_of(obj) if name != FINALIZER and not name.startswith(_UPSTREAM_FINALIZERS)]
+        if kept != finalizers_of(obj):
+            await self._set_finalizers(kind, obj, kept)
+
+    async def disown(self, kind: Resource, obj: Object) -> None:
+        if FINALIZER in finalizers_of(obj):
+            await self._set_finalizers(kind, obj, [name for name in finalizers_of(obj) if name != FINALIZER])
+
+    async def _set_finalizers(self, kind: Resource, obj: Object, finalizers: list[str]) -> Object:
+        metadata = {"finalizers": finalizers or None, "resourceVersion": obj["metadata"]["resourceVersion"]}
+        return await self.writes.patch(kind, obj, {"metadata": metadata})
+
+    async def report(self, obj: Object, problem: Problem) -> None:
+        """An error that another controller wrote stays: otherwise the two would overwrite each other forever."""
+        status, message = obj.get("status") or {}, f"{ERROR_PREFIX}{problem}"
+        present = (status.get("error") or {}).get("message") or ERROR_PREFIX
+        if present == message:
+            return
+        self.events.event(obj, "Warning", "SnapshotFailed", str(problem))
+        if present.startswith(ERROR_PREFIX):
+            error = {"message": message, "time": timestamp(self.clock.now())}
+            await self.writes.update_status(self.kind, obj, status | {"readyToUse": False, "error": error})
+
+
+def finalizers_of(obj: Object) -> list[str]:
+    return list(obj["metadata"].get("finalizers") or ())

@@ -1,0 +1,155 @@
+"""Creates and deletes the data of local-path VolumeSnapshotContents. The data is a clone that no claim can bind."""
+
+from collections.abc import Iterable
+
+from kajitori.api import local_path, quantity, snapshots
+from kajitori.api.core import NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
+from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, name_of
+from kajitori.api.snapshots import SNAPSHOT, SNAPSHOT_CLASS, SNAPSHOT_CONTENT
+from kajitori.controllers.context import Context
+from kajitori.controllers.controller import Source, mapped
+from kajitori.controllers.snapshots.base import FINALIZER, Problem, SnapshotLoop
+from kajitori.controllers.volumes.local_path_volume import snapshot_volume
+from kajitori.controllers.volumes.snapshot_catalog import Index, being_cloned, data_name, restored_by
+
+REQUIRE_CONSISTENCY = "requireConsistency"
+"""The only parameter of a VolumeSnapshotClass."""
+
+
+class SnapshotContents(SnapshotLoop):
+    name = "local-path-snapshot-content-controller"
+    kind = SNAPSHOT_CONTENT
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self.nodes = context.informer(NODE)
+
+    def sources(self) -> Iterable[Source]:
+        return (
+            mapped(PERSISTENT_VOLUME, self._of_volume),
+            mapped(PERSISTENT_VOLUME_CLAIM, lambda claim: self._of_snapshots(restored_by(claim))),
+            mapped(NODE, lambda _: self._find(_by_readiness, ["pending"]), changed=lambda _new, _old: False),
+        )
+
+    def _of_volume(self, volume: Object) -> list[ObjectKey]:
+        """A volume's directory is named like the volume."""
+        return self._find(_by_volume, [name_of(volume), *(path.rpartition("/")[2] for path in being_cloned(volume))])
+
+    def _of_snapshots(self, keys: Iterable[ObjectKey]) -> list[ObjectKey]:
+        return self._find(_by_snapshot, map(str, keys))
+
+    def _find(self, index: Index, values: Iterable[str]) -> list[ObjectKey]:
+        return [key_of(each) for value in values for each in self.catalog.find(SNAPSHOT_CONTENT, index, value)]
+
+    def affected(self, kind: str, obj: Object) -> Iterable[ObjectKey]:
+        if kind == SNAPSHOT.kind:
+            return self._of_snapshots([key_of(obj)])
+        if kind == SNAPSHOT_CLASS.kind:
+            return self._find(_by_readiness, ["pending"])
+        return self._find(_by_volume, [data_name(obj)]) if kind == SNAPSHOT_CONTENT.kind else []
+
+    async def sync(self, obj: Object) -> float | None:
+        if obj["spec"]["driver"] != local_path.PROVISIONER:
+            return None
+        data = self.catalog.volume(data_name(obj))
+        if data is not None and not local_path.is_snapshot(data):
+            data = None
+        if is_deleting(obj):
+            await self._delete(obj, data)
+            return None
+        content = await self.protect(SNAPSHOT_CONTENT, obj)
+        try:
+            await self._show(content, data or await self._create(content))
+        except Problem as problem:
+            await self.report(content, problem)
+        return None
+
+    async def _create(self, content: Object) -> Object:
+        """A snapshot that was ready once is never taken again. Raises Problem."""
+        handle = content["spec"]["source"].get("volumeHandle")
+        if not handle or (content.get("status") or {}).get("snapshotHandle"):
+            raise Problem(f'the snapshot "{data_name(content)}" does not exist: see `kubectl get pv`')
+        source, snapshot = self.catalog.volume(handle), snapshots.snapshot_key(content)
+        namespace = ((source or {}).get("spec", {}).get("claimRef") or {}).get("namespace")
+        if source is None or not local_path.is_local_path(source) or namespace != snapshot.namespace:
+            raise Problem(f'"{handle}" is not a volume of this provisioner in namespace {snapshot.namespace}')
+        if is_deleting(source):
+            raise Problem(f"volume {handle} is being deleted")
+        if local_path.NEW_ANNOTATION in annotations_of(source):
+            raise Problem(f"volume {handle} has no data yet: start a pod that uses it")
+        is_consistent, node = self._requires_consistency(content), self._node_of(source)
+        volume = snapshot_volume(data_name(content), source, node, snapshot, is_consistent=is_consistent)
+        volume["metadata"]["finalizers"].append(FINALIZER)
+        return await self.writes.create(PERSISTENT_VOLUME, volume)
+
+    def _requires_consistency(self, content: Object) -> bool:
+        name = content["spec"].get("volumeSnapshotClassName")
+        snapshot_class = self.catalog.get(SNAPSHOT_CLASS, name) if name else {}
+        if snapshot_class is None:
+            raise Problem(f'VolumeSnapshotClass "{name}" does not exist')
+        parameters = snapshot_class.get("parameters") or {}
+        for key, value in parameters.items():
+            if key != REQUIRE_CONSISTENCY or value not in ("true", "false"):
+                supported = f'only {REQUIRE_CONSISTENCY}: "true" or "false" is supported'
+                raise Problem(f'VolumeSnapshotClass "{name}" has the parameter {key}: "{value}": {supported}')
+        return parameters.get(REQUIRE_CONSISTENCY) != "false"
+
+    def _node_of(self, volume: Object) -> Object:
+        node = self.nodes.get(ObjectKey("", local_path.node_of(volume)))
+        if node is None:
+            raise Problem(f"node {local_path.node_of(volume)}, which has the volume, is not in the cluster")
+        return node
+
+    async def _show(self, content: Object, data: Object) -> None:
+        """Backup tools let an application continue once there is a handle or a time, so both wait for the copy."""
+        if not is_deleting(data):
+            await self.protect(PERSISTENT_VOLUME, data)
+        notes = annotations_of(data)
+        status: Object = {"readyToUse": False}
+        if local_path.NEW_ANNOTATION not in notes:
+            status = {
+                "readyToUse": True,
+                "snapshotHandle": name_of(data),
+                "restoreSize": quantity.value(data["spec"]["capacity"]["storage"]),
+                "creationTime": (content.get("status") or {}).get("creationTime") or int(self.clock.now()) * 10**9,
+            }
+        elif failure := notes.get(local_path.FAILURE_ANNOTATION):
+            raise Problem(f"{failure}; retrying")
+        else:
+            self._node_of(data)
+        await self.writes.update_status(SNAPSHOT_CONTENT, content, status)
+
+    def _holds_data(self, content: Object) -> bool:
+        key = snapshots.snapshot_key(content)
+        snapshot = self.catalog.get(SNAPSHOT, key.name, key.namespace)
+        is_bound = snapshot is not None and snapshots.is_bound(snapshot, content) and self.catalog.is_needed(snapshot)
+        return is_bound or not is_deleting(content)
+
+    async def _delete(self, content: Object, data: Object | None) -> None:
+        """Several contents may have one handle. The last decides about the data."""
+        if self._holds_data(content):
+            return
+        last = self.catalog.find(SNAPSHOT_CONTENT, _by_volume, data_name(content))
+        if data is not None and not any(map(self._holds_data, last)):
+            if self.catalog.is_being_copied(data):
+                return
+            await self.release(PERSISTENT_VOLUME, data)
+            is_retained = any(each["spec"]["deletionPolicy"] == "Retain" for each in last)
+            if not is_retained or local_path.NEW_ANNOTATION in annotations_of(data):
+                await self.writes.delete(PERSISTENT_VOLUME, data)
+        await self.release(SNAPSHOT_CONTENT, content)
+
+
+def _by_volume(content: Object) -> list[str]:
+    """The volume with a content's data and, until the content is ready, its source."""
+    source = content["spec"]["source"].get("volumeHandle")
+    names = [data_name(content), *([source] if source and not snapshots.is_ready(content) else [])]
+    return names if content["spec"]["driver"] == local_path.PROVISIONER else []
+
+
+def _by_snapshot(content: Object) -> list[str]:
+    return [str(snapshots.snapshot_key(content))]
+
+
+def _by_readiness(content: Object) -> list[str]:
+    return [] if snapshots.is_ready(content) else ["pending"]

@@ -1,0 +1,73 @@
+"""Copies the files of a volume that pods may be writing to. All functions raise OSError."""
+
+import asyncio
+import os
+import time
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+from kajitori.kubelet.command import run
+
+_MIB = 2**20
+_RESERVE_MAX_BYTES, _RESERVE_SHARE = 1024 * _MIB, 0.05
+_MARGIN_S = 0.1
+"""A file's change time comes from a coarse clock, and is set when a write begins."""
+_FREEZE = """
+trap '' HUP INT TERM PIPE
+fsfreeze --unfreeze "$1" 2>/dev/null
+fsfreeze --freeze "$1" || exit
+echo frozen
+read -r _
+fsfreeze --unfreeze "$1"
+"""
+"""It thaws the file system when its input is closed, which also happens when the node agent is killed."""
+
+
+async def require_space(source: Path, target: Path) -> None:
+    """A copy that fills the disk would also fail the writes of other pods, each time that it is retried."""
+    if not await asyncio.to_thread(source.is_dir):
+        raise OSError(f"the source directory {source} is missing")
+    _, output = await run("du", "--summarize", "--one-file-system", "--block-size=1", str(source))
+    total = output.rpartition("\n")[2].partition("\t")[0]  # earlier lines name files that have vanished
+    if not total.isdecimal():
+        raise OSError(f"cannot measure {source}: {output[-500:]}")
+    disk = os.statvfs(target)
+    reserve_bytes = min(_RESERVE_MAX_BYTES, int(disk.f_blocks * disk.f_frsize * _RESERVE_SHARE))
+    if int(total) + reserve_bytes > disk.f_bavail * disk.f_frsize:
+        needed = f"{-(-int(total) // _MIB)}Mi and a reserve of {-(-reserve_bytes // _MIB)}Mi"
+        raise OSError(f"no space left on the node for a copy of {needed}: free disk space")
+
+
+@asynccontextmanager
+async def frozen(mount_point: Path) -> AsyncIterator[None]:
+    """Writes to the file system block during the context."""
+    pipe = asyncio.subprocess.PIPE
+    words = ("sh", "-c", _FREEZE, "sh", str(mount_point))
+    guard = await asyncio.create_subprocess_exec(
+        *words, stdin=pipe, stdout=pipe, stderr=asyncio.subprocess.STDOUT, start_new_session=True
+    )
+    assert guard.stdin is not None and guard.stdout is not None
+    try:
+        if (line := (await guard.stdout.readline()).decode(errors="replace").strip()) != "frozen":
+            raise OSError(f"cannot freeze the volume: {line}")
+        yield
+    finally:
+        guard.stdin.close()
+        await guard.wait()
+
+
+@asynccontextmanager
+async def unchanged(directory: Path) -> AsyncIterator[None]:
+    """Raises at the end of the context if anything below the directory has changed during it."""
+    await run("sync", "--file-system", str(directory))  # shortens the next one, during which writes count as changes
+    since_s = time.time() - _MARGIN_S
+    # A write through a memory mapping updates the change time only if its page was clean.
+    await run("sync", "--file-system", str(directory))
+    yield
+    status, found = await run("find", str(directory), "-xdev", "-newerct", f"@{since_s:.3f}", "-printf", "x", "-quit")
+    if status or found:
+        raise OSError(
+            "files changed during the copy: pause the volume's writers, use a StorageClass with enforceSize, or set "
+            'requireConsistency: "false" in the VolumeSnapshotClass'
+        )
