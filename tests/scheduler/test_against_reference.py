@@ -1,104 +1,73 @@
-"""For any cluster and pods, the arrays give the same decisions and messages as the plain reference."""
+"""For random clusters and pods, the arrays give the same decisions and messages as the plain reference."""
 
-from hypothesis import given, settings
-from hypothesis import strategies as st
+import random
+from collections import Counter
 
 from kajitori.scheduler.filtering import availability
 from kajitori.scheduler.pod_view import PodView
 from tests.support.scheduler.reference import HOSTNAME, ZONE, Reference
 
-KEYS = st.sampled_from([ZONE, HOSTNAME, "rack"])
-APPS = st.sampled_from(["x", "y"])
-TERM = st.builds(lambda app, key: {"labelSelector": {"matchLabels": {"app": app}}, "topologyKey": key}, APPS, KEYS)
-PREFERRED = st.builds(lambda weight, term: {"weight": weight, "podAffinityTerm": term}, st.integers(1, 100), TERM)
+KEYS = (ZONE, HOSTNAME, "rack")
 
 
-SOME_PREFERRED = st.lists(PREFERRED, max_size=2)
+class Case(random.Random):
+    def some(self, **options):
+        """Each of the fields, or not."""
+        return {name: option for name, option in options.items() if self.random() < 0.5}
 
+    def nodes(self):
+        return {f"n{number}": self._node(f"n{number}") for number in range(self.randint(1, 7))}
 
-def _affinity(required, preferred):
-    return st.fixed_dictionaries(
-        {
-            "requiredDuringSchedulingIgnoredDuringExecution": required,
-            "preferredDuringSchedulingIgnoredDuringExecution": preferred,
-        }
-    )
+    def _node(self, name):
+        labels = {HOSTNAME: name, **self.some(**{ZONE: self.choice("abc"), "rack": self.choice("rs")})}
+        effects = self.choices(("NoSchedule", "PreferNoSchedule"), k=self.randint(0, 2))
+        spec = self.some(taints=[{"key": self.choice("kl"), "effect": effect} for effect in effects])
+        spec |= {"unschedulable": True} if self.random() < 0.1 else {}
+        sizes = {"cpu": ("1", "4", "4"), "memory": ("1Gi", "3Gi"), "pods": ("3", "110", "110")}
+        status = {"allocatable": {resource: self.choice(among) for resource, among in sizes.items()}}
+        return {"metadata": {"name": name, "labels": labels}, "spec": spec, "status": status}
 
+    def pods(self):
+        return [self._pod(number) for number in range(self.randint(1, 14))]
 
-def _distinct(constraints):
-    hard, soft = constraints
-    return hard + [c for c in soft if c["topologyKey"] not in [h["topologyKey"] for h in hard]]
+    def _pod(self, number):
+        requests = self.some(cpu=self.choice(("100m", "700m")), memory=self.choice(("64Mi", "512Mi")))
+        container = {"name": "c", "image": "i:1", "resources": {"requests": requests}}
+        namespace, labels = self.choice(("default", "default", "default", "other")), {"app": self.choice("xy")}
+        metadata = {"name": f"p{number}", "uid": f"u{number}", "namespace": namespace, "labels": labels}
+        rules = self.choice((dict, self._soft_rules, self._hard_rules))()
+        return {"metadata": metadata, "spec": {"containers": [container], **rules}}
 
-
-@st.composite
-def nodes(draw):
-    found = {}
-    for number in range(draw(st.integers(1, 7))):
-        name = f"n{number}"
-        labels = {HOSTNAME: name}
-        labels |= draw(
-            st.fixed_dictionaries({}, optional={ZONE: st.sampled_from("abc"), "rack": st.sampled_from("rs")})
+    def _soft_rules(self):
+        return self.some(
+            tolerations=[{"key": "k", "operator": "Exists"}],
+            topologySpreadConstraints=list(self._spreads("ScheduleAnyway").values()),
+            affinity=self.some(podAffinity=self._affinity(0), podAntiAffinity=self._affinity(0)),
         )
-        taint = st.builds(
-            lambda key, effect: {"key": key, "effect": effect},
-            st.sampled_from(["k", "l"]),
-            st.sampled_from(["NoSchedule", "PreferNoSchedule"]),
+
+    def _hard_rules(self):
+        affinities = {kind: self._affinity(self.randint(1, 2)) for kind in ("podAffinity", "podAntiAffinity")}
+        return self.some(
+            nodeSelector={ZONE: self.choice("ab")},
+            topologySpreadConstraints=list((self._spreads("ScheduleAnyway") | self._spreads("DoNotSchedule")).values()),
+            affinity=self.some(**affinities),
         )
-        spec = draw(st.fixed_dictionaries({}, optional={"taints": st.lists(taint, max_size=2)}))
-        if draw(st.integers(0, 9)) == 0:
-            spec["unschedulable"] = True
-        room = {
-            "cpu": draw(st.sampled_from(["1", "4", "4"])),
-            "memory": draw(st.sampled_from(["1Gi", "3Gi"])),
-            "pods": draw(st.sampled_from(["3", "110", "110"])),
+
+    def _term(self, key=None):
+        return {"labelSelector": {"matchLabels": {"app": self.choice("xy")}}, "topologyKey": key or self.choice(KEYS)}
+
+    def _spreads(self, when):
+        keys = self.sample(KEYS, self.randint(1, 2))
+        return {key: {"maxSkew": self.randint(1, 3), "whenUnsatisfiable": when, **self._term(key)} for key in keys}
+
+    def _affinity(self, required):
+        weights = [self.randint(1, 100) for _ in range(self.randint(0, 2))]
+        return {
+            "requiredDuringSchedulingIgnoredDuringExecution": [self._term() for _ in range(required)],
+            "preferredDuringSchedulingIgnoredDuringExecution": [
+                {"weight": weight, "podAffinityTerm": self._term()} for weight in weights
+            ],
         }
-        found[name] = {"metadata": {"name": name, "labels": labels}, "spec": spec, "status": {"allocatable": room}}
-    return found
-
-
-def _spreads(when):
-    one = st.builds(lambda skew, term: {"maxSkew": skew, "whenUnsatisfiable": when, **term}, st.integers(1, 3), TERM)
-    return st.lists(one, min_size=1, max_size=2, unique_by=lambda c: c["topologyKey"])
-
-
-SOFT = {
-    "tolerations": st.just([{"key": "k", "operator": "Exists"}]),
-    "topologySpreadConstraints": _spreads("ScheduleAnyway"),
-    "affinity": st.fixed_dictionaries(
-        {}, optional={kind: _affinity(st.just([]), SOME_PREFERRED) for kind in ("podAffinity", "podAntiAffinity")}
-    ),
-}
-HARD = {
-    "nodeSelector": st.fixed_dictionaries({ZONE: st.sampled_from("ab")}),
-    "topologySpreadConstraints": st.tuples(_spreads("DoNotSchedule"), _spreads("ScheduleAnyway")).map(_distinct),
-    "affinity": st.fixed_dictionaries(
-        {},
-        optional={
-            kind: _affinity(st.lists(TERM, min_size=1, max_size=2), SOME_PREFERRED)
-            for kind in ("podAffinity", "podAntiAffinity")
-        },
-    ),
-}
-SPEC = st.one_of(st.just({}), st.fixed_dictionaries({}, optional=SOFT), st.fixed_dictionaries({}, optional=HARD))
-REQUESTS = st.fixed_dictionaries(
-    {}, optional={"cpu": st.sampled_from(["100m", "700m"]), "memory": st.sampled_from(["64Mi", "512Mi"])}
-)
-
-
-@st.composite
-def pods(draw):
-    found = []
-    for number in range(draw(st.integers(1, 14))):
-        spec = draw(SPEC)
-        container = {"name": "c", "image": "i:1", "resources": {"requests": draw(REQUESTS)}}
-        metadata = {
-            "name": f"p{number}",
-            "uid": f"u{number}",
-            "namespace": draw(st.sampled_from(["default", "default", "default", "other"])),
-            "labels": {"app": draw(APPS)},
-        }
-        found.append({"metadata": metadata, "spec": {"containers": [container], **spec}})
-    return found
 
 
 class Choice:
@@ -109,10 +78,10 @@ class Choice:
         return count - 1
 
 
-@settings(max_examples=200, deadline=None, derandomize=True)
-@given(nodes=nodes(), pods=pods(), leaving=st.sets(st.integers(0, 13), max_size=4))
-def test_decisions_are_those_of_the_reference(new_world, nodes, pods, leaving):
-    world, running = new_world(), {name: [] for name in nodes}
+def _compare(world, case):
+    """Yields the plugins that rejected each pod; "" for a pod that got a node."""
+    nodes, pods, leaving = case.nodes(), case.pods(), case.sample(range(14), case.randint(0, 4))
+    running = {name: [] for name in nodes}
     for node in nodes.values():
         world.nodes.put_node(node)
     reference = Reference(nodes, running)
@@ -127,6 +96,7 @@ def test_decisions_are_those_of_the_reference(new_world, nodes, pods, leaving):
             running[decision.node].append(pod)
         else:
             assert decision.message == availability(len(nodes), reasons)
+        yield from decision.plugins or [""]
         if number in leaving:
             gone = pods[number // 2]
             world.nodes.remove_pod(gone["metadata"]["uid"])
@@ -134,9 +104,18 @@ def test_decisions_are_those_of_the_reference(new_world, nodes, pods, leaving):
                 there[:] = [p for p in there if p is not gone]
 
 
-@settings(max_examples=40, deadline=None, derandomize=True)
-@given(nodes=nodes(), pods=pods())
-def test_kept_answers_are_what_a_fresh_table_gives(new_world, nodes, pods):
+def test_decisions_are_those_of_the_reference(new_world):
+    seen = Counter(plugin for seed in range(200) for plugin in _compare(new_world(), Case(seed)))
+    assert len(seen) == 7, seen
+    assert seen[""] > 500
+
+
+def test_kept_answers_are_what_a_fresh_table_gives(new_world):
+    for case in map(Case, range(40)):
+        _compare_with_fresh(new_world, case.nodes(), case.pods())
+
+
+def _compare_with_fresh(new_world, nodes, pods):
     """The same placements, once with all answers remembered, and once given to a new table all at once."""
     world, placed = new_world(), []
     for node in nodes.values():

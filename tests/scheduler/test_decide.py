@@ -5,8 +5,6 @@ from collections import Counter
 
 import numpy as np
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 
 from kajitori.api.meta import ObjectKey
 from kajitori.api.selectors import LabelSelector, Requirement
@@ -257,22 +255,21 @@ def test_rows_grow_and_are_reused(world, pod):
     assert world.decide(pod()).node == "again"
 
 
-@settings(max_examples=60, deadline=None, derandomize=True)
-@given(data=st.data())
-def test_counts_kept_equal_counts_made_anew(new_world, pod, data):
+@pytest.mark.parametrize("seed", range(30))
+def test_counts_kept_equal_counts_made_anew(world, pod, seed):
     """Whatever comes and goes, the remembered counts equal those counted from scratch."""
-    world, running = new_world(), {}
+    rng, running = random.Random(seed), {}
     for name in "abc":
         world.node(name, labels={ZONE: name})
     anti = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [_term({"app": "x"}, ZONE)]}}
     term = PodView(pod(labels={"app": "x"}, affinity=anti)).required_anti_affinity[0]
     world.cluster.counts.matching(term)
-    for _ in range(data.draw(st.integers(1, 20))):
-        if running and data.draw(st.booleans()):
+    for _ in range(rng.randint(1, 40)):
+        if running and rng.random() < 0.4:
             world.nodes.remove_pod(running.popitem()[0])
         else:
-            new = pod(labels={"app": data.draw(st.sampled_from("xy"))})
-            node = data.draw(st.sampled_from("abc"))
+            new = pod(labels={"app": rng.choice("xy")})
+            node = rng.choice("abc")
             world.run(new, node)
             running[new["metadata"]["uid"]] = (new, node)
     expected = Counter(node for new, node in running.values() if new["metadata"]["labels"]["app"] == "x")
@@ -280,22 +277,21 @@ def test_counts_kept_equal_counts_made_anew(new_world, pod, data):
     assert {name: int(counts[world.nodes.row(name)]) for name in "abc"} == {n: expected[n] for n in "abc"}
 
 
-@settings(max_examples=60, deadline=None, derandomize=True)
-@given(data=st.data())
-def test_a_term_asked_for_late_counts_all_that_are_there(new_world, pod, data):
+@pytest.mark.parametrize("seed", range(30))
+def test_a_term_asked_for_late_counts_all_that_are_there(world, pod, seed):
     """This holds for every selector and all namespaces."""
-    world, running = new_world(), {}
-    for _ in range(data.draw(st.integers(1, 30))):
-        if running and data.draw(st.booleans()):
+    rng, running = random.Random(seed), {}
+    for _ in range(30):
+        if running and rng.random() < 0.5:
             world.nodes.remove_pod(running.popitem()[0])
-        new = pod(labels=data.draw(st.dictionaries(st.sampled_from("ab"), st.sampled_from("xy"))))
-        new["metadata"]["namespace"] = data.draw(st.sampled_from(["one", "two"]))
-        world.run(new, data.draw(st.sampled_from("nm")))
+        new = pod(labels={key: rng.choice("xy") for key in "ab" if rng.random() < 0.7})
+        new["metadata"]["namespace"] = rng.choice(["one", "two"])
+        world.run(new, rng.choice("nm"))
         running[new["metadata"]["uid"]] = PodView(new)
-        operator = data.draw(st.sampled_from(["In", "NotIn", "Exists"]))
-        values = () if operator == "Exists" else tuple(sorted(data.draw(st.sets(st.sampled_from("xy"), min_size=1))))
-        selector = LabelSelector((Requirement(data.draw(st.sampled_from("ab")), operator, values),))
-        namespaces = data.draw(st.sampled_from([None, frozenset({"one"}), frozenset({"one", "two"})]))
+        operator = rng.choice(["In", "NotIn", "Exists"])
+        values = () if operator == "Exists" else tuple(rng.choice(["x", "y", "xy"]))
+        selector = LabelSelector((Requirement(rng.choice("ab"), operator, values),))
+        namespaces = rng.choice([None, frozenset({"one"}), frozenset({"one", "two"})])
         term = AffinityTerm(namespaces, None, selector)
         expected = sum(term.matches(each, {}) for each in running.values())
         assert int(world.cluster.counts.matching(term).sum()) == expected

@@ -3,8 +3,6 @@
 import random
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import Nomination
@@ -202,15 +200,12 @@ def test_the_least_priority_of_a_node_follows_its_pods(world, pod):
     assert seen == [3, 5, 7, 2**31]
 
 
-RUNNING = st.lists(st.tuples(st.sampled_from("abc"), st.integers(1, 4), st.integers(0, 9)), max_size=12)
-
-
-@settings(max_examples=100, deadline=None, derandomize=True)
-@given(running=RUNNING, cpu=st.integers(1, 4), priority=st.integers(1, 9), allowed=st.integers(0, 2))
-def test_those_who_leave_are_less_important_enough_and_not_one_too_many(
-    new_world, pod, running, cpu, priority, allowed
-):
-    world = new_world()
+@pytest.mark.parametrize("seed", range(40))
+def test_those_who_leave_are_less_important_enough_and_not_one_too_many(world, pod, seed):
+    rng = random.Random(seed)
+    running = [(node, rng.randint(1, 3), rng.randint(0, 9)) for node in "abc" * 3]
+    running += [(node, 1, rng.randint(0, 9)) for node in "abc" * 2]
+    cpu, priority, allowed = rng.randint(2, 4), rng.randint(1, 9), rng.randint(0, 2)
     for name in "abc":
         world.node(name, cpu="4")
     for node, size, rank in running:
@@ -220,8 +215,7 @@ def test_those_who_leave_are_less_important_enough_and_not_one_too_many(
             world.run(document, node)
     asking = pod(cpu=str(cpu), priority=priority)
     decision, before = world.decide(asking), _placement(world)
-    if decision.node:
-        return
+    assert not decision.node
     budgets = [_budget({"app": "x"}, allowed)]
     preemption = preempt(PodView(asking), decision, world.cluster, Profile(), budgets, random.Random(1))
     assert _placement(world) == before
