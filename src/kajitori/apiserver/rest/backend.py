@@ -40,6 +40,8 @@ class Backend:
     """Keys of records to write again even when nothing changes, because the store would now keep them in another
     form."""
     aside: Aside = field(default_factory=Aside)
+    tracks_fields: bool = True
+    """Whether a created object gets managedFields. Without them, it has none until its first server-side apply."""
     copies: Copies = field(default_factory=Copies)
 
     def hooks_of(self, resource: Resource) -> Sequence[RestHooks]:

@@ -152,7 +152,7 @@ def _track(backend: Backend, resource: Resource, obj: Object, manager: str) -> N
     """The client owns the fields that it sent and their defaults. Fields that admission and the server add have no
     owner."""
     obj["metadata"].pop("managedFields", None)
-    if resource.schema is not None and untyped(resource, obj):
+    if not backend.tracks_fields or (resource.schema is not None and untyped(resource, obj)):
         return
     managed_fields.update(resource, obj, None, manager, timestamp(backend.clock.now()))
 

@@ -1,6 +1,7 @@
 """The full mode: API server, admission, controllers, scheduler and simulated nodes in one process, in virtual time.
 
 Nodes count as alive without heartbeats until an event makes them fail, and the scheduler and nodes record no Events.
+Objects have no managedFields.
 """
 
 import asyncio
@@ -174,6 +175,7 @@ async def full_backend(
         async with secured_server(
             Path(keys), clock, rng=_SeparateNames(seed), config=config, registry=Registry(KINDS)
         ) as secured:
+            secured.server.backend.tracks_fields = False
             backend = FullBackend(secured.server, shapes, profile, clock, ledger)
             try:
                 await backend.start()
