@@ -109,3 +109,12 @@ def test_a_trace_is_filled_or_cut_to_a_share_of_the_gpus(tmp_path, percent, coun
 def test_cells_that_probably_mean_something_else_are_rejected(tmp_path, rows, message):
     with pytest.raises(lab.BadConfiguration, match=message):
         pods_of(tmp_path, f"at,team\n{rows}", "name", columns={"arrival": "at", "tenant": "team"})
+
+
+def test_results_keep_the_names_of_the_trace(tmp_path):
+    saved = "job,cores\n28.0,1\n学習,1\nTrain_A,1\n"
+    assert pods_of(tmp_path, saved, "name", "trace_name", columns={"name": "job", "cpu": "cores"}) == [
+        ("pod.28", "28"),
+        ("pod.unnamed", "学習"),
+        ("pod.train-a", "Train_A"),
+    ]

@@ -12,6 +12,8 @@ from kajitori.sim.pods import runs_to_completion
 
 TENANT = "kajitori.dev/tenant"
 """The annotation with a pod's tenant. Without it, the tenant is the namespace."""
+TRACE_NAME = "kajitori.dev/trace-name"
+"""The annotation with a pod's name in its trace, which need not be a valid name of a pod."""
 
 
 class Request(NamedTuple):

@@ -4,9 +4,9 @@ import math
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from kajitori.api.meta import Object, name_of, namespace_of
+from kajitori.api.meta import Object, annotations_of, name_of, namespace_of
 from kajitori.kit.clock import Clock
-from kajitori.lab.demand import Request, request_of, run_time_s, tenant_of
+from kajitori.lab.demand import TRACE_NAME, Request, request_of, run_time_s, tenant_of
 from kajitori.lab.plugins.gpu_share import Devices
 from kajitori.scheduler.pod_view import needs_of
 
@@ -26,6 +26,7 @@ class Record:
     is_placed: bool
     """Whether the pod came with its node, so that no policy placed it."""
     submitted_s: float
+    trace_name: str = ""
     scheduled_s: float = math.nan
     ended_s: float = math.nan
     node: str = ""
@@ -59,6 +60,7 @@ class Ledger:
             request_of(needs_of(pod).requests),
             bool(spec.get("nodeName")),
             self._now_s(),
+            annotations_of(pod).get(TRACE_NAME, ""),
         )
         self.records.append(record)
 

@@ -3,7 +3,7 @@
 import math
 import re
 from collections.abc import Sequence
-from functools import partial
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -14,7 +14,7 @@ from kajitori.api.formats import label_errors
 from kajitori.api.gpus import GPU, GPU_MILLI, GPU_MODEL, GPUS_MAX, WHOLE
 from kajitori.api.meta import Object
 from kajitori.configuration.section import BadConfiguration, Section
-from kajitori.lab.demand import TENANT, Request
+from kajitori.lab.demand import TENANT, TRACE_NAME, Request
 from kajitori.lab.inputs import traces, values
 from kajitori.lab.inputs.arrivals import PODS_MAX, Arrival, Handling, Workload, duration_text, generator, on_tick
 from kajitori.lab.inputs.objects import checked
@@ -51,6 +51,7 @@ class _Task(NamedTuple):
     priority: int
     priority_class: str
     tenant: str
+    trace_name: str = ""
 
 
 def handling_of(entry: Section) -> Handling:
@@ -127,22 +128,25 @@ class PodSource:
             workload.arrivals.append(Arrival(on_tick(time_s), partial(self._objects, task), self._handling))
 
     def _tasks(self, columns: Columns, workload: Workload) -> list[_Task]:
-        names = columns["name"].tolist() if "name" in columns else range(1, self._count + 1)
+        given = columns["name"].tolist() if "name" in columns else [""] * self._count
+        names = map(_safe_name, given) if "name" in columns else range(1, self._count + 1)
         classes = {each: workload.priority_class(each) if each else "" for each in set(columns["priority"].tolist())}
         durations = np.where(np.isinf(columns["duration"]), math.inf, np.minimum(columns["duration"], TIME_MAX_S))
         cpus = np.rint(np.minimum(columns["cpu"], 1e9)).astype(np.int64)
         memories = np.rint(np.minimum(columns["memory"], 2.0**56)).astype(np.int64)
         others = (columns[name] for name in ("gpus", "gpuModel", "priority", "tenant", "gang"))
-        tasks = []
-        for name, duration_s, cpu, memory, gpus, model, priority, tenant, gang in zip(
-            names, *(column.tolist() for column in (durations, cpus, memories, *others)), strict=True
+        tasks, requests_of = [], lru_cache(maxsize=10_000)(self._requests)
+        for name, origin, duration_s, cpu, memory, gpus, model, priority, tenant, gang in zip(
+            names, given, *(column.tolist() for column in (durations, cpus, memories, *others)), strict=True
         ):
-            models, (full, rest) = tuple(filter(None, model.split("|"))), divmod(gpus, self._gpu_milli_per_pod)
-            shares = [self._gpu_milli_per_pod] * full + ([rest] if rest or not full else [])
-            requests = [Request(cpu, memory, share, models) for share in shares] * gang
-            safe = re.sub(r"[^a-z0-9]+", "-", str(name).lower())[:120].strip("-") or "unnamed"
-            tasks.append(_Task(f"{self._name}.{safe}", requests, duration_s, priority, classes[priority], tenant))
+            requests, pod_name = requests_of(cpu, memory, gpus, model, gang), f"{self._name}.{name}"
+            tasks.append(_Task(pod_name, requests, duration_s, priority, classes[priority], tenant, origin))
         return tasks
+
+    def _requests(self, cpu: int, memory: int, gpus: int, model: str, gang: int) -> Sequence[Request]:
+        models, (full, rest) = tuple(filter(None, model.split("|"))), divmod(gpus, self._gpu_milli_per_pod)
+        shares = [self._gpu_milli_per_pod] * full + ([rest] if rest or not full else [])
+        return [Request(cpu, memory, share, models) for share in shares] * gang
 
     def _rows(self, gpu_milli: Values, seed: int) -> list[int]:
         """To reach the target, random pods are removed, or copies of random pods are appended."""
@@ -169,6 +173,8 @@ class PodSource:
 
     def _objects(self, task: _Task) -> list[Object]:
         annotations = {TENANT: task.tenant} if task.tenant else {}
+        if task.trace_name:
+            annotations[TRACE_NAME] = task.trace_name
         if task.duration_s < math.inf:
             annotations[RUNS_FOR] = duration_text(task.duration_s)
         metadata = {"name": task.name, "namespace": self._namespace, "labels": self._labels, "annotations": annotations}
@@ -212,6 +218,10 @@ class PodSource:
                 **({"priorityClassName": task.priority_class} if task.priority_class else {}),
             }
         return self._specs[key]
+
+
+def _safe_name(name: str) -> str:
+    return re.sub(r"[^a-z0-9]+", "-", name.lower())[:120].strip("-") or "unnamed"
 
 
 def _with_models(spec: Object, models: Sequence[str]) -> Object:

@@ -140,7 +140,8 @@ def _units(section: Section) -> dict[str, float]:
 
 def _converter(table: Table, name: str, unit: float) -> Callable[[str], Any]:
     if name in ("name", "tenant"):
-        return lambda cell: cell[:253]
+        # pandas and spreadsheets may save the ID 28 as 28.0.
+        return lambda cell: cell[:-2] if re.fullmatch(r"\d{1,250}[.,]0", cell) else cell[:253]
     if name in ("gpuModel", "zone"):
         return _label_values
     if name in ("priority", "gang", "gpuShare"):

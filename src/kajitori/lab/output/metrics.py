@@ -172,4 +172,5 @@ def _columns(records: Sequence[Record], run: _Run) -> dict[str, NDArray[Any]]:
         "node": column("node"),
         "gpu_devices": np.array([" ".join(map(str, each.devices)) for each in records], object),
         "outcome": column("outcome"),
+        "trace_name": column("trace_name"),
     }
