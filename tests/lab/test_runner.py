@@ -10,6 +10,9 @@ import numpy as np
 import pytest
 
 from kajitori import lab
+from kajitori.lab.engine.simulation import RunFailed
+from kajitori.lab.plugins import Gpus
+from tests.support.lab import simulated
 
 HOSTILE = "=<script>alert(1)</script>"
 SMALL = {
@@ -86,3 +89,36 @@ def test_an_interrupted_experiment_keeps_its_finished_runs(tmp_path):
     assert results.interrupted
     assert [row["policy"] for row in read(tmp_path / "summary.csv")] == ["default"]
     assert "Only 1 of 3 runs finished" in (tmp_path / "report.html").read_text()
+
+
+@pytest.mark.parametrize(
+    "array",
+    [
+        lambda cluster, feasible: feasible,
+        lambda cluster, feasible: cluster.nodes.alive,
+        lambda cluster, feasible: cluster.nodes.allocatable_of("cpu"),
+        lambda cluster, feasible: cluster.nodes.requested_of("cpu"),
+        lambda cluster, feasible: cluster.tracker(Gpus).free,
+        lambda cluster, feasible: cluster.tracker(Gpus).total_free,
+    ],
+)
+def test_a_plugin_cannot_change_the_cluster_by_accident(array):
+    class InPlace(lab.Score):
+        def score(self, pod, cluster, feasible):
+            array(cluster, feasible)[:] = 1
+
+    with pytest.raises(RunFailed, match=r"InPlace.*read-only.*test_runner.py:\d+"):
+        simulated(SMALL, policies=[InPlace])
+
+
+@pytest.mark.parametrize(
+    ("base", "methods", "reason"),
+    [
+        (lab.QueueSort, {"rank": lambda *_: None}, r"rank\(\) returned None"),
+        (lab.QueueSort, {"rank": lambda *_: np.nan}, r"rank\(\) returned nan"),
+        (lab.Score, {"scores": lambda *_: None}, r"define the method score\("),
+    ],
+)
+def test_a_missing_method_or_result_is_named(base, methods, reason):
+    with pytest.raises(RunFailed, match=f"Mine.*{reason}"):
+        simulated(SMALL, policies=[type("Mine", (base,), methods)])

@@ -86,7 +86,7 @@ class QueueSort(Plugin):
 
     def rank(self, pod: PodView) -> float:
         """The pod with the smaller rank is decided first; among equals, the one that has waited longer."""
-        raise NotImplementedError
+        raise NotImplementedError("define the method rank(self, pod)")
 
     def tenant(self, pod: PodView) -> Hashable:
         """For fair sharing: the group that the pod counts for, such as its namespace."""
@@ -120,7 +120,7 @@ class Filter(Plugin):
 
     def filter(self, pod: PodView, cluster: Cluster) -> Mask | None:
         """bool[rows], or None when this plugin has nothing to say about this pod. May raise Unschedulable."""
-        raise NotImplementedError
+        raise NotImplementedError("define the method filter(self, pod, cluster)")
 
     def only_nodes(self, pod: PodView) -> frozenset[str] | None:
         """Names of the nodes worth looking at, when the pod names them itself; None for all nodes."""
@@ -176,7 +176,7 @@ class Score(Plugin):
 
     def score(self, pod: PodView, cluster: Cluster, feasible: Mask) -> Scores | None:
         """float64[rows], whole numbers from 0 to SCORE_MAX (only feasible nodes count), or None for no opinion."""
-        raise NotImplementedError
+        raise NotImplementedError("define the method score(self, pod, cluster, feasible)")
 
 
 def passes_now(plugin: Filter, pod: PodView, event: Event, cluster: Cluster) -> bool:

@@ -36,6 +36,13 @@ Taint = tuple[str, str, str]
 """Key, value, effect."""
 
 
+def read_only(array: NDArray[Any]) -> NDArray[Any]:
+    """A view that follows the array. A plugin that writes `left -= used` gets an error instead of changing a node."""
+    view = array.view()
+    view.flags.writeable = False
+    return view
+
+
 class NodeTable:
     """Columns have one entry for each row; `allocatable` and `requested` map a resource to a Column.
 
@@ -43,7 +50,8 @@ class NodeTable:
     """
 
     def __init__(self) -> None:
-        self.alive: Mask = np.zeros(_FIRST_ROWS, bool)
+        self._alive: Mask = np.zeros(_FIRST_ROWS, bool)
+        self.alive: Mask = read_only(self._alive)
         self.unschedulable: Mask = np.zeros(_FIRST_ROWS, bool)
         self.taint_class: Column = np.zeros(_FIRST_ROWS, np.int64)
         self.taint_classes: list[tuple[Taint, ...]] = [()]
@@ -66,6 +74,8 @@ class NodeTable:
         """The number of pods on nodes that use each PersistentVolumeClaim."""
         self.delegated: frozenset[str] = frozenset()
         """Extended resources that a DeviceClass provides on nodes that do not report them."""
+        self._amounts: dict[str, tuple[Column, Column]] = {}
+        """The writable columns behind `allocatable` and `requested`."""
         self._row_of: dict[str, int] = {}
         self._row_of_pod: dict[str, int] = {}
         self._free = list(range(_FIRST_ROWS - 1, -1, -1))
@@ -118,9 +128,13 @@ class NodeTable:
         return self.column() if found is None else found
 
     def _resource(self, resource: str) -> tuple[Column, Column]:
-        if resource not in self.allocatable:
-            self.allocatable[resource], self.requested[resource] = self.column(), self.column()
-        return self.allocatable[resource], self.requested[resource]
+        if resource not in self._amounts:
+            self._set_amounts(resource, self.column(), self.column())
+        return self._amounts[resource]
+
+    def _set_amounts(self, resource: str, allocatable: Column, requested: Column) -> None:
+        self._amounts[resource] = allocatable, requested
+        self.allocatable[resource], self.requested[resource] = read_only(allocatable), read_only(requested)
 
     def remember(
         self, key: Hashable, compute: Callable[[Rows], Answer], at: Callable[[int], Any] | None = None
@@ -177,7 +191,7 @@ class NodeTable:
     def put_node(self, node: Object) -> None:
         row = self._reserve(name_of(node))
         if not self.alive[row]:
-            self.alive[row] = True
+            self._alive[row] = True
             self._alive_count += 1
         spec, status = node.get("spec") or {}, node.get("status") or {}
         self.unschedulable[row] = bool(spec.get("unschedulable"))
@@ -199,12 +213,12 @@ class NodeTable:
         row = self.row(name)
         if row is None:
             return
-        self.alive[row] = self.unschedulable[row] = False
+        self._alive[row] = self.unschedulable[row] = False
         self._alive_count -= 1
         self.taint_class[row] = 0
         self._set_labels(row, {})
         self.images[row] = {}
-        for column in self.allocatable.values():
+        for column, _ in self._amounts.values():
             column[row] = 0
         self._node_changed(row)
         self._release(row)
@@ -321,13 +335,15 @@ class NodeTable:
         # Every decision costs time per row, so a large table has few spare ones.
         more = max(_FIRST_ROWS, self.rows // 8)
         self._free = list(range(self.rows + more - 1, self.rows - 1, -1))
-        self.alive = np.append(self.alive, np.zeros(more, bool))
+        self._alive = np.append(self._alive, np.zeros(more, bool))
+        self.alive = read_only(self._alive)
         self.unschedulable = np.append(self.unschedulable, np.zeros(more, bool))
         self.taint_class = np.append(self.taint_class, np.zeros(more, np.int64))
         self.least_priority = np.append(self.least_priority, np.full(more, NO_PODS, np.int64))
-        for columns in (self.allocatable, self.requested, self.scored):
-            for resource, column in columns.items():
-                columns[resource] = np.append(column, np.zeros(more, np.int64))
+        for resource, columns in self._amounts.items():
+            self._set_amounts(resource, *(np.append(column, np.zeros(more, np.int64)) for column in columns))
+        for resource, column in self.scored.items():
+            self.scored[resource] = np.append(column, np.zeros(more, np.int64))
         for key, column in self._label_columns.items():
             self._label_columns[key] = np.append(column, np.full(more, ABSENT, np.int64))
         self.names += [""] * more

@@ -22,7 +22,7 @@ class QueueHints:
     def rank(self, pod: PodView) -> float:
         for plugin in self._profiles[pod.scheduler].of(QueueSort):
             with errors_logged(plugin, pod):
-                return plugin.rank(pod)
+                return _ordered(plugin.rank(pod))
         return -pod.priority
 
     def tenant(self, pod: PodView) -> Hashable:
@@ -77,6 +77,13 @@ class QueueHints:
         with errors_logged(plugin, pod):
             return _hashable(plugin.alike(pod))
         return None
+
+
+def _ordered(rank: float) -> float:
+    """Raises TypeError for a value that cannot be sorted, such as None or NaN."""
+    if rank is None or not rank <= rank:
+        raise TypeError(f"rank() returned {rank!r}: return a number")
+    return rank
 
 
 def _hashable(value: Hashable) -> Hashable:

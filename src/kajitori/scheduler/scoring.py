@@ -8,7 +8,7 @@ from functools import lru_cache
 import numpy as np
 
 from kajitori.scheduler.framework import SCORE_MAX, Cluster, PluginError, Score, Scores
-from kajitori.scheduler.node_table import Mask
+from kajitori.scheduler.node_table import Mask, read_only
 from kajitori.scheduler.plugins import PLUGINS
 from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.records import EXTENDERS, RANKED_MAX, Ranking
@@ -54,7 +54,7 @@ class Scorer:
         parts: dict[str, Scores] = {}
         for plugin, weight, foreign in self._plugins:
             try:
-                scores = plugin.score(pod, cluster, feasible)
+                scores = plugin.score(pod, cluster, read_only(feasible) if foreign else feasible)
                 if scores is not None and foreign:
                     scores = _checked(plugin, scores, feasible)
             except Exception as error:

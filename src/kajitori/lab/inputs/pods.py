@@ -103,7 +103,7 @@ class PodSource:
 
     def _check_template(self, entry: Section) -> None:
         def error(place: str, why: str) -> BadConfiguration:
-            return entry.error("resources" if ".resources" in place else place, why)
+            return entry.error("resources" if ".resources" in place else "spec" if place == "kind" else place, why)
 
         if "gpuModel" in self._draws:
             for model in set(self._draws["gpuModel"](generator(0), 1000).tolist()):

@@ -78,8 +78,11 @@ class Table:
 def read_table(path: Path, required: Sequence[str], decimal: str = "") -> Table:
     """The header is the first row that has all required columns. Raises BadConfiguration."""
     text = unicodedata.normalize("NFKC", read_text(path))
-    if text.startswith(("PK\x03\x04", "\x1f")) or "\0" in text:
+    if text.startswith(("PK\x03\x04", "\x1f")):
         raise BadConfiguration(f"{path}: is not a text file: unpack it, or export it as CSV")
+    if (at := text.find("\0")) >= 0:
+        line, column = text.count("\n", 0, at) + 1, at - text.rfind("\n", 0, at)
+        raise BadConfiguration(f"{path}:{line}: character {column} is a NUL: remove it, or export the file as CSV")
     delimiter, line, header = _header(path, text, required)
     keys, rows = list(map(_key, header)), []
     for number, cells in _rows(path, text, delimiter):

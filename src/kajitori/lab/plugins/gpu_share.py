@@ -8,7 +8,7 @@ import numpy as np
 from kajitori.api.gpus import GPU, GPU_MILLI, GPUS_MAX, WHOLE
 from kajitori.lab.demand import gpu_milli_of
 from kajitori.scheduler.framework import Change, Cluster, Event, Filter, Reserve, Tracker, Unschedulable, passes_now
-from kajitori.scheduler.node_table import Column, Mask
+from kajitori.scheduler.node_table import Column, Mask, read_only
 from kajitori.scheduler.pod_view import PodView
 
 Devices = tuple[int, ...]
@@ -40,6 +40,8 @@ class Gpus(Tracker):
         """The free amount of each node's emptiest device."""
         self.idle: Column = np.zeros(0, np.int64)
         """The number of whole devices that no pod uses."""
+        self._free, self._sums = self.free, np.zeros((4, 0), np.int64)
+        """The writable arrays behind `free` and the four columns above."""
         self.kinds: list[Counter[int]] = []
         """Each node's GPU pods by their number of whole GPUs; 0 for fractions."""
         self._held: dict[str, Devices] = {}
@@ -72,8 +74,8 @@ class Gpus(Tracker):
         total = min(total, GPUS_MAX * WHOLE)
         self._resize(-(-total // WHOLE))
         before, after = device_capacities(np.array([self.capacity[row], total]), self.free.shape[1])
-        self.free[row] += after - before
-        self.capacity[row] = total
+        self._free[row] += after - before
+        self._sums[0, row] = total
         self._summarize(row)
 
     def pod_added(self, pod: PodView, row: int) -> None:
@@ -101,7 +103,7 @@ class Gpus(Tracker):
 
     def _count(self, row: int, asked: int, devices: Devices, sign: int) -> None:
         for device in devices:
-            self.free[row, device] -= sign * min(asked, WHOLE)
+            self._free[row, device] -= sign * min(asked, WHOLE)
         kinds, kind = self.kinds[row], asked // WHOLE
         kinds[kind] += sign
         if not kinds[kind]:
@@ -110,15 +112,15 @@ class Gpus(Tracker):
 
     def _summarize(self, row: int) -> None:
         free = self.free[row].tolist()
-        self.total_free[row], self.most_free[row], self.idle[row] = sum(free), max(free), free.count(WHOLE)
+        self._sums[1:, row] = sum(free), max(free), free.count(WHOLE)
 
     def _resize(self, width: int) -> None:
         rows, columns = self.cluster.nodes.rows - len(self.free), max(0, width - self.free.shape[1])
         if rows or columns:
-            self.free = np.pad(self.free, ((0, rows), (0, columns)))
-            self.capacity, self.total_free, self.most_free, self.idle = (
-                np.pad(column, (0, rows)) for column in (self.capacity, self.total_free, self.most_free, self.idle)
-            )
+            self._free = np.pad(self._free, ((0, rows), (0, columns)))
+            self._sums = np.pad(self._sums, ((0, 0), (0, rows)))
+            self.free = read_only(self._free)
+            self.capacity, self.total_free, self.most_free, self.idle = read_only(self._sums)
             self.kinds += [Counter() for _ in range(rows)]
 
 
