@@ -104,9 +104,11 @@ class ChunkedBody:
     def __init__(self, writer: asyncio.StreamWriter) -> None:
         self._writer = writer
 
-    async def begin(self, content_type: str = "text/plain; charset=utf-8") -> None:
+    async def begin(
+        self, content_type: str = "text/plain; charset=utf-8", more: Mapping[str, str] | None = None
+    ) -> None:
         headers = {"Content-Type": content_type, "Transfer-Encoding": "chunked", "Connection": "close"}
-        self._writer.write(head_of(HTTPStatus.OK, headers))
+        self._writer.write(head_of(HTTPStatus.OK, {**headers, **(more or {})}))
         await self._writer.drain()
 
     async def send(self, data: bytes) -> None:

@@ -25,9 +25,9 @@ from kajitori.apiserver.streams.protocol_bridge import TUNNELLED, V5, RemoteComm
 from kajitori.apiserver.streams.relay import relay
 from kajitori.apiserver.streams.scripted_exec import Result, send_result
 from kajitori.apiserver.streams.tunnel import pass_through, wants_upgrade
-from kajitori.apiserver.streams.websocket import is_websocket, offered_protocols
 from kajitori.client.connection import Address
 from kajitori.kit.numbers import parse_unsigned
+from kajitori.kit.websocket import is_websocket, offered_protocols
 
 _LOG_OPTIONS = (
     "follow",

@@ -13,7 +13,7 @@ import orjson
 
 from kajitori.api.errors import InternalError
 from kajitori.apiserver.streams.spdy import SpdyError, SpdySession
-from kajitori.apiserver.streams.websocket import INTERNAL_ERROR, NORMAL, WebSocket, WebSocketError
+from kajitori.kit.websocket import INTERNAL_ERROR, NORMAL, WebSocket, WebSocketError
 
 V5 = "v5.channel.k8s.io"
 V4 = "v4.channel.k8s.io"

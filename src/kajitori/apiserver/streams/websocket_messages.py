@@ -8,14 +8,15 @@ text unless the client asks for one of these protocols, as upstream does. A slow
 import asyncio
 import base64
 import contextlib
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Mapping
-from typing import Any, NamedTuple
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping
+from typing import NamedTuple
 
 from kajitori.api.errors import BadRequest
 from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response, Sink, Source
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.streams.tunnel import is_token, wants_upgrade
-from kajitori.apiserver.streams.websocket import (
+from kajitori.kit.racing import until_either_ends
+from kajitori.kit.websocket import (
     NORMAL,
     WebSocket,
     WebSocketError,
@@ -88,7 +89,7 @@ async def tell(context: RequestContext, agreement: Agreement, response: Response
         reader, writer = await context.take_connection()
         try:
             writer.write(agreement.answer)
-            await _until_either_ends(_tell(writer, pieces, agreement.framed), _listen(reader, writer))
+            await until_either_ends(_tell(writer, pieces, agreement.framed), _listen(reader, writer))
         finally:
             writer.close()
     return CONNECTION_TAKEN
@@ -147,7 +148,7 @@ class Events(Sink):
 
     async def _run(self) -> None:
         try:
-            await _until_either_ends(self._feed(), _listen(self._reader, self._writer))
+            await until_either_ends(self._feed(), _listen(self._reader, self._writer))
         finally:
             self._ended = True
             self._source.stop()
@@ -181,16 +182,6 @@ async def _tell(writer: asyncio.StreamWriter, pieces: AsyncIterator[bytes], fram
             await writer.drain()
     writer.write(WebSocket.close(NORMAL))
     await writer.drain()
-
-
-async def _until_either_ends(*sides: Coroutine[Any, Any, None]) -> None:
-    tasks = [asyncio.create_task(side) for side in sides]
-    try:
-        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-    finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
 
 
 async def _listen(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -2,7 +2,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kajitori.apiserver.streams.websocket import (
+from kajitori.kit.websocket import (
     MESSAGE_BYTES_MAX,
     PROTOCOL_ERROR,
     TOO_BIG,
