@@ -21,7 +21,7 @@ from urllib.parse import quote, urlencode, urlsplit
 from kajitori.api.manifests import Manifests, objects_in
 from kajitori.client.kubeconfig import ClusterAccess
 
-_DISCOVERY = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
+DISCOVERY = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 _KIND_SERVED_WITHIN_S = 10.0
 """The time to wait for a kind whose definition has just been created."""
 _BETWEEN_LOOKS_S = 0.02
@@ -127,8 +127,8 @@ class BlockingClient:
         """All kinds, with the server's preferred version first."""
         found: list[Kind] = []
         for path in ("/api", "/apis"):
-            for group in self.request("GET", path, accept=_DISCOVERY)["items"]:
-                found += _kinds_of(group)
+            for group in self.request("GET", path, accept=DISCOVERY)["items"]:
+                found += kinds_of(group)
         self._kinds = found
         return found
 
@@ -186,7 +186,7 @@ def _is_readable(descriptor: int) -> bool:
     return bool(poll.poll(0))
 
 
-def _kinds_of(group: Mapping[str, Any]) -> Iterator[Kind]:
+def kinds_of(group: Mapping[str, Any]) -> Iterator[Kind]:
     name = (group.get("metadata") or {}).get("name", "")
     for version in group["versions"]:
         api_version = f"{name}/{version['version']}" if name else version["version"]

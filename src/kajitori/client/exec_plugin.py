@@ -1,4 +1,4 @@
-"""Runs the credential plugin of a kubeconfig's user (`exec`), once, for commands that end before a credential expires.
+"""Runs the credential plugin of a kubeconfig's user (`exec`), once. A long-running caller runs it again after a 401.
 
 Source: "client-go credential plugins" in the Kubernetes authentication reference.
 """

@@ -83,6 +83,18 @@ def read_user_kubeconfig(paths: Sequence[Path], context: str = "") -> ClusterAcc
         raise KubeconfigError(str(error)) from error
 
 
+def current_context(paths: Sequence[Path]) -> str:
+    """Empty if none of the files names one. Raises KubeconfigError."""
+    try:
+        return _current([Section.read(path, lenient=True) for path in paths])
+    except BadConfiguration as error:
+        raise KubeconfigError(str(error)) from error
+
+
+def _current(tops: Sequence[Section]) -> str:
+    return next(filter(None, (top.text("current-context") for top in tops)), "")
+
+
 def _read(paths: Sequence[Path], context: str, *, runs_plugins: bool) -> ClusterAccess:
     """Reads leniently, as kubectl does: unknown fields are ignored, null counts as absent, and every other value must
     have the right type."""
@@ -90,7 +102,7 @@ def _read(paths: Sequence[Path], context: str, *, runs_plugins: bool) -> Cluster
     for top in tops:
         if (kind := top.text("kind", "Config")) != "Config":
             raise top.error("kind", f"{kind!r}: must be Config")
-    chosen = context or next(filter(None, (top.text("current-context") for top in tops)), "")
+    chosen = context or _current(tops)
     if not chosen:
         raise KubeconfigError(f"{path}: no current-context is set; run `kubectl config use-context NAME`")
     found = _named(tops, "contexts", "context", chosen)

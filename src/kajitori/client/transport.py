@@ -72,17 +72,34 @@ class Transport:
         return await self._in_time(method, target, self._request(method, target, body, headers))
 
     @asynccontextmanager
-    async def stream(self, target: str) -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
+    async def stream(
+        self, target: str, headers: Mapping[str, str] | None = None
+    ) -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
         """Sends a GET over its own connection."""
         connection = await self._in_time("GET", target, self._open())
         self._streams.add(connection)
         try:
-            answer = connection.request(self._head("GET", target, b"", {}), b"")
+            answer = connection.request(self._head("GET", target, b"", headers or {}), b"")
             status, _ = await self._in_time("GET", target, answer)
             yield status, connection.pieces()
         finally:
             self._streams.discard(connection)
             connection.close()
+
+    async def upgrade(
+        self, target: str, headers: Mapping[str, str]
+    ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+        """Sends a GET that asks for another protocol. The caller reads the response and closes the connection."""
+        self._check_open()
+        address, head = self.address, self._head("GET", target, b"", headers)
+        name = (address.server_name or address.host) if address.tls else None
+        try:
+            opening = asyncio.open_connection(address.host, address.port, ssl=address.tls, server_hostname=name)
+            reader, writer = await self._in_time("GET", target, opening)
+        except OSError as error:
+            raise Disconnected(f"{address}: cannot connect: {error}") from error
+        writer.write(head)
+        return reader, writer
 
     async def close(self) -> None:
         self._closed = True

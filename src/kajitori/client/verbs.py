@@ -166,7 +166,7 @@ class WireClient:
         }
         async with self._wire.stream(_target(_path(resource, namespace), query)) as (status, pieces):
             if status != 200:
-                raise _refusal(Answer(status, {}, await read_all(pieces)))
+                raise error_of(Answer(status, {}, await read_all(pieces)))
             async with aclosing(lines(pieces)) as events:
                 async for line in events:
                     yield _event(line, resource)
@@ -191,7 +191,7 @@ class WireClient:
         sent = headers or (JSON if body else {})
         answer = await self._wire.request(method, _target(path, query) if query else path, body, sent)
         if not 200 <= answer.status < 300:
-            raise _refusal(answer)
+            raise error_of(answer)
         return _document(answer.body, self._wire)
 
 
@@ -213,7 +213,7 @@ def _document(body: bytes, wire: Wire) -> Object:
     return document  # type: ignore[no-any-return]
 
 
-def _refusal(answer: Answer) -> StatusError:
+def error_of(answer: Answer) -> StatusError:
     try:
         status = orjson.loads(answer.body)
     except orjson.JSONDecodeError:
