@@ -55,7 +55,7 @@ async def _explain(client: Client, resource: Resource, obj: Object) -> Explanati
         return await explain_pod(client, obj)
     found = Explanation(resource.kind, namespace_of(obj), name_of(obj))
     reader = Reader(client, found.notes)
-    found.ok, found.summary = _state(resource, obj)
+    found.ok, found.summary = state_of(resource, obj)
     found.causes += _own_causes(resource, obj)
     if found.ok and resource is not batch.CRON_JOB:
         return found
@@ -66,7 +66,7 @@ async def _explain(client: Client, resource: Resource, obj: Object) -> Explanati
         found.children += await _explain_pods(client, owned, reader)
     else:
         for child in owned[:1] if resource is batch.CRON_JOB else owned:
-            if not _state(CHILDREN[resource], child)[0] and len(found.children) < _CHILDREN_MAX:
+            if not state_of(CHILDREN[resource], child)[0] and len(found.children) < _CHILDREN_MAX:
                 found.children.append(await _explain(client, CHILDREN[resource], child))
     if resource is not apps.DEPLOYMENT or not found.children:
         found.causes += await _creation_causes(obj, owned, reader)
@@ -74,7 +74,7 @@ async def _explain(client: Client, resource: Resource, obj: Object) -> Explanati
     return found
 
 
-def _state(resource: Resource, obj: Object) -> tuple[bool, str]:
+def state_of(resource: Resource, obj: Object) -> tuple[bool, str]:
     """Whether the workload has what it wants, and a summary."""
     spec, status = obj["spec"], obj.get("status") or {}
     if resource is batch.CRON_JOB:

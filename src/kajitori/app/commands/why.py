@@ -44,7 +44,7 @@ def _read(file: Path) -> list[Object]:
         raise CommandError(f"{file}: {error}") from error
 
 
-def _kubeconfigs(options: WhyOptions) -> list[Path]:
+def kubeconfig_files(options: WhyOptions) -> list[Path]:
     if options.kubeconfig:
         return [options.kubeconfig]
     own, listed = Layout(options.data_dir).kubeconfig, os.environ.get("KUBECONFIG", "")
@@ -68,7 +68,7 @@ def query_cluster(options: WhyOptions, question: Callable[[Client, str], Awaitab
             await client.close()
 
     try:
-        access = read_user_kubeconfig(_kubeconfigs(options), options.context)
+        access = read_user_kubeconfig(kubeconfig_files(options), options.context)
         if options.user:
             access = replace(access, impersonated=Impersonation(options.user))
         client = HttpClient(access, SystemClock())

@@ -7,7 +7,7 @@ from click.core import ParameterSource
 
 from kajitori.cli.help import Command
 from kajitori.cli.interface import Application, WhyOptions
-from kajitori.cli.options.shared import EXISTING_FILE, data_dir_option, output_option
+from kajitori.cli.options.shared import data_dir_option, output_option, user_kubeconfig_options
 from kajitori.cli.output import print_json
 
 _EXAMPLES = (
@@ -30,14 +30,7 @@ _EXAMPLES = (
 )
 @click.option("-n", "--namespace", default="", metavar="NAME", help="Namespace. [default: that of the context]")
 @output_option
-@click.option(
-    "--kubeconfig",
-    type=EXISTING_FILE,
-    metavar="FILE",
-    help="Kubeconfig. [default: $KUBECONFIG, the one in the data directory, or ~/.kube/config]",
-)
-@click.option("--context", "context_name", default="", metavar="NAME", help="Context of the kubeconfig.")
-@click.option("--as", "user", default="", metavar="USER", help="User to impersonate.")
+@user_kubeconfig_options
 @data_dir_option
 @click.pass_context
 def why(

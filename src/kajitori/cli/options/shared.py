@@ -1,6 +1,7 @@
 """Options that several commands have."""
 
 import os
+from collections.abc import Callable
 from pathlib import Path
 
 import click
@@ -43,3 +44,16 @@ output_option = click.option(
 yes_option = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 detach_option = click.option("-d", "--detach", is_flag=True, help="Run in the background.")
 wait_option = click.option("--wait", is_flag=True, help="Wait until all nodes and components are ready.")
+
+
+def user_kubeconfig_options(command: Callable[..., None]) -> Callable[..., None]:
+    """`--kubeconfig`, `--context` and `--as`, for commands that work with any cluster."""
+    kubeconfig = click.option(
+        "--kubeconfig",
+        type=EXISTING_FILE,
+        metavar="FILE",
+        help="Kubeconfig. [default: $KUBECONFIG, the one in the data directory, or ~/.kube/config]",
+    )
+    context = click.option("--context", "context_name", default="", metavar="NAME", help="Context of the kubeconfig.")
+    user = click.option("--as", "user", default="", metavar="USER", help="User to impersonate.")
+    return kubeconfig(context(user(command)))
