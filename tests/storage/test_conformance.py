@@ -433,3 +433,18 @@ def test_somebody_has_the_turn(run):
         assert await store.take_turn("compaction", await store.commit(Put(A, b"1")))
 
     run(scenario)
+
+
+def test_a_watcher_gets_the_note_of_each_change_also_when_it_lags(run):
+    """The values overflow the ring of a local store, and make etcd send fragments."""
+
+    async def scenario(store):
+        for number in range(12):
+            await store.commit(Put(A, bytes([number]) * 700_000, b"note %d" % number))
+        await store.commit(Put("/other/a", b"", b"elsewhere"))
+        await store.commit(Put(B, b""))
+        await store.commit(Delete(A, b'["last"]'))
+        notes = [event.note for event in await take(store, "/pods/", FIRST, 14)]
+        assert notes == [*(b"note %d" % number for number in range(12)), b"", b'["last"]']
+
+    run(scenario)

@@ -1,6 +1,6 @@
 """The store in an etcd v3 cluster: its own revisions, transactions, watches and history, shared by several servers.
 
-Beside the keys `<prefix>/...` stand some of the store's own, outside every range that is read or watched:
+Beside the keys `<prefix>/...` stand some of the store's own, which are never returned:
 
 - `<prefix>.revision` is written in the same transaction as each change, so that its revision is that of our newest
   change, whatever else is kept in the same etcd.
@@ -13,6 +13,7 @@ import asyncio
 import logging
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from contextlib import aclosing
+from itertools import groupby
 
 import grpc
 import grpc.aio
@@ -23,7 +24,7 @@ from kajitori.kit.latest import Latest
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_calls import SOON_S, Calls, Left
 from kajitori.storage.etcd_channel import EtcdAddress
-from kajitori.storage.etcd_writes import Writes
+from kajitori.storage.etcd_writes import Writes, note_in
 from kajitori.storage.interface import (
     ABSENT,
     FIRST,
@@ -96,7 +97,7 @@ class EtcdStorage:
             # A revision from before the move is none of etcd's, and 0 would ask for an absent key.
             theirs = expect - offset if expect > offset else -1
             condition = _is_at(key, theirs if expect else ABSENT)
-        revision, there = await self._writes.write(condition, write, key)
+        revision, there = await self._writes.write(condition, write, key, change.note)
         if revision:
             self._compact_if_due(revision + offset)
             return revision + offset
@@ -110,12 +111,12 @@ class EtcdStorage:
         while True:
             member = self.calls.members.chosen
             try:
-                async with aclosing(self._watched(self._key(prefix or _SLASH), self._end(prefix), position)) as events:
-                    async for event in events:
+                async with aclosing(self._watched(prefix, self._end(prefix), position)) as revisions:
+                    async for revision, events in revisions:
                         failures = 0
-                        found = self._event(event)
-                        yield found
-                        position = found.revision
+                        for event in events:
+                            yield event
+                        position = revision
                 reason = "the member closed the watch"
             except Left:
                 await self._clock.sleep(BACKOFF.initial_s)
@@ -241,29 +242,38 @@ class EtcdStorage:
     # watches
 
     async def _past(self, prefix: Key, after: Revision, until: Revision, limit: int) -> list[Event]:
-        """Read past events by watching all of our keys, which show how far the watch has come. A transaction changes
-        one object, before the revision key."""
-        ours, found = self._key(prefix or _SLASH), list[Event]()
-        async with aclosing(self._watched(self._revision_key, self._end(""), after)) as events:
-            async for event in events:
-                if event.kv.key.startswith(ours):
-                    found.append(self._event(event))
-                if event.kv.mod_revision + self._known_offset >= until or len(found) >= limit:
+        """Read past events by watching all of our keys, which show how far the watch has come."""
+        found = list[Event]()
+        async with aclosing(self._watched(prefix, self._end(""), after)) as revisions:
+            async for revision, events in revisions:
+                found += events if revision <= until else ()
+                if revision >= until or len(found) >= limit:
                     return found
         raise self.calls.unreachable(self.calls.members.chosen, "the member closed the watch")
 
-    async def _watched(self, begin: bytes, end: bytes, after: Revision) -> AsyncGenerator[pb.WatchEvent, None]:
-        """The events of one stream after a revision of the store. Raises Compacted, Left, AioRpcError."""
+    async def _watched(
+        self, prefix: Key, end: bytes, after: Revision
+    ) -> AsyncGenerator[tuple[Revision, list[Event]], None]:
+        """The transactions of one stream after a revision of the store, each with its events of the prefix. The stream
+        begins at the revision key, which has the notes. Raises Compacted, Left, AioRpcError."""
         if self.calls.closed is not None:
             raise self.calls.closed
-        async with aclosing(self.calls.watched(begin, end, after - self._known_offset)) as responses:
+        ours, arrived = self._key(prefix or _SLASH), list[pb.WatchEvent]()
+        async with aclosing(self.calls.watched(self._revision_key, end, after - self._known_offset)) as responses:
             async for response in responses:
                 if response.compact_revision:
                     raise Compacted(after, response.compact_revision + self._known_offset)
                 if response.canceled:
                     return
-                for event in response.events:
-                    yield event
+                arrived += response.events
+                transactions = [list(group) for _, group in groupby(arrived, _revision_of)]
+                # Only a fragment ends in the middle of a transaction.
+                arrived = transactions.pop() if response.fragment and transactions else []
+                for changes in transactions:
+                    events = [self._event(each) for each in changes if each.kv.key.startswith(ours)]
+                    if events and (last := changes[-1].kv).key == self._revision_key:
+                        events[0].note = note_in(last.value)
+                    yield _revision_of(changes[0]) + self._known_offset, events
 
     # history
 
@@ -283,6 +293,10 @@ class EtcdStorage:
 
 def offset_key(prefix: str) -> bytes:
     return f"{prefix}.offset".encode()
+
+
+def _revision_of(event: pb.WatchEvent) -> Revision:
+    return int(event.kv.mod_revision)
 
 
 def _is_at(key: bytes, revision: Revision) -> pb.Compare:

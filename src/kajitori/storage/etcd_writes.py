@@ -6,6 +6,7 @@ member. To know for certain, every transaction has two additions:
 - It asks for the state of the fence, a key `<prefix>.fence` that all servers share. Once the fence is written again, no
   earlier transaction can succeed any more.
 - It leaves a mark of its own in `<prefix>.revision`, whose history then shows which transactions have succeeded.
+  The change's note follows the mark after a space.
 
 So a write without a response raises the fence through another member, looks for its mark, and is repeated only if there
 is none.
@@ -62,7 +63,7 @@ class Writes:
         return f"{self.calls.prefix}.revision".encode()
 
     async def write(
-        self, condition: pb.Compare | None, change: pb.RequestOp, key: bytes
+        self, condition: pb.Compare | None, change: pb.RequestOp, key: bytes, note: bytes = b""
     ) -> tuple[Revision, pb.KeyValue | None]:
         """Carry out the change if the condition holds. Returns its revision; if the condition does not hold, ABSENT and
         what is at the key.
@@ -72,7 +73,7 @@ class Writes:
         patience_s, refusals, until_s = SOON_S, 0, self.clock.monotonic() + WRITE_LIMIT_S
         while True:
             self._count += 1
-            attempt = _Attempt(f"{self._own}.{self._count}".encode(), self._fence, self.calls.newest)
+            attempt = _Attempt(f"{self._own}.{self._count} ".encode() + note, self._fence, self.calls.newest)
             self._open.add(attempt)
             try:
                 transaction = self._transaction(condition, change, key, attempt)
@@ -181,6 +182,10 @@ class Writes:
         except grpc.aio.AioRpcError as error:
             self.calls.leave(self.calls.members.chosen)
             raise self.calls.unreachable(self.calls.members.chosen, error.details() or "") from error
+
+
+def note_in(mark: bytes) -> bytes:
+    return mark.partition(b" ")[2]
 
 
 _NOT_KNOWN = "timed out, and the write may or may not have been applied: check that etcd has a quorum and is reachable"

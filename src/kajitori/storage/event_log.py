@@ -13,6 +13,8 @@ from kajitori.storage.interface import FIRST, Event, Key, Revision, Unavailable
 # The ring's bounds; the oldest event makes room.
 EVENTS_MAX = 2048
 BYTES_MAX = 8 << 20
+NOTES_MAX = 16_384
+"""Notes of events that left the ring before any watcher had them; further ones are lost."""
 
 Older = Callable[[Key, Revision], Awaitable[tuple[Sequence[Event], Revision]]]
 """Some events of a prefix after a revision, and the revision up to which they are complete. Raises Compacted."""
@@ -37,6 +39,8 @@ class EventLog:
         self._oldest = newest + 1
         self._bytes = 0
         self._bytes_max = bytes_max
+        self._watched = newest
+        self._notes: dict[Revision, bytes] = {}
         self._waiters: set[_Waiter] = set()
         self._closed: Unavailable | None = None
 
@@ -65,13 +69,15 @@ class EventLog:
             if position + 1 < self._oldest and position < self.newest:
                 events, position = await self._older(prefix, position)
                 for event in events:
+                    event.note = self._note_of(event)
+                    self._watched = max(self._watched, event.revision)
                     yield event
                 continue
             found = self._next(prefix, position)
             if found is None:
                 position = await self._wait(prefix, max(position, self.newest))
             else:
-                position = found.revision
+                position = self._watched = found.revision
                 yield found
 
     async def history(self, prefix: Key, after: Revision, until: Revision, limit: int) -> list[Event]:
@@ -98,6 +104,13 @@ class EventLog:
         for waiter in self._waiters:
             if not waiter.woken.done():
                 waiter.woken.set_exception(reason)
+
+    def _note_of(self, event: Event) -> bytes:
+        """The note of an event from the backend's history, which may also still be in the ring."""
+        held = self._ring[event.revision % len(self._ring)]
+        if held is not None and held.revision == event.revision:
+            return held.note
+        return self._notes.pop(event.revision, event.note)
 
     def _next(self, prefix: Key, position: Revision) -> Event | None:
         for revision in range(position + 1, self.newest + 1):
@@ -128,6 +141,8 @@ class EventLog:
         if event is not None:
             self._bytes -= _size(event)
             self._ring[slot] = None
+            if event.revision > self._watched and event.note and len(self._notes) < NOTES_MAX:
+                self._notes[event.revision] = event.note
         self._oldest += 1
 
 

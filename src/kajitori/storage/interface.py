@@ -97,11 +97,14 @@ class Page:
 class Put:
     key: Key
     value: bytes
+    note: bytes = b""
+    """A few bytes about the change that watchers get with its event, in every process that shares the store."""
 
 
 @dataclass(slots=True)
 class Delete:
     key: Key
+    note: bytes = b""
 
 
 Change = Put | Delete
@@ -111,13 +114,15 @@ Change = Put | Delete
 class Event:
     """One committed change. `record` is None for a deletion; `previous` is the record before it, None for a creation.
 
-    `revision` is the change's own: for a put it equals `record.modified`.
+    `revision` is the change's own: for a put it equals `record.modified`. A store of a single process does not
+    persist `note`, so it is empty in events that a watcher has had before, and in those from before the start.
     """
 
     key: Key
     revision: Revision
     record: Record | None
     previous: Record | None
+    note: bytes = b""
 
 
 class Storage(Protocol):

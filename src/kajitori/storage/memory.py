@@ -79,7 +79,7 @@ class MemoryStorage:
         record = None
         if isinstance(change, Put):
             record = Record(change.key, change.value, current.created if current else revision, revision)
-        self._append(Event(change.key, revision, record, current))
+        self._append(Event(change.key, revision, record, current, change.note))
         if revision - self._oldest >= self._history_revisions + SLACK_REVISIONS:
             self._compact(revision - self._history_revisions)
         return revision

@@ -163,13 +163,13 @@ class Writer(threading.Thread):
         if isinstance(change, Put):
             revision = self.newest + 1
             record = Record(key, change.value, before.created if before else revision, revision)
-            event = Event(key, revision, record, before)
+            event = Event(key, revision, record, before, change.note)
             current[key] = record
         elif before is None:
             return Outcome(self.newest)
         else:
             revision = self.newest + 1
-            event = Event(key, revision, None, before)
+            event = Event(key, revision, None, before, change.note)
             del current[key]
         self.newest = revision
         return Outcome(revision, event)
