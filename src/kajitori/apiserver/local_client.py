@@ -6,12 +6,14 @@ from collections.abc import AsyncGenerator, AsyncIterator, Mapping
 from contextlib import aclosing, asynccontextmanager
 from urllib.parse import unquote
 
+from kajitori.api.journal import CONTROLLERS
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response, Sink, Source
 from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.server import ApiServer
+from kajitori.client.acting import ACTING
 from kajitori.client.verbs import WireClient
 from kajitori.client.wire import Answer, read_all
 
@@ -66,19 +68,23 @@ class _ChunkBuffer(Sink):
 
 
 class LocalClient(WireClient):
-    """Acts as `user`; by default the administrator."""
+    """Acts as `user`; by default the administrator. `component` is the name that the journal shows instead; a
+    controller's own service account replaces it."""
 
-    def __init__(self, server: ApiServer, user: User = ADMIN, user_agent: str = _USER_AGENT) -> None:
-        super().__init__(ServerWire(server, user, user_agent))
+    def __init__(
+        self, server: ApiServer, user: User = ADMIN, user_agent: str = _USER_AGENT, *, component: str = ""
+    ) -> None:
+        super().__init__(ServerWire(server, user, user_agent, component))
 
 
 class ServerWire:
     address = "the API server in this process"
 
-    def __init__(self, server: ApiServer, user: User, user_agent: str) -> None:
+    def __init__(self, server: ApiServer, user: User, user_agent: str, component: str = "") -> None:
         self._server = server
         self._user = user
         self._agent = user_agent
+        self._component = component
 
     async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Answer:
         response = await self._respond(method, target, body, headers)
@@ -100,6 +106,8 @@ class ServerWire:
         raw_path, _, query = target.partition("?")
         sent = {"user-agent": self._agent, **{name.lower(): value for name, value in headers.items()}}
         request = Request(method, unquote(raw_path), Query(query), sent, body, raw_path=raw_path)
+        if self._component:
+            request.component = CONTROLLERS + account if (account := ACTING.get()) else self._component
         return await self._server.answer(request, self._user)
 
 

@@ -96,7 +96,7 @@ class Pipeline:
 
     async def answer(self, request: Request, user: User | None) -> Response:
         """`user` is given for calls inside the process, which are authenticated already."""
-        started_s = self._clock.monotonic()
+        started_s = request.received_s = self._clock.monotonic()
         info = request_info(request.method, request.path, request.query)
         resource = self._registry.by_path(info.group, info.version, info.resource) if info.resource else None
         warnings: list[str] = []
@@ -162,8 +162,10 @@ class Pipeline:
             if impersonates:
                 own = attributes_of(user, info, request.query)
                 user, constraint = await impersonated(own, request.headers, extension.authorizer)
-                if trail is not None and user is not own.user:
-                    trail.impersonated(user, constraint)
+                if user is not own.user:
+                    request.impersonator = own.user.name
+                    if trail is not None:
+                        trail.impersonated(user, constraint)
         elif trail is not None and not trail.received(user, info):
             trail = request.trail = None
         query = request.query

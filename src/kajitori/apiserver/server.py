@@ -27,6 +27,9 @@ from kajitori.apiserver.flow.control import FlowControl
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.listener import HttpServer
 from kajitori.apiserver.http.protocol import Application
+from kajitori.apiserver.journal.config import JournalConfig
+from kajitori.apiserver.journal.handlers import JournalHandlers
+from kajitori.apiserver.journal.recorder import Journal
 from kajitori.apiserver.metrics.requests import Metrics
 from kajitori.apiserver.metrics.server import measure
 from kajitori.apiserver.notices import with_notices
@@ -37,7 +40,7 @@ from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.requests.refusals import method_not_allowed, no_such_resource
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.responses import NOT_A_PATH, json_response
-from kajitori.apiserver.requests.types import Handler, Request, RequestContext
+from kajitori.apiserver.requests.types import Handler, HandlerKey, Request, RequestContext
 from kajitori.apiserver.rest.backend import Backend
 from kajitori.apiserver.rest.copies import Copies
 from kajitori.apiserver.rest.objects import ObjectStore
@@ -87,6 +90,7 @@ class ApiServerConfig:
     """`--name=value`, as they were given: what /flagz shows."""
     notices: Sequence[str] = ()
     """Warnings for clients about flags that are ignored."""
+    journal: JournalConfig | None = None
 
 
 class ApiServer:
@@ -109,6 +113,12 @@ class ApiServer:
         measured = MeasuredStorage(storage, clock)
         self.backend = Backend(cast(Storage, measured), self.cache, registry, clock, rng or BlockRandom())
         self.objects = ObjectStore(self.backend)
+        self.journal: Journal | None = None
+        self._unlisted: Mapping[HandlerKey, Handler] = {}
+        if self.config.journal is not None:
+            self.journal = Journal(self.config.journal, storage, self.cache, clock)
+            self.backend.notes = self.journal.notes
+            self._unlisted = JournalHandlers(self.journal, self.backend).handlers()
         self.discovery = Discovery(registry)
         self.health = Health()
         self.metrics = Metrics()
@@ -189,6 +199,8 @@ class ApiServer:
         """Fill the cache. Raises StorageError."""
         self.cache.on_change = self._compactor.poke
         await self.cache.start()
+        if self.journal is not None:
+            self.journal.start()
         self._synced = True
         self._flow.start(self.objects)
         conditions = DanglingConditions(self.objects, self.clock)
@@ -224,6 +236,8 @@ class ApiServer:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
         await self.cache.close()
+        if self.journal is not None:
+            await self.journal.stop()
         self.backend.aside.close()
 
     async def answer(self, request: Request, user: User) -> Response:
@@ -237,11 +251,12 @@ class ApiServer:
             return await remote(context)
         resource = context.resource
         extension = self._pipeline.extension
-        if resource is None and (unlisted := extension.unlisted.get((info.group, info.resource, info.subresource))):
+        key = (info.group, info.resource, info.subresource)
+        if resource is None and (unlisted := extension.unlisted.get(key) or self._unlisted.get(key)):
             return await unlisted(context)
         if resource is None or not has_route(resource, info):
             return self._no_route(info.path)
-        handler = extension.handlers.get((info.group, info.resource, info.subresource))
+        handler = extension.handlers.get(key)
         if handler is not None and info.subresource:
             check_method(resource, info, context.method)
         if resource.deprecation:

@@ -9,7 +9,15 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from kajitori.cli.interface import ComponentOptions, DockerfileOptions, JoinOptions, LabOptions, UpOptions, WhyOptions
+from kajitori.cli.interface import (
+    ComponentOptions,
+    DockerfileOptions,
+    HistoryQuery,
+    JoinOptions,
+    LabOptions,
+    UpOptions,
+    WhyOptions,
+)
 
 if TYPE_CHECKING:
     from kajitori.cli import reports
@@ -211,6 +219,11 @@ class Kajitori:
         from kajitori.app.commands.history import current_revision
 
         return current_revision(data_dir, kubeconfig)
+
+    def object_history(self, options: WhyOptions, query: HistoryQuery) -> Mapping[str, Any]:
+        from kajitori.app.commands.object_history import history_of
+
+        return history_of(options, query)
 
     def history(
         self, data_dir: Path, kubeconfig: Path | None, since: str, until: str, kinds: Sequence[str]

@@ -115,6 +115,18 @@ class WhyOptions:
 
 
 @dataclass(frozen=True, slots=True)
+class HistoryQuery:
+    """The changes of an object after the revision `since`, up to and including `until`; 0 sets no bound."""
+
+    kind: str
+    name: str
+    since: int
+    until: int
+    limit: int
+    with_status: bool
+
+
+@dataclass(frozen=True, slots=True)
 class DockerfileOptions:
     """The options of `image build` that apply only to Dockerfiles."""
 
@@ -219,6 +231,9 @@ class Application(Protocol):
 
     def revision(self, data_dir: Path, kubeconfig: Path | None) -> str:
         """The cluster's current revision."""
+
+    def object_history(self, options: WhyOptions, query: HistoryQuery) -> Mapping[str, Any]:
+        """The changes of one object, from the journal."""
 
     def history(
         self, data_dir: Path, kubeconfig: Path | None, since: str, until: str, kinds: Sequence[str]

@@ -49,6 +49,11 @@ class Kind:
     names: frozenset[str]
     verbs: frozenset[str]
 
+    def is_named(self, word: str) -> bool:
+        """Whether a word like `deploy` or `deployments.apps` means this kind."""
+        wanted, _, group = word.lower().partition(".")
+        return wanted in self.names and (not group or self.api_version.startswith(f"{group}/"))
+
     def path(self, namespace: str = "", name: str = "") -> str:
         root = "/api/" if "/" not in self.api_version else "/apis/"
         within = f"/namespaces/{quote(namespace)}" if self.namespaced and namespace else ""
@@ -135,11 +140,9 @@ class BlockingClient:
     def kind(self, name: str, api_version: str = "") -> Kind:
         """Find a kind by its name, plural or short name, as kubectl does. Raises LookupError."""
         deadline = time.monotonic() + _KIND_SERVED_WITHIN_S
-        wanted, _, group = name.lower().partition(".")
         while True:
             for kind in self._kinds:
-                in_group = not group or kind.api_version.startswith(f"{group}/")
-                if wanted in kind.names and in_group and api_version in ("", kind.api_version):
+                if kind.is_named(name) and api_version in ("", kind.api_version):
                     return kind
             if time.monotonic() > deadline:
                 raise LookupError(f"the server has no kind {name}{f' in {api_version}' if api_version else ''}")

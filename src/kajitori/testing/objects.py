@@ -9,6 +9,7 @@ from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp
 from kajitori.apiserver.requests.interfaces import Change, Watcher
+from kajitori.apiserver.requests.origin import Origin
 
 _Path = tuple[str, str]
 
@@ -67,7 +68,14 @@ class FakeObjects:
         return self.put(resource, obj)
 
     async def update(
-        self, resource: Resource, name: str, namespace: str, change: Change, *, keep_generation: bool = False
+        self,
+        resource: Resource,
+        name: str,
+        namespace: str,
+        change: Change,
+        *,
+        keep_generation: bool = False,
+        origin: Origin | None = None,
     ) -> Object:
         before = await self.get(resource, name, namespace)
         after = change(copy.deepcopy(before))
@@ -79,12 +87,26 @@ class FakeObjects:
         return self.put(resource, after)
 
     async def change(
-        self, resource: Resource, name: str, namespace: str, change: Change, *, keep_generation: bool = False
+        self,
+        resource: Resource,
+        name: str,
+        namespace: str,
+        change: Change,
+        *,
+        keep_generation: bool = False,
+        origin: Origin | None = None,
     ) -> None:
         await self.update(resource, name, namespace, change, keep_generation=keep_generation)
 
     async def delete(
-        self, resource: Resource, name: str, namespace: str = "", *, uid: str = "", grace_period_s: int | None = None
+        self,
+        resource: Resource,
+        name: str,
+        namespace: str = "",
+        *,
+        uid: str = "",
+        grace_period_s: int | None = None,
+        origin: Origin | None = None,
     ) -> Object:
         found = await self.get(resource, name, namespace)
         if uid and uid != found["metadata"]["uid"]:

@@ -4,15 +4,18 @@ import asyncio
 import random
 from collections.abc import AsyncIterator, Coroutine
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
 from kajitori.api import pod_groups
 from kajitori.api.core import NODE
+from kajitori.api.journal import CONTROLLER_MANAGER, SCHEDULER, SIMULATOR
 from kajitori.api.manifests import Manifests, objects_in
 from kajitori.api.meta import Object
 from kajitori.api.registry import BUILTIN, Registry
+from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.server import ApiServer, ApiServerConfig
@@ -101,13 +104,13 @@ class SimulatedCluster:
 
 @asynccontextmanager
 async def simulated_cluster(
-    nodes: Nodes = 3, heartbeat_s: float = 10.0, feature_gates: str = ""
+    nodes: Nodes = 3, heartbeat_s: float = 10.0, feature_gates: str = "", *, journal: bool = False
 ) -> AsyncIterator[SimulatedCluster]:
     """Run an API server with RBAC and every admission plugin, all control loops, the scheduler, and simulated nodes,
     whose pods are running at once and do nothing. Each run gives the same uids and names.
 
     `nodes` is a number, a list of node groups, or the path of a file with them. `feature_gates` is written as for
-    `--feature-gates`.
+    `--feature-gates`. With `journal`, the API server records writes for `kajitori.history`.
 
     Nodes renew their leases every `heartbeat_s` and count as lost after five times as long. With 600 a day passes ten
     times as fast.
@@ -120,12 +123,15 @@ async def simulated_cluster(
     gates = enabled_gates(filter(None, feature_gates.split(",")))
     has_groups = GENERIC_WORKLOAD in gates
     registry = Registry((*BUILTIN, *(pod_groups.RESOURCES if has_groups else ())))
+    config = replace(_CONFIG, journal=JournalConfig()) if journal else _CONFIG
     with TemporaryDirectory() as keys:
         async with secured_server(
-            Path(keys), clock, rng=rng, config=_CONFIG, registry=registry, simulation=SimulatedKubelets
+            Path(keys), clock, rng=rng, config=config, registry=registry, simulation=SimulatedKubelets
         ) as secured:
             cluster = SimulatedCluster(secured.server, clock)
-            client = cluster.client
+            client, binder, kubelets = (
+                LocalClient(secured.server, component=name) for name in (CONTROLLER_MANAGER, SCHEDULER, SIMULATOR)
+            )
             root_ca_pem = secured.keys.authority.certificate.decode()
             settings = Settings(
                 root_ca_pem=root_ca_pem,
@@ -136,10 +142,10 @@ async def simulated_cluster(
                 client, clock, chosen(Choice(), pod_groups=has_groups), rng=rng, settings=settings
             )
             profiles = configuration_of({}, gates).profiles
-            scheduler = Scheduler(client, loops.cache, clock, EventRecorder(client, clock, NAME), profiles=profiles)
+            scheduler = Scheduler(binder, loops.cache, clock, EventRecorder(client, clock, NAME), profiles=profiles)
             simulation = SimulatedNodes(
                 SimConfig(nodes=shapes, workers=1, heartbeat_s=heartbeat_s, in_test_cluster=True),
-                client,
+                kubelets,
                 loops.cache,
                 clock,
             )

@@ -1,17 +1,14 @@
 """Renders an explanation for a terminal."""
 
-import re
 from collections.abc import Iterator, Sequence
 
 from kajitori.api.meta import Object
+from kajitori.kit.terminal import printable
 from kajitori.why.explanation import Explanation
-
-_CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]+")
-"""Messages come from containers and webhooks, which must not control the terminal or forge lines."""
 
 
 def render(explanation: Explanation) -> str:
-    return "\n".join(_CONTROL.sub(" ", line).rstrip() for line in _lines(explanation))
+    return "\n".join(map(printable, _lines(explanation)))
 
 
 def _lines(found: Explanation) -> Iterator[str]:

@@ -102,6 +102,7 @@ class _Turn:
             await self._mutate(question, number)
         if state_of(self.request.object) != before:
             memory.changed()
+            self.rounds.mutators.append(f"policy {question.policy.name}")
         if question.policy.spec.get("reinvocationPolicy") == "IfNeeded":
             memory.eligible.add(key)
 

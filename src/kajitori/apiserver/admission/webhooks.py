@@ -120,6 +120,7 @@ class MutatingWebhooks(_Webhooks):
             if changed:
                 memory.changed()
                 rounds.again = True
+                rounds.mutators.append(f"webhook {hook.name}")
             if hook.wants_changes:
                 memory.eligible.add(hook.uid)
         memory.end(request.object)

@@ -59,7 +59,9 @@ _OWN_ROLES = {
     ),
 }
 # `kajitori why`. The handler of explanations also checks the user's permissions on pods and nodes.
+# `kajitori history`. The journal shows only changes to objects that the user may read.
 _WHY_ROLES = {
+    "system:kajitori:journal": ("Group system:authenticated", ("list journal.kajitori.io changes,snapshots",)),
     "system:kajitori:why": ("Group system:authenticated", ("create why.kajitori.io explanations",)),
     "system:kajitori:why-scheduler": (
         "User system:kube-scheduler",

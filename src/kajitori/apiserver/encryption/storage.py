@@ -10,6 +10,7 @@ from typing import Any, Protocol, runtime_checkable
 from kajitori.apiserver.encryption.configuration import Encryption, Transformer, Unreadable, sealed_prefix
 from kajitori.apiserver.encryption.metrics import EncryptionFigures
 from kajitori.apiserver.encryption.providers import CannotSeal, Locked, WrongKey
+from kajitori.apiserver.requests.origin import REWRITE_NOTE
 from kajitori.apiserver.store.documents import ROOT
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import Clock
@@ -130,7 +131,7 @@ class EncryptedStorage:
             record = await self.read(key)
             if record is not None and key in self.stale:
                 with suppress(Conflict):
-                    await self.commit(Put(key, record.value), record.modified)
+                    await self.commit(Put(key, record.value, REWRITE_NOTE), record.modified)
                     renewed += 1
         return renewed
 
@@ -142,6 +143,24 @@ class EncryptedStorage:
     @property
     def has_services(self) -> bool:
         return bool(self._services)
+
+    def encrypts(self, key: Key) -> bool:
+        transformer = self._of(key)
+        return transformer is not None and bool(transformer.writes_with)
+
+    def seal(self, key: Key, value: bytes) -> bytes:
+        """Encrypts bytes that are kept outside the store like a value at this key. Raises Unavailable."""
+        transformer = self._of(key)
+        return value if transformer is None else self._sealed(Put(key, value), transformer).value
+
+    async def unseal(self, key: Key, sealed: bytes) -> bytes | None:
+        """The reverse of `seal`; None if no configured key decrypts it."""
+        if (transformer := self._of(key)) is None:
+            return None
+        try:
+            return await _open(transformer, Record(key, sealed, 0, 0))
+        except Unreadable:
+            return None
 
     def _of(self, key: Key) -> Transformer | None:
         """The transformer for a key, found by its beginning, `/registry/<group>/<plural>/`."""
@@ -194,7 +213,7 @@ class EncryptedStorage:
             self._figures.failed("to_storage", resource, prefix)
             raise Unavailable(f"{change.key} cannot be encrypted: {error}") from error
         self._figures.transformed("to_storage", resource, prefix, self._clock.monotonic() - began_s)
-        return Put(change.key, sealed)
+        return Put(change.key, sealed, change.note)
 
     def commit(self, change: Change, expect: Revision | None = None) -> Coroutine[Any, Any, Revision]:
         """Unencrypted resources go straight through: most writes are of these."""

@@ -52,7 +52,9 @@ class Bindings:
         if is_dry_run(context):
             assign(await self._objects.get(core.POD, name, context.namespace))
         else:
-            await self._objects.change(core.POD, name, context.namespace, assign, keep_generation=True)
+            await self._objects.change(
+                core.POD, name, context.namespace, assign, keep_generation=True, origin=context.origin()
+            )
         return success(context)
 
 

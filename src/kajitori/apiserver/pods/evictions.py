@@ -11,6 +11,7 @@ from kajitori.api.selectors import from_label_selector
 from kajitori.api.times import timestamp
 from kajitori.apiserver.authz.node import node_of
 from kajitori.apiserver.requests.interfaces import Objects
+from kajitori.apiserver.requests.origin import Origin
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
 from kajitori.apiserver.rest.unstored import is_dry_run, only, read_part, success
@@ -45,7 +46,7 @@ class Evictions:
         if not _ignores_budgets(pod):
             await self._spend(pod, dry_run)
         if not dry_run:
-            await self._delete(pod, options)
+            await self._delete(pod, options, context.origin())
         return success(context)
 
     async def _spend(self, pod: Object, dry_run: bool) -> None:
@@ -70,7 +71,7 @@ class Evictions:
             else:
                 await self._objects.update(policy.POD_DISRUPTION_BUDGET, name, namespace, change)
 
-    async def _delete(self, pod: Object, options: Object) -> None:
+    async def _delete(self, pod: Object, options: Object, origin: Origin) -> None:
         name, namespace = name_of(pod), pod["metadata"]["namespace"]
         now = timestamp(self._clock.now())
 
@@ -85,7 +86,7 @@ class Evictions:
             set_condition(found.setdefault("status", {}).setdefault("conditions", []), condition, now)
             return found
 
-        await self._objects.update(core.POD, name, namespace, mark)
+        await self._objects.update(core.POD, name, namespace, mark, origin=origin)
         preconditions = options.get("preconditions") or {}
         await self._objects.delete(
             core.POD,
@@ -93,6 +94,7 @@ class Evictions:
             namespace,
             uid=preconditions.get("uid") or uid_of(pod),
             grace_period_s=options.get("gracePeriodSeconds"),
+            origin=origin,
         )
 
 

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from kajitori.api.meta import Object
 from kajitori.apiserver.requests.interfaces import User
+from kajitori.apiserver.requests.origin import Origin
 
 
 @dataclass(slots=True)
@@ -19,6 +20,8 @@ class WriteContext:
     """Or `patch`."""
     peer: str = ""
     """The address from which the client of a create is connected; "" within this process."""
+    origin: Origin | None = None
+    """The request that the journal names for this write; None for the server's own writes."""
 
 
 class RestHooks:

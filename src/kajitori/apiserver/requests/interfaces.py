@@ -7,6 +7,7 @@ from typing import Protocol, runtime_checkable
 
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
+from kajitori.apiserver.requests.origin import Origin
 from kajitori.apiserver.requests.reinvocation import Rounds
 
 
@@ -159,7 +160,8 @@ Watcher = Callable[[str, Object], None]
 class Objects(Protocol):
     """Decoded objects for the server's own parts, past authentication, authorization and admission.
 
-    Objects handed out by `cached` and to watchers are shared: read them, never change them.
+    Objects handed out by `cached` and to watchers are shared: read them, never change them. The journal attributes a
+    write to the server itself, unless it has the `origin` of a user's request.
     """
 
     @property
@@ -182,7 +184,14 @@ class Objects(Protocol):
         """Fill in uid, creationTimestamp and generateName, and store; raises AlreadyExists."""
 
     async def update(
-        self, resource: Resource, name: str, namespace: str, change: Change, *, keep_generation: bool = False
+        self,
+        resource: Resource,
+        name: str,
+        namespace: str,
+        change: Change,
+        *,
+        keep_generation: bool = False,
+        origin: Origin | None = None,
     ) -> Object:
         """Apply `change` to the newest state and store the result, again from the newest after every conflict.
 
@@ -191,12 +200,26 @@ class Objects(Protocol):
         """
 
     async def change(
-        self, resource: Resource, name: str, namespace: str, change: Change, *, keep_generation: bool = False
+        self,
+        resource: Resource,
+        name: str,
+        namespace: str,
+        change: Change,
+        *,
+        keep_generation: bool = False,
+        origin: Origin | None = None,
     ) -> None:
         """`update` for those who do not look at the outcome, which costs decoding it."""
 
     async def delete(
-        self, resource: Resource, name: str, namespace: str = "", *, uid: str = "", grace_period_s: int | None = None
+        self,
+        resource: Resource,
+        name: str,
+        namespace: str = "",
+        *,
+        uid: str = "",
+        grace_period_s: int | None = None,
+        origin: Origin | None = None,
     ) -> Object:
         """Delete as the DELETE verb would (grace, finalizers), without admission."""
 

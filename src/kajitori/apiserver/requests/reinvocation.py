@@ -37,13 +37,15 @@ class Memory:
 
 @dataclass(slots=True)
 class Rounds:
-    """`again` asks for the second round; `ends_s` is when the request has to be answered, on the monotonic clock."""
+    """`again` asks for the second round; `ends_s` is when the request has to be answered, on the monotonic clock.
+    `mutators` names the webhooks and policies that changed the object."""
 
     again: bool = False
     second: bool = False
     ends_s: float = 0.0
     webhooks: Memory = field(default_factory=Memory)
     policies: Memory = field(default_factory=Memory)
+    mutators: list[str] = field(default_factory=list)
 
 
 def state_of(obj: Object | None) -> bytes:

@@ -7,7 +7,9 @@ from typing import NamedTuple, Protocol
 
 from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes, Credentials, User
+from kajitori.apiserver.requests.origin import Origin
 from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.reinvocation import Rounds
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.trail import Trail
 
@@ -67,6 +69,12 @@ class Request:
     trail: Trail | None = None
     answer_lines: bytes = b""
     """Header lines for the response, as they stand on the wire; set on the request's way."""
+    received_s: float = 0.0
+    """When the pipeline got it, on the monotonic clock."""
+    impersonator: str = ""
+    """The sender's name, if the request acts as another user."""
+    component: str = ""
+    """The user that the journal names for a component in this process, which has the administrator's permissions."""
 
 
 @dataclass(slots=True)
@@ -117,6 +125,19 @@ class RequestContext:
     def peer(self) -> str:
         """The address from which the client is connected, "?" if it has gone; "" within this process."""
         return (self.request.connection.peer or "?") if self.request.connection is not None else ""
+
+    def origin(self, rounds: Rounds | None = None) -> Origin:
+        """This request as the origin of a write. `rounds` are those of its admission."""
+        request, asked = self.request, self.attributes
+        return Origin(
+            request.component or self.user.name,
+            asked.verb,
+            asked.subresource,
+            request.headers.get("user-agent", ""),
+            request.impersonator,
+            rounds.mutators if rounds is not None else (),
+            request.received_s,
+        )
 
     async def take_connection(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """The raw connection, bytes already read included. The caller writes the 101 answer (or any other) itself,

@@ -14,12 +14,13 @@ from kajitori.api.resource import Resource
 from kajitori.apiserver.offload import Aside
 from kajitori.apiserver.requests.hooks import RestHooks
 from kajitori.apiserver.requests.interfaces import AdmissionPlugin, Authorizer
+from kajitori.apiserver.requests.origin import Notes, Origin
 from kajitori.apiserver.rest.copies import Copies
 from kajitori.apiserver.store.documents import encode, key_in_store, stored_resource, with_revision
 from kajitori.apiserver.watch_cache.cache import WatchCache
 from kajitori.kit.clock import Clock
 from kajitori.kit.randomness import BlockRandom
-from kajitori.storage.interface import Conflict, Key, Put, Revision, Storage
+from kajitori.storage.interface import Conflict, Delete, Key, Put, Revision, Storage
 
 HookTable = Mapping[tuple[str, str], Sequence[RestHooks]]
 """By (group, plural) of the stored version."""
@@ -43,6 +44,8 @@ class Backend:
     tracks_fields: bool = True
     """Whether a created object gets managedFields. Without them, it has none until its first server-side apply."""
     copies: Copies = field(default_factory=Copies)
+    notes: Notes | None = None
+    """None if no journal reads them."""
 
     def hooks_of(self, resource: Resource) -> Sequence[RestHooks]:
         stored = stored_resource(resource)
@@ -84,16 +87,25 @@ def stored_bytes(resource: Resource, obj: Object) -> bytes:
     return encode(resource, obj)
 
 
-async def put(backend: Backend, resource: Resource, key: Key, value: bytes, obj: Object, expect: Revision) -> Revision:
+async def put(
+    backend: Backend, resource: Resource, key: Key, value: bytes, obj: Object, expect: Revision, origin: Origin | None
+) -> Revision:
     """Store the bytes of an object, which must not change any more. Returns the new revision. Raises storage's
     Conflict."""
     if resource.stored_as is None and resource.schema is None:  # otherwise the stored document may be another one
         backend.cache.expect(key, value, {"kind": resource.kind, "apiVersion": resource.api_version, **obj})
     try:
-        return await backend.storage.commit(Put(key, value), expect)
+        note = backend.notes.of(origin) if backend.notes is not None else b""
+        return await backend.storage.commit(Put(key, value, note), expect)
     except BaseException:
         backend.cache.under_way.pop(key, None)
         raise
+
+
+async def remove(backend: Backend, key: Key, expect: Revision, origin: Origin | None) -> Revision:
+    """Delete a record. Returns the new revision. Raises storage's Conflict."""
+    note = backend.notes.of(origin) if backend.notes is not None else b""
+    return await backend.storage.commit(Delete(key, note), expect)
 
 
 def shown_bytes(resource: Resource, value: bytes, revision: int, obj: Object) -> bytes:

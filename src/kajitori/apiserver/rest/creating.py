@@ -12,6 +12,7 @@ from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp
 from kajitori.apiserver.requests.hooks import WriteContext
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
+from kajitori.apiserver.requests.origin import Origin
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest import conversion
 from kajitori.apiserver.rest import metadata as object_meta
@@ -66,7 +67,7 @@ async def _create_copy(backend: Backend, resource: Resource, context: RequestCon
     async def stored(name: str) -> bytes:
         copy["metadata"]["name"] = name
         value = original.value(name, uid, now)
-        revision = await _commit(backend, resource, namespace, name, value, copy)
+        revision = await _commit(backend, resource, namespace, name, value, copy, context.origin())
         return shown_bytes(resource, value, revision, copy)
 
     return await _under_free_name(backend, resource, base, name, stored)
@@ -144,7 +145,8 @@ async def _store_admitted(
 ) -> bytes:
     obj = request.object
     assert obj is not None, "a create has an object"
-    write = WriteContext(context.user, request.dry_run, name=context.name, peer=context.peer)
+    origin = context.origin(request.rounds)
+    write = WriteContext(context.user, request.dry_run, name=context.name, peer=context.peer, origin=origin)
     return await (store_generated if generated else store)(backend, resource, obj, write)
 
 
@@ -230,10 +232,12 @@ async def _under_free_name(
     )
 
 
-async def _commit(backend: Backend, resource: Resource, namespace: str, name: str, value: bytes, obj: Object) -> int:
+async def _commit(
+    backend: Backend, resource: Resource, namespace: str, name: str, value: bytes, obj: Object, origin: Origin | None
+) -> int:
     """The revision of the new record. Raises AlreadyExists."""
     try:
-        return await put(backend, resource, key_in_store(resource, namespace, name), value, obj, ABSENT)
+        return await put(backend, resource, key_in_store(resource, namespace, name), value, obj, ABSENT, origin)
     except Conflict as conflict:
         raise _taken(resource, name, conflict.current) from None
 
@@ -259,7 +263,7 @@ async def store(backend: Backend, resource: Resource, obj: Object, write: WriteC
                 await conversion.shown_value(resource, value, 0) if converts else shown_bytes(resource, value, 0, obj)
             )
             return shown.replace(b'"resourceVersion":"0",', b"", 1)
-        revision = await _commit(backend, resource, namespace, metadata["name"], value, obj)
+        revision = await _commit(backend, resource, namespace, metadata["name"], value, obj, write.origin)
         committed = True
     finally:
         if not committed:

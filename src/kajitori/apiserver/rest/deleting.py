@@ -23,6 +23,7 @@ from kajitori.apiserver.rest.backend import (
     newest,
     not_found,
     put,
+    remove,
     shown_bytes,
     stored_bytes,
 )
@@ -92,7 +93,7 @@ async def delete(backend: Backend, context: RequestContext, options: DeleteOptio
             await plugin.mutate(request)
         await admit_validating(backend, request)
 
-    write = WriteContext(context.user, options.dry_run)
+    write = WriteContext(context.user, options.dry_run, origin=context.origin())
     return await delete_object(backend, Deletion(resource, namespace, context.name, options, write, admit))
 
 
@@ -150,7 +151,7 @@ async def _attempt(backend: Backend, deletion: Deletion, current: Current) -> De
         if write.dry_run:
             await confirm(backend, resource, deletion.namespace, deletion.name, current.revision)
             return Deleted(orjson.dumps(marked), True)
-        revision = await backend.storage.commit(stores.Delete(key), expect=current.revision)
+        revision = await remove(backend, key, current.revision, write.origin)
         for hook in hooks:
             hook.after_delete(old)
         marked["metadata"]["resourceVersion"] = str(revision)
@@ -169,7 +170,7 @@ async def _attempt(backend: Backend, deletion: Deletion, current: Current) -> De
     if with_revision(value, current.revision) == current.body or write.dry_run:
         await confirm(backend, resource, deletion.namespace, deletion.name, current.revision)
         return await shown(current.revision)
-    revision = await put(backend, resource, key, value, marked, current.revision)
+    revision = await put(backend, resource, key, value, marked, current.revision, write.origin)
     for hook in hooks:
         hook.after_update(marked, old)
     return await shown(revision)

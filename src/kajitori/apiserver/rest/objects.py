@@ -10,6 +10,7 @@ from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.hooks import WriteContext
 from kajitori.apiserver.requests.interfaces import Change, User, Watcher
+from kajitori.apiserver.requests.origin import Origin
 from kajitori.apiserver.rest import creating, deleting, updating
 from kajitori.apiserver.rest import metadata as object_meta
 from kajitori.apiserver.rest.backend import Backend, Current, cached, in_version, newest, not_found
@@ -71,20 +72,41 @@ class ObjectStore:
         return orjson.loads(await store(self._backend, resource, obj, WriteContext(SERVER)))  # type: ignore[no-any-return]
 
     async def update(
-        self, resource: Resource, name: str, namespace: str, change: Change, *, keep_generation: bool = False
+        self,
+        resource: Resource,
+        name: str,
+        namespace: str,
+        change: Change,
+        *,
+        keep_generation: bool = False,
+        origin: Origin | None = None,
     ) -> Object:
-        body = await self._update(resource, name, namespace, change, keep_generation)
+        body = await self._update(resource, name, namespace, change, keep_generation, origin)
         return orjson.loads(body)  # type: ignore[no-any-return]
 
     async def change(
-        self, resource: Resource, name: str, namespace: str, change: Change, *, keep_generation: bool = False
+        self,
+        resource: Resource,
+        name: str,
+        namespace: str,
+        change: Change,
+        *,
+        keep_generation: bool = False,
+        origin: Origin | None = None,
     ) -> None:
-        await self._update(resource, name, namespace, change, keep_generation)
+        await self._update(resource, name, namespace, change, keep_generation, origin)
 
     async def _update(
-        self, resource: Resource, name: str, namespace: str, change: Change, keep_generation: bool
+        self,
+        resource: Resource,
+        name: str,
+        namespace: str,
+        change: Change,
+        keep_generation: bool,
+        origin: Origin | None,
     ) -> bytes:
         current, fresh = cached(self._backend, resource, namespace, name), False
+        write = WriteContext(SERVER, origin=origin)
         for _ in range(updating.PATCH_ATTEMPTS):
             if current is None and not fresh:
                 current, fresh = await newest(self._backend, resource, namespace, name), True
@@ -103,7 +125,7 @@ class ObjectStore:
             if counts and content_of(new) != content_of(old):
                 new["metadata"]["generation"] = old["metadata"].get("generation", 0) + 1
             try:
-                return await updating.commit(self._backend, resource, new, old, current, WriteContext(SERVER))
+                return await updating.commit(self._backend, resource, new, old, current, write)
             except Conflict as conflict:
                 record = conflict.current
                 current = Current(with_revision(record.value, record.modified), record.modified) if record else None
@@ -111,10 +133,17 @@ class ObjectStore:
         raise StatusConflict.modified(resource.group, resource.plural, name)
 
     async def delete(
-        self, resource: Resource, name: str, namespace: str = "", *, uid: str = "", grace_period_s: int | None = None
+        self,
+        resource: Resource,
+        name: str,
+        namespace: str = "",
+        *,
+        uid: str = "",
+        grace_period_s: int | None = None,
+        origin: Origin | None = None,
     ) -> Object:
         options = DeleteOptions(grace_period_s=grace_period_s, uid=uid or None)
-        deletion = deleting.Deletion(resource, namespace, name, options, WriteContext(SERVER))
+        deletion = deleting.Deletion(resource, namespace, name, options, WriteContext(SERVER, origin=origin))
         deleted = await deleting.delete_object(self._backend, deletion)
         return orjson.loads(deleted.body)  # type: ignore[no-any-return]
 

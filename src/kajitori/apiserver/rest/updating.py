@@ -25,6 +25,7 @@ from kajitori.apiserver.rest.backend import (
     newest,
     not_found,
     put,
+    remove,
     shown_bytes,
     stored_bytes,
 )
@@ -194,6 +195,7 @@ async def _attempt(
         facade.show_result(request, new, old)
     await admit_validating(backend, request)
     write = WriteContext(context.user, options.dry_run, subresource, context.name, context.attributes.verb)
+    write.origin = context.origin(request.rounds)
     return await commit(backend, resource, new, old, current, write)
 
 
@@ -228,10 +230,10 @@ async def commit(
                 await confirm(backend, resource, metadata.get("namespace", ""), metadata["name"], current.revision)
                 return shown_bytes(resource, value, current.revision, new)
         if may_go(resource, new):
-            revision = await backend.storage.commit(stores.Delete(key), expect=current.revision)
+            revision = await remove(backend, key, current.revision, write.origin)
             gone = True
         else:
-            revision = await put(backend, resource, key, value, new, current.revision)
+            revision = await put(backend, resource, key, value, new, current.revision, write.origin)
             gone = False
         committed = True
     finally:

@@ -8,6 +8,7 @@ import asyncio
 import heapq
 import logging
 from collections.abc import Callable
+from typing import Protocol
 
 from kajitori.api.errors import Timeout
 from kajitori.api.meta import Object
@@ -21,7 +22,7 @@ from kajitori.apiserver.watch_cache.kind_cache import KindCache
 from kajitori.apiserver.watch_cache.selection import Selection
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, Timer
-from kajitori.storage.interface import Compacted, Record, Storage, StorageError
+from kajitori.storage.interface import Compacted, Event, Record, Storage, StorageError
 
 log = logging.getLogger(__name__)
 
@@ -32,6 +33,15 @@ PAGE = 5000
 UNDER_WAY_MAX = 10_000
 """Writes that are remembered until the watch shows them. There are more only while the store takes writes, but its
 watch stands still; they are decoded."""
+
+
+class Recorder(Protocol):
+    """Gets every event of the store in the same step as the cache."""
+
+    def take(self, event: Event) -> None: ...
+
+    def skip(self, revision: int) -> None:
+        """The events up to this revision are lost."""
 
 
 class WatchCache:
@@ -55,6 +65,7 @@ class WatchCache:
         """This server's writes that the watch has not shown yet, by key: their bytes, and the objects that they mean,
         so that nobody decodes them. The server's parts share the objects, which must not change any more."""
         self.on_change: Callable[[], None] = lambda: None
+        self.recorder: Recorder | None = None
 
     def expect(self, key: str, value: bytes, document: Object) -> None:
         """Remember a write that is about to begin."""
@@ -85,6 +96,10 @@ class WatchCache:
     def _of_key(self, key: str) -> KindCache:
         end = key.index("/", key.index("/", len(ROOT)) + 1) + 1
         return self._of_prefix(key[:end])
+
+    def existing(self, prefix: str) -> KindCache | None:
+        """The cache of the kind with this prefix in the store, also of one that is not served."""
+        return self._kinds.get(prefix)
 
     def _of_prefix(self, prefix: str) -> KindCache:
         kind = self._kinds.get(prefix)
@@ -130,6 +145,8 @@ class WatchCache:
                     kind = self._of_key(event.key)
                     self.revision = event.revision
                     self._take_in(kind, event.key[len(kind.prefix) :], event.record, event.revision)
+                    if self.recorder is not None:
+                        self.recorder.take(event)
                     self.on_change()
                     if self._waiting:
                         self._wake()
@@ -199,6 +216,8 @@ class WatchCache:
                     self._take_in(kind, key, None, revision)
             kind.forget_history(revision)
         self.revision = revision
+        if self.recorder is not None:
+            self.recorder.skip(revision)
         self._wake()
 
     # Waiting

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from kajitori.api.redaction import redacted
 from kajitori.api.yaml_documents import dump_yaml
-from kajitori.app.commands.redaction import redacted
 from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 from kajitori.cli.reports import ObjectChange

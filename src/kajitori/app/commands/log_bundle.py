@@ -15,10 +15,10 @@ from collections.abc import Callable, Iterator
 from dataclasses import asdict
 from pathlib import Path
 
+from kajitori.api.redaction import HIDDEN
 from kajitori.app.commands.backup import as_command_error, draft_of
 from kajitori.app.commands.certificates import list_certificates
 from kajitori.app.commands.logs import LogReader, component_logs, program_logs
-from kajitori.app.commands.redaction import HIDDEN
 from kajitori.app.commands.status import cluster_status
 from kajitori.app.host.doctor import node_findings
 from kajitori.app.state.failure import one_line

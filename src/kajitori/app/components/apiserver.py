@@ -14,6 +14,7 @@ from kajitori.apiserver.authn import pki, pki_files
 from kajitori.apiserver.bootstrap.joining import JoiningFacts
 from kajitori.apiserver.bootstrap.presence import Presence
 from kajitori.apiserver.http.tls import ServingTls, TlsSettings
+from kajitori.apiserver.journal.config import IN_MEMORY_BYTES_MAX, JournalConfig
 from kajitori.apiserver.server import ApiServer
 from kajitori.app.components.encrypted_store import encrypted_storage
 from kajitori.app.components.reloads import Reloads
@@ -140,6 +141,16 @@ def _joining(record: ClusterRecord, authority: bytes) -> JoiningFacts | None:
     )
 
 
+def _journal(layout: Layout, record: ClusterRecord) -> JournalConfig | None:
+    """A journal that is turned off is deleted, because nothing would expire its entries."""
+    if not record.journal_size:
+        layout.journal.unlink(missing_ok=True)
+        return None
+    if record.store == "memory":
+        return JournalConfig(None, min(record.journal_size << 20, IN_MEMORY_BYTES_MAX), record.journal_age * 3600.0)
+    return JournalConfig(layout.journal, record.journal_size << 20, record.journal_age * 3600.0)
+
+
 async def _serve(
     layout: Layout,
     record: ClusterRecord,
@@ -153,7 +164,8 @@ async def _serve(
     keys = pki_files.ensure(layout.pki, alternative_names(record), clock.now())
     tls = _tls(settings.tls.settings(layout, settings.authentication.trust))
     encrypted = await encrypted_storage(storage, settings.encryption_file, clock)
-    server = ApiServer(encrypted.storage if encrypted else storage, registry, clock, settings.server)
+    served = replace(settings.server, journal=_journal(layout, record))
+    server = ApiServer(encrypted.storage if encrypted else storage, registry, clock, served)
     if encrypted is not None:
         encrypted.attach(server, reloads=settings.reloads_encryption)
     await server.start()

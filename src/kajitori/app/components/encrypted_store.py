@@ -28,6 +28,8 @@ class Encrypted:
     def attach(self, server: ApiServer, *, reloads: bool) -> None:
         """Add the storage's health check and metrics to the server, with upstream's names."""
         server.backend.stale = self.storage.stale
+        if server.journal is not None:
+            server.journal.cipher = self.storage
         for family in self.figures.families():
             server.metrics.register(family)
         if reloads or self.storage.has_services:

@@ -124,6 +124,11 @@ class Layout:
         return self.root / "store.db"
 
     @property
+    def journal(self) -> Path:
+        """With this name, releases without a journal also set it aside in a restore, and delete it in a purge."""
+        return self.root / "store.db.journal"
+
+    @property
     def moved_store(self) -> Path:
         """The store from before its objects were moved to etcd."""
         return self.root / "store.db.moved"

@@ -9,12 +9,14 @@ from pathlib import Path
 
 from kajitori.api.core import SERVICE_ACCOUNT
 from kajitori.api.errors import NotFound
+from kajitori.api.journal import CONTROLLER_MANAGER, SCHEDULER, SIMULATOR
 from kajitori.api.registry import BUILTIN, Registry
 from kajitori.apiserver import wiring
 from kajitori.apiserver.audit.settings import build_auditor
 from kajitori.apiserver.authn.pki import Pair, issue_person
 from kajitori.apiserver.authn.pki_files import Pki, ensure
 from kajitori.apiserver.http.tls import KeyPair, ServingTls, TlsSettings
+from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.server import ApiServer
 from kajitori.app.settings.apiserver import read_settings
@@ -91,7 +93,9 @@ async def scratch_cluster(
         raise CommandError("--runtime-config: a test cluster's controllers need all default API versions; use envtest")
     registry = Registry(settings.versions.resources)
     faults = Faults(clock, ssl.PEM_cert_to_DER_cert(keys.undisturbed.certificate.decode()))
-    server = ApiServer(storage, registry, clock, settings.server, around=faults.around)
+    server = ApiServer(
+        storage, registry, clock, replace(settings.server, journal=JournalConfig()), around=faults.around
+    )
     config = wiring.SecurityConfig(keys.pki, "10.89.0.1", has_ingress=False, simulation=SimulatedKubelets)
     await server.start()
     try:
@@ -107,10 +111,11 @@ async def scratch_cluster(
     pair = KeyPair(folder / "apiserver.crt", folder / "apiserver.key")
     tls = ServingTls(TlsSettings(shown=pair, authorities=(folder / "ca.crt", folder / "front-proxy-ca.crt")))
     client = LocalClient(server)
-    loops = ControllerManager(client, clock, settings=Settings(root_ca_pem=keys.pki.authority.certificate.decode()))
-    scheduler = Scheduler(client, loops.cache, clock, EventRecorder(client, clock, NAME))
+    manager, binder, kubelets = (LocalClient(server, component=n) for n in (CONTROLLER_MANAGER, SCHEDULER, SIMULATOR))
+    loops = ControllerManager(manager, clock, settings=Settings(root_ca_pem=keys.pki.authority.certificate.decode()))
+    scheduler = Scheduler(binder, loops.cache, clock, EventRecorder(client, clock, NAME))
     simulated = SimConfig(nodes=shapes_of(nodes), workers=1, in_test_cluster=True)
-    simulation = SimulatedNodes(simulated, client, loops.cache, clock)
+    simulation = SimulatedNodes(simulated, kubelets, loops.cache, clock)
     parts = [asyncio.ensure_future(part.run()) for part in (loops, scheduler, simulation)]
     try:
         found = await server.serve(ADDRESS, port, tls.front)

@@ -78,6 +78,22 @@ class ClusterOptions:
     )
     scheduler_config: str = _option("", _ALL_SERVERS, "KubeSchedulerConfiguration file.", "file")
     decision_log: str = _option("", Scope.SERVER | Scope.MACHINE, "Write scheduling decisions as JSON lines.", "file")
+    journal_size: int = _option(
+        256,
+        Scope.SERVER | Scope.MACHINE,
+        "Size limit of the journal of writes, in MiB; 0 turns it off.",
+        "number",
+        metavar="MIB",
+        bounds=(0, 16_384),
+    )
+    journal_age: int = _option(
+        168,
+        Scope.SERVER | Scope.MACHINE,
+        "Hours after which a write expires from the journal.",
+        "number",
+        metavar="HOURS",
+        bounds=(1, 87_600),
+    )
     kubelet_config: str = _option("", Scope.MACHINE, "KubeletConfiguration file for real nodes.", "file")
     log_level: str = _option(
         "info", Scope.MACHINE, "debug, info, warning or error.", metavar="LEVEL", choices=LOG_LEVELS

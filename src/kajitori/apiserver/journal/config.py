@@ -1,0 +1,15 @@
+"""The place and the bounds of a journal."""
+
+from dataclasses import dataclass
+from pathlib import Path
+
+IN_MEMORY_BYTES_MAX = 16 << 20
+
+
+@dataclass(frozen=True, slots=True)
+class JournalConfig:
+    """Without a `path` the journal is in memory and needs no thread, so it also works in virtual time."""
+
+    path: Path | None = None
+    size_bytes: int = IN_MEMORY_BYTES_MAX
+    age_s: float = 7 * 24 * 3600.0

@@ -1,0 +1,98 @@
+"""The JSON documents in which clients get entries, states and gaps. Pure."""
+
+from collections.abc import Iterable, Mapping
+
+import orjson
+
+from kajitori.api.difference import difference
+from kajitori.api.journal import actor_of
+from kajitori.api.meta import Object
+from kajitori.api.redaction import redacted
+from kajitori.api.times import micro_timestamp
+from kajitori.apiserver.journal.blocks import Entry, Gap, Reason, resource_of
+from kajitori.apiserver.requests.origin import read_note
+
+_MESSAGES: Mapping[Reason, str] = {
+    "expired": "changes older than --journal-age have expired",
+    "evicted": "changes were evicted to keep the journal within --journal-size",
+    "dropped": "changes were dropped because the journal could not be written, or could not keep up",
+    "unrecorded": "changes were made while this server's journal was not running",
+    "unattributed": "changes were recovered after a crash, without their users and exact times",
+    "hidden": "changes from before the namespace or object was created need a wider permission to list",
+    "excluded": "changes to this resource are not recorded",
+}
+
+
+def change_document(entry: Entry, process: str) -> Object:
+    """`process` is that of this server: the clock of another one cannot be compared with its own."""
+    line, note = entry.line, read_note(entry.line.note)
+    return {
+        "revision": line.revision,
+        "time": micro_timestamp(note.time_s or line.seen_s),
+        "type": "deleted" if line.is_deletion else "updated" if line.previous else "created",
+        "verb": note.verb,
+        "subresource": note.subresource,
+        "resource": resource_of(entry.kind),
+        "namespace": entry.namespace,
+        "name": line.name,
+        "user": note.user,
+        "impersonator": note.impersonator,
+        "userAgent": note.agent,
+        "actor": actor_of(note.user),
+        "admissionMs": None if note.admission_us is None else note.admission_us / 1e3,
+        "storeMs": round(max(line.seen_s - note.time_s, 0.0) * 1e3, 3) if note.process == process else None,
+        "mutatedBy": list(dict.fromkeys(note.mutators)),
+    }
+
+
+def details(entry: Entry, before: bytes, after: bytes, *, with_states: bool) -> Object:
+    """The further fields of a change. An empty state is absent or lost."""
+    line = entry.line
+    old, new = _decoded(before, line.previous), _decoded(after, line.revision)
+    old, new = _redacted(before, old), _redacted(after, new, old)
+    changes: list[Object] | None = []
+    if line.previous and not line.is_deletion:
+        changes = difference(old, new) if old and new else None
+    known = new or old or {"metadata": {}}
+    return {
+        "apiVersion": known.get("apiVersion", ""),
+        "kind": known.get("kind", ""),
+        "uid": known["metadata"].get("uid", ""),
+        "changes": changes,
+        **({"before": old, "after": new} if with_states else {}),
+    }
+
+
+def state_document(body: bytes, revision: int) -> Object | None:
+    return _redacted(body, _decoded(body, revision))
+
+
+def _decoded(body: bytes, revision: int) -> Object | None:
+    if not body:
+        return None
+    state: Object = orjson.loads(body)
+    state["metadata"].pop("managedFields", None)
+    state["metadata"]["resourceVersion"] = str(revision)
+    return state
+
+
+def _redacted(body: bytes, state: Object | None, before: Object | None = None) -> Object | None:
+    return redacted(state, before) if b"Secret" in body else state
+
+
+def gap_documents(gaps: Iterable[Gap]) -> list[Object]:
+    """The evictions of a kind become one gap, which does not show the names of objects."""
+    merged: dict[tuple[str, str, int], Gap] = {}
+    for gap in sorted(gaps, key=lambda gap: gap.last):
+        merged[gap.reason, gap.kind, gap.first] = gap
+    return [
+        {
+            "reason": gap.reason,
+            "resource": resource_of(gap.kind),
+            "fromRevision": gap.first,
+            "toRevision": gap.last,
+            "time": micro_timestamp(gap.time_s) if gap.time_s else "",
+            "message": _MESSAGES[gap.reason],
+        }
+        for gap in merged.values()
+    ]

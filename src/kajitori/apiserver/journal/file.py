@@ -1,0 +1,222 @@
+"""The journal's SQLite file: appends blocks, and keeps them within the size and the age. One thread uses it."""
+
+import logging
+import os
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import contextmanager
+from typing import Any
+
+import apsw
+import orjson
+
+from kajitori.apiserver.journal.blocks import Block, Gap, Lane
+from kajitori.apiserver.journal.config import JournalConfig
+from kajitori.apiserver.journal.eviction import evict
+from kajitori.storage.interface import Unavailable
+
+log = logging.getLogger(__name__)
+
+FORMAT = 1
+GAPS_MAX = 1000
+"""Beyond this, the oldest gaps are merged into one that concerns all objects."""
+_ROW_BYTES = 200
+"""About what a block needs besides its content."""
+
+_SCHEMA = f"""
+CREATE TABLE meta (name TEXT PRIMARY KEY, value) WITHOUT ROWID;
+CREATE TABLE blocks (
+    id INTEGER PRIMARY KEY AUTOINCREMENT, namespace TEXT, kind TEXT, name TEXT,
+    first INT, last INT, first_s REAL, last_s REAL, size INT, plain INT);
+CREATE INDEX by_lane ON blocks (namespace, kind, name, last);
+CREATE INDEX by_revision ON blocks (last);
+CREATE INDEX by_time ON blocks (last_s);
+CREATE TABLE contents (id INTEGER PRIMARY KEY, lines BLOB, bodies BLOB);
+CREATE TABLE lanes (namespace TEXT, kind TEXT, name TEXT, size INT, PRIMARY KEY (namespace, kind, name)) WITHOUT ROWID;
+CREATE TABLE gaps (
+    reason TEXT, first INT, last INT, time_s REAL, namespace TEXT, kind TEXT, name TEXT,
+    PRIMARY KEY (namespace, kind, name, reason, first)) WITHOUT ROWID;
+CREATE TRIGGER added AFTER INSERT ON blocks BEGIN
+    INSERT INTO lanes VALUES (NEW.namespace, NEW.kind, NEW.name, NEW.size)
+        ON CONFLICT DO UPDATE SET size = size + NEW.size;
+END;
+CREATE TRIGGER removed AFTER DELETE ON blocks BEGIN
+    DELETE FROM contents WHERE id = OLD.id;
+    UPDATE lanes SET size = size - OLD.size WHERE (namespace, kind, name) = (OLD.namespace, OLD.kind, OLD.name);
+    DELETE FROM lanes WHERE (namespace, kind, name, size) = (OLD.namespace, OLD.kind, OLD.name, 0);
+END;
+PRAGMA user_version = {FORMAT};
+"""
+_ADD_GAP = """INSERT INTO gaps VALUES (?, ?, ?, ?, ?, ?, ?)
+    ON CONFLICT DO UPDATE SET last = max(last, excluded.last), time_s = max(time_s, excluded.time_s)"""
+_DROP_OLDEST = """DELETE FROM blocks WHERE id = (
+    SELECT id FROM blocks WHERE namespace = ? AND kind = ? AND name = ? ORDER BY last LIMIT 1)
+    RETURNING size, last, last_s"""
+
+
+class JournalFile:
+    """Opens the file on first use. Every method raises Unavailable; a damaged file is replaced by an empty one."""
+
+    def __init__(self, config: JournalConfig) -> None:
+        self._config = config
+        self._connection: apsw.Connection | None = None
+        self._plain_kinds: set[str] = set()
+        """Those with unencrypted states."""
+        self.position: int | None = None
+        """The revision up to which `append` has succeeded."""
+
+    @contextmanager
+    def transaction(self) -> Iterator[apsw.Connection]:
+        try:
+            with (connection := self._connection or self._open()):
+                yield connection
+        except (apsw.CorruptError, apsw.NotADBError, orjson.JSONDecodeError) as error:
+            log.warning("the journal %s is damaged, and begins again: %s", self._config.path, error)
+            self.erase()
+            raise Unavailable(f"the journal was damaged, and begins again: {error}") from error
+        except (apsw.Error, OSError) as error:
+            raise Unavailable(f"the journal {self._config.path} cannot be used ({error}): check the disk") from error
+
+    def _open(self) -> apsw.Connection:
+        if (path := self._config.path) is not None:
+            os.close(os.open(path, os.O_CREAT | os.O_RDWR, 0o600))
+        connection = apsw.Connection(str(path or ":memory:"))
+        try:
+            # A rollback journal writes new pages once, a write-ahead log twice. Large pages need fewer system calls.
+            page_bytes = 16384 if path and self._config.size_bytes >= 16 << 20 else 4096
+            connection.pragma("page_size", page_bytes)
+            connection.pragma("auto_vacuum", "INCREMENTAL")
+            connection.pragma("journal_mode", "TRUNCATE" if path else "MEMORY")
+            connection.pragma("cache_size", -512)
+            found = connection.pragma("user_version")
+            if not found:
+                with connection:
+                    connection.execute(_SCHEMA)
+            elif found != FORMAT:
+                raise apsw.NotADBError(f"it has format {found}, and this release reads format {FORMAT}")
+            self._plain_kinds = {kind for (kind,) in connection.execute("SELECT DISTINCT kind FROM blocks WHERE plain")}
+        except BaseException:
+            connection.close()
+            raise
+        self._connection = connection
+        return connection
+
+    def close(self) -> None:
+        if self._connection is not None:
+            self._connection.close()
+            self._connection = None
+
+    def erase(self) -> None:
+        self.close()
+        self.position = None
+        if (path := self._config.path) is not None:
+            try:
+                for each in (path, path.with_name(f"{path.name}-journal")):
+                    each.unlink(missing_ok=True)
+            except OSError as error:
+                raise Unavailable(f"the journal {path} cannot be deleted: {error.strerror}") from error
+
+    def resume(self, cluster: str, revision: int) -> int | None:
+        """The revision up to which writes are recorded. None for a new journal, which replaces that of another cluster
+        or of a store that has gone back in time."""
+        with self.transaction() as connection:
+            meta = _meta(connection)
+        if meta and (meta["cluster"] not in ("", cluster) or meta["position"] > revision):
+            log.info("the journal belongs to another datastore, and begins again")
+            self.erase()
+            return None
+        return int(meta["position"]) if meta else None
+
+    def append(
+        self,
+        blocks: Sequence[Block],
+        gaps: Sequence[Gap],
+        span: tuple[int, int],
+        cluster: str,
+        now_s: float,
+        exists: Callable[[str], bool],
+    ) -> None:
+        """Stores what is known of the revisions after `span[0]` up to `span[1]`. If earlier ones were not stored, that
+        becomes a gap. `exists` says whether a namespace does."""
+        with self.transaction() as connection:
+            meta = _meta(connection)
+            if (position := meta.get("position", 1)) < span[0]:
+                gaps = [Gap("dropped" if meta else "unrecorded", position + 1, span[0], now_s), *gaps]
+            connection.executemany(_ADD_GAP, gaps)
+            for block in blocks:
+                self._insert(connection, block)
+                self._make_room(connection, exists)
+            self._expire(connection, now_s - self._config.age_s)
+            self._make_room(connection, exists)
+            _merge_gaps(connection)
+            values = {"position": span[1], "cluster": cluster, "since_s": meta.get("since_s", now_s)}
+            connection.executemany("INSERT OR REPLACE INTO meta VALUES (?, ?)", values.items())
+            if connection.pragma("freelist_count") * 4 > connection.pragma("page_count"):
+                connection.execute("PRAGMA incremental_vacuum").fetchall()
+        self.position = span[1]
+
+    def _insert(self, connection: apsw.Connection, block: Block) -> None:
+        lines, bodies, first, last = orjson.dumps(block.rows), b"".join(block.bodies), block.rows[0], block.rows[-1]
+        size, plain = len(lines) + len(bodies) + _ROW_BYTES, bool(bodies) and not block.is_sealed
+        connection.execute(
+            "INSERT INTO blocks VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?);"
+            "INSERT INTO contents VALUES (last_insert_rowid(), ?, ?)",
+            (*block.lane, first[0], last[0], first[4], last[4], size, plain, lines, bodies),
+        )
+        if plain:
+            self._plain_kinds.add(block.lane.kind)
+
+    def _expire(self, connection: apsw.Connection, before_s: float) -> None:
+        last = 0
+        for (revision,) in connection.execute("DELETE FROM blocks WHERE last_s < ? RETURNING last", (before_s,)):
+            last = max(last, revision)
+        if last:
+            connection.execute("DELETE FROM gaps WHERE last <= ? AND reason != 'expired'", (last,))
+            connection.execute(_ADD_GAP, Gap("expired", 1, last, before_s))
+
+    def _make_room(self, connection: apsw.Connection, exists: Callable[[str], bool]) -> None:
+        def drop_oldest(lane: Lane) -> int:
+            size, last, last_s = connection.execute(_DROP_OLDEST, lane).get
+            connection.execute(_ADD_GAP, Gap("evicted", 1, last, last_s, *lane))
+            return int(size)
+
+        limit = self._config.size_bytes
+        while (excess := _used_bytes(connection) - limit) > 0:
+            lanes = [(Lane(*lane), size) for *lane, size in connection.execute("SELECT * FROM lanes")]
+            if not lanes:
+                return
+            evict(lanes, excess + limit // 50, exists, drop_oldest)
+
+    def scrub(self, kinds: Collection[str]) -> None:
+        """Removes the unencrypted states of kinds that are encrypted now, also from the file's free pages."""
+        with self.transaction() as connection:
+            query = "UPDATE contents SET bodies = x'' WHERE id IN (SELECT id FROM blocks WHERE kind = ? AND plain)"
+            connection.executemany(query, [(kind,) for kind in kinds])
+        try:
+            connection.execute("VACUUM")
+        except apsw.Error as error:
+            self.erase()
+            raise Unavailable(f"the journal cannot be rewritten for encryption, and begins again: {error}") from error
+        with self.transaction():
+            connection.executemany("UPDATE blocks SET plain = 0 WHERE kind = ?", [(kind,) for kind in kinds])
+        self._plain_kinds.difference_update(kinds)
+
+    @property
+    def plain_kinds(self) -> frozenset[str]:
+        return frozenset(self._plain_kinds)
+
+
+def _meta(connection: apsw.Connection) -> dict[str, Any]:
+    return dict(connection.execute("SELECT name, value FROM meta"))
+
+
+def _used_bytes(connection: apsw.Connection) -> int:
+    pages = connection.pragma("page_count") - connection.pragma("freelist_count")
+    return int(pages * connection.pragma("page_size"))
+
+
+def _merge_gaps(connection: apsw.Connection) -> None:
+    if connection.execute("SELECT count(*) FROM gaps").get <= GAPS_MAX:
+        return
+    last = connection.execute("SELECT last FROM gaps ORDER BY last LIMIT 1 OFFSET ?", (GAPS_MAX // 10,)).get
+    (time_s,) = max(connection.execute("DELETE FROM gaps WHERE last <= ? RETURNING time_s", (last,)))
+    connection.execute(_ADD_GAP, Gap("evicted", 1, last, time_s))

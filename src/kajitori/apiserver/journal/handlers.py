@@ -1,0 +1,126 @@
+"""Serves the journal below /apis/journal.kajitori.io/v1."""
+
+import re
+from collections.abc import Awaitable, Callable, Mapping
+from functools import partial
+from typing import TypeVar
+
+from kajitori.api.errors import BadRequest, TooManyRequests
+from kajitori.api.journal import ACTOR_TYPES, CHANGE, GROUP, LIMIT_MAX, SNAPSHOT, VERSION
+from kajitori.api.times import parse_timestamp
+from kajitori.apiserver.journal import lookup
+from kajitori.apiserver.journal.access import Access
+from kajitori.apiserver.journal.blocks import Scope, kind_of
+from kajitori.apiserver.journal.reader import Detail, JournalReader, Window
+from kajitori.apiserver.journal.recorder import Journal
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.refusals import method_not_allowed, no_such_resource
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
+from kajitori.apiserver.rest.backend import Backend
+from kajitori.apiserver.store.documents import ROOT
+
+QUERIES_MAX, QUERIES_OF_A_USER_MAX = 32, 8
+"""Queries under way. They share one thread with the recorder."""
+_RESOURCE = re.compile(r"[a-z0-9][a-z0-9.-]{0,316}")
+_DETAILS: tuple[Detail, ...] = ("changes", "none", "states")
+
+T = TypeVar("T", bound=str)
+
+
+class JournalHandlers:
+    def __init__(self, journal: Journal, backend: Backend) -> None:
+        self._journal = journal
+        self._backend = backend
+        self._reader = JournalReader(journal, backend.cache)
+        self._users: list[str] = []
+
+    def handlers(self) -> Mapping[HandlerKey, Handler]:
+        return {
+            (GROUP, CHANGE.plural, ""): partial(self._serve, self._changes),
+            (GROUP, SNAPSHOT.plural, ""): partial(self._serve, self._snapshot),
+        }
+
+    async def _serve(self, answer: Callable[[RequestContext], Awaitable[bytes]], context: RequestContext) -> Response:
+        if context.attributes.version != VERSION:
+            raise no_such_resource()
+        if context.attributes.verb != "list":
+            raise method_not_allowed()
+        user = context.user.name
+        if len(self._users) >= QUERIES_MAX or self._users.count(user) >= QUERIES_OF_A_USER_MAX:
+            raise TooManyRequests("too many queries of the journal are under way: try again")
+        self._users.append(user)
+        try:
+            return Response(200, await answer(context))
+        finally:
+            self._users.remove(user)
+
+    async def _changes(self, context: RequestContext) -> bytes:
+        query = _known(context.query, "resource", "name", "after", "before", "limit", "order", "detail", "actor")
+        window = Window(
+            after=_number(query, "after", 0, lookup.NEWEST) or 0,
+            before=_number(query, "before", 0, lookup.NEWEST) or lookup.NEWEST,
+            limit=_number(query, "limit", 1, LIMIT_MAX) or 100,
+            oldest_first=_choice(query, "order", ("newest", "oldest")) == "oldest",
+            detail=_choice(query, "detail", _DETAILS),
+            actor=_choice(query, "actor", ACTOR_TYPES) if query.get("actor") else "",
+        )
+        scope, revision = await self._scope(context, with_current=False)
+        return await self._reader.changes(scope, window, revision)
+
+    async def _snapshot(self, context: RequestContext) -> bytes:
+        query = _known(context.query, "resource", "revision", "time")
+        revision, time = _number(query, "revision", 1, lookup.NEWEST), query.get("time")
+        if not context.namespace or bool(revision) == bool(time):
+            raise BadRequest("a snapshot needs a namespace, and either `revision` or `time`")
+        try:
+            time_s = parse_timestamp(time) if time else 0.0
+        except ValueError:
+            raise BadRequest(f"time {time!r}: must be RFC 3339, like 2026-01-31T12:00:00Z") from None
+        scope, newest = await self._scope(context, with_current=True)
+        if revision is None:
+            revision = min(await self._journal.call(lookup.revision_at, self._journal.file, time_s), newest)
+        elif revision > newest:
+            raise BadRequest(f"revision {revision} is ahead of the current one, {newest}")
+        return await self._reader.snapshot(scope, revision, newest)
+
+    async def _scope(self, context: RequestContext, *, with_current: bool) -> tuple[Scope, int]:
+        """The query's objects that the user may see, and the newest revision. `with_current` includes the kinds of
+        existing objects that have no entries."""
+        resource, name, namespace = context.query.get("resource"), context.query.get("name"), context.namespace
+        if (resource or name) and not _RESOURCE.fullmatch(resource):
+            raise BadRequest(f"resource {resource!r}: must be a plural with its group, like pods or deployments.apps")
+        if "/" in name:
+            raise BadRequest(f"name {name!r}: may not contain '/'")
+        access, cache = Access(self._backend, context.user, namespace), self._backend.cache
+        await cache.caught_up()
+        revision = await self._journal.flush()
+        if resource:
+            return await access.of_kind(kind_of(resource), name), revision
+        kinds = await self._journal.call(lookup.kinds, self._journal.file, namespace or None)
+        if with_current:
+            kinds |= {each.prefix[len(ROOT) : -1] for each in cache.kinds() if each.count(namespace)}
+        return await access.of_kinds(kinds), revision
+
+
+def _known(query: Query, *names: str) -> Query:
+    for name in query.values.keys() - {*names, "timeout", "pretty"}:
+        raise BadRequest(f"unknown parameter {name!r}: choose from {', '.join(names)}")
+    return query
+
+
+def _number(query: Query, name: str, least: int, most: int) -> int | None:
+    if not (text := query.get(name)):
+        return None
+    if not re.fullmatch(r"[0-9]{1,19}", text) or not least <= int(text) <= most:
+        raise BadRequest(f"{name} {text!r}: must be a number from {least} to {most}")
+    return int(text)
+
+
+def _choice(query: Query, name: str, choices: tuple[T, ...]) -> T:
+    """The first choice is the default."""
+    text = query.get(name) or choices[0]
+    for choice in choices:
+        if choice == text:
+            return choice
+    raise BadRequest(f"{name} {text!r}: choose from {', '.join(choices)}")

@@ -1,0 +1,137 @@
+"""Queries of the journal's file. They run in its thread, and raise Unavailable."""
+
+import heapq
+from collections import defaultdict
+from collections.abc import Collection, Iterator
+from typing import Any
+
+import apsw
+import orjson
+
+from kajitori.api.journal import actor_of
+from kajitori.apiserver.journal.blocks import Entry, Gap, Line, Scope
+from kajitori.apiserver.journal.file import JournalFile
+from kajitori.apiserver.requests.origin import read_note
+
+NEWEST = 1 << 62
+
+
+def kinds(file: JournalFile, namespace: str | None) -> set[str]:
+    """The kinds that have entries or gaps."""
+    with file.transaction() as connection:
+        where = "WHERE kind != ''" + ("" if namespace is None else " AND namespace = ?1")
+        query = f"SELECT kind FROM lanes {where} UNION SELECT kind FROM gaps {where}"
+        return {kind for (kind,) in connection.execute(query, () if namespace is None else (namespace,))}
+
+
+def page(
+    file: JournalFile, scope: Scope, span: tuple[int, int], limit: int, oldest_first: bool, actor: str
+) -> list[Entry]:
+    """The first `limit` entries between two revisions, in the given order. `actor` is a type, or empty for all."""
+    (after, before), sign = span, -1 if oldest_first else 1
+    best: list[tuple[int, Entry]] = []
+    with file.transaction() as connection:
+        for block, namespace, kind, first, last in _blocks(connection, scope, after, before, oldest_first):
+            if len(best) == limit and sign * (first if oldest_first else last) < best[0][0]:
+                break
+            floor = max(after, scope.floors[kind])
+            for row in _rows(connection, block, scope.name):
+                is_better = floor < row[0] < before and (len(best) < limit or sign * row[0] > best[0][0])
+                if is_better and (not actor or actor_of(read_note(row[5]).user)["type"] == actor):
+                    add = heapq.heappush if len(best) < limit else heapq.heappushpop
+                    add(best, (sign * row[0], Entry(Line(*row), namespace, kind, block)))
+    return [entry for _, entry in sorted(best, reverse=True)]
+
+
+def successors(file: JournalFile, entries: Collection[Entry], name: str) -> dict[int, Entry]:
+    """The next writes of these entries' objects, by the revisions of the entries. `name` is theirs, or empty."""
+    wanted: defaultdict[tuple[str, str], set[int]] = defaultdict(set)
+    for entry in entries:
+        wanted[entry.namespace, entry.kind].add(entry.line.revision)
+    found = {}
+    with file.transaction() as connection:
+        for (namespace, kind), revisions in wanted.items():
+            for block, *_ in _blocks(connection, Scope({kind: 0}, namespace, name), min(revisions), NEWEST, True):
+                for row in _rows(connection, block, name):
+                    if row[2] in revisions:
+                        revisions.remove(row[2])
+                        found[row[2]] = Entry(Line(*row), namespace, kind, block)
+                if not revisions:
+                    break
+    return found
+
+
+def first_writes(file: JournalFile, namespace: str, kind: str, after: int) -> dict[str, Entry]:
+    """Each object's first write after a revision, by name."""
+    found: dict[str, Entry] = {}
+    with file.transaction() as connection:
+        for block, *_ in _blocks(connection, Scope({kind: 0}, namespace), after, NEWEST, True):
+            for row in _rows(connection, block, ""):
+                if row[0] > after and (row[1] not in found or row[0] < found[row[1]].line.revision):
+                    found[row[1]] = Entry(Line(*row), namespace, kind, block)
+    return found
+
+
+def bodies(file: JournalFile, block: int) -> tuple[bytes, bool]:
+    """The states of a block, and whether they are plain. Empty if they are gone."""
+    with file.transaction() as connection:
+        query = "SELECT bodies, plain FROM contents JOIN blocks USING (id) WHERE id = ?"
+        return connection.execute(query, (block,)).fetchone() or (b"", True)
+
+
+def gaps(file: JournalFile, scope: Scope, after: int, before: int) -> tuple[list[Gap], float]:
+    """The gaps that concern a query, and when the journal began."""
+    with file.transaction() as connection:
+        every = map(Gap._make, connection.execute("SELECT * FROM gaps WHERE last > ? AND first < ?", (after, before)))
+        found = [gap for gap in every if not gap.kind or _concerns(gap, scope)]
+        return found, connection.execute("SELECT value FROM meta WHERE name = 'since_s'").get or 0.0
+
+
+def _concerns(gap: Gap, scope: Scope) -> bool:
+    is_named = not scope.name or gap.name in ("", scope.name)
+    return is_named and scope.namespace in (None, gap.namespace) and gap.last > scope.floors.get(gap.kind, NEWEST)
+
+
+def revision_at(file: JournalFile, time_s: float) -> int:
+    """The newest revision that is known to have been written by then."""
+    with file.transaction() as connection:
+        revisions = [
+            connection.execute("SELECT max(last) FROM blocks WHERE last_s <= ?", (time_s,)).get,
+            connection.execute("SELECT max(last) FROM gaps WHERE time_s <= ?", (time_s,)).get,
+        ]
+        # An entry shows when it was handed to the store, which is a moment before the journal saw it.
+        around = "SELECT id FROM blocks WHERE last_s > ?1 AND first_s <= ?1 + 1"
+        for (block,) in connection.execute(around, (time_s,)):
+            lines = map(Line._make, _rows(connection, block, ""))
+            revisions += [line.revision for line in lines if round(time_of(line), 6) <= time_s]
+    return max(filter(None, revisions), default=0)
+
+
+def time_of(line: Line) -> float:
+    return read_note(line.note).time_s or line.seen_s
+
+
+def _blocks(
+    connection: apsw.Connection, scope: Scope, after: int, before: int, oldest_first: bool
+) -> Iterator[tuple[int, str, str, int, int]]:
+    conditions: dict[str, Any] = {"last > ?": after, "first < ?": before}
+    if scope.namespace is not None:
+        conditions["namespace = ?"] = scope.namespace
+    if len(scope.floors) == 1:
+        conditions["kind = ?"] = next(iter(scope.floors))
+    if scope.name:
+        conditions["name IN ('', ?)"] = scope.name
+    order = "first" if oldest_first else "last DESC"
+    query = f"SELECT id, namespace, kind, first, last FROM blocks WHERE {' AND '.join(conditions)} ORDER BY {order}"
+    cursor = connection.execute(query, tuple(conditions.values()))
+    try:
+        yield from (block for block in cursor if block[4] > scope.floors.get(block[2], NEWEST))
+    finally:
+        cursor.close()
+
+
+def _rows(connection: apsw.Connection, block: int, name: str) -> list[list[Any]]:
+    lines: bytes = connection.execute("SELECT lines FROM contents WHERE id = ?", (block,)).get
+    if not name:
+        return orjson.loads(lines)  # type: ignore[no-any-return]
+    return [row for row in orjson.loads(lines) if row[1] == name] if orjson.dumps(name) in lines else []

@@ -1,0 +1,85 @@
+"""Renders the history of an object for a terminal."""
+
+import difflib
+from collections.abc import Iterator
+from typing import Any
+
+import orjson
+
+from kajitori.api.meta import Object
+from kajitori.kit.terminal import printable
+
+_VALUE_MAX, _LINES_MAX = 200, 40
+_APPLIED = 'metadata.annotations["kubectl.kubernetes.io/last-applied-configuration"]'
+_IMPLIED = ("metadata.generation", _APPLIED)
+"""Fields that only repeat the other differences of a write."""
+
+
+def render(history: Object) -> str:
+    return "\n".join(map(printable, _lines(history)))
+
+
+def _lines(history: Object) -> Iterator[str]:
+    subject = f"{history['kind']} {history['namespace']}/{history['name']}".replace(" /", " ")
+    yield subject if history["items"] else f"{subject} has no changes in the journal."
+    for change in history["items"]:
+        yield ""
+        yield f"{change['time'][:23]}Z  {_action(change)} by {_author(change)}  (revision {change['revision']})"
+        yield from (f"  {line}" for line in _differences(change))
+    notes = [f"{gap['message']} (revisions {gap['fromRevision']} to {gap['toRevision']})" for gap in history["gaps"]]
+    if history["omitted"]:
+        notes.append(f"status updates are not shown ({history['omitted']}): add --status")
+    if history["more"]:
+        notes.append("there are earlier changes: raise --limit, or give --until")
+    if notes:
+        yield ""
+    yield from (f"Note: {note}." for note in notes)
+
+
+def _action(change: Object) -> str:
+    request = "/".join(filter(None, (change["verb"], change["subresource"])))
+    is_plain = request in ("", "create", "update", "delete") and change["type"].startswith(request)
+    return str(change["type"]) if is_plain else f"{change['type']} ({request})"
+
+
+def _author(change: Object) -> str:
+    actor = change["actor"]
+    if actor["type"] == "unknown":
+        return "an unknown user"
+    who = f"{change['impersonator']} as {actor['name']}" if change["impersonator"] else str(actor["name"])
+    if actor["type"] == "kubelet":
+        return f"the kubelet of {who}"
+    agent = change["userAgent"].partition("/")[0] if actor["type"] == "user" else ""
+    return f"{who} with {agent[:40]}" if agent else who
+
+
+def _differences(change: Object) -> Iterator[str]:
+    if change["mutatedBy"]:
+        yield f"changed in admission by {', '.join(change['mutatedBy'])}"
+    if change["changes"] is None:
+        yield "the difference is no longer known"
+        return
+    for each in [each for each in change["changes"] if each["path"] not in _IMPLIED] or change["changes"]:
+        old, new = each.get("old"), each.get("new")
+        if "old" not in each:
+            yield f"+ {each['path']}: {_value(new)}"
+        elif "new" not in each:
+            yield f"- {each['path']}: {_value(old)}"
+        elif isinstance(old, str) and isinstance(new, str) and "\n" in old.strip() + new.strip():
+            yield f"~ {each['path']}:"
+            yield from (f"    {line}" for line in _line_difference(old, new))
+        else:
+            yield f"~ {each['path']}: {_value(old)} -> {_value(new)}"
+
+
+def _line_difference(old: str, new: str) -> list[str]:
+    lines = list(difflib.unified_diff(old.split("\n"), new.split("\n"), n=1, lineterm=""))[2:]
+    return [*map(_cut, lines[:_LINES_MAX]), *(["... (see -o json)"] if len(lines) > _LINES_MAX else [])]
+
+
+def _value(value: Any) -> str:
+    return _cut(orjson.dumps(value).decode())
+
+
+def _cut(text: str) -> str:
+    return text if len(text) <= _VALUE_MAX else f"{text[:_VALUE_MAX]}... (see -o json)"

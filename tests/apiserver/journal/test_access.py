@@ -1,0 +1,135 @@
+"""Nobody sees a change to an object that they may not read."""
+
+from contextlib import asynccontextmanager
+from dataclasses import replace
+
+import orjson
+import pytest
+
+from kajitori.api import core
+from kajitori.api.errors import Forbidden
+from kajitori.apiserver.extension import Extension
+from kajitori.apiserver.local_client import LocalClient
+from kajitori.apiserver.requests.interfaces import ANONYMOUS, Verdict
+from kajitori.apiserver.requests.types import Request
+from kajitori.history.reading import NoJournal, changes, snapshot
+from kajitori.testing.simulated import simulated_cluster
+from tests.support.apiserver.journal import asynchronous, config_map, journaled, reasons, revision_of, set_data
+from tests.support.why import grant, pod
+
+
+@asynccontextmanager
+async def two_teams():
+    async with simulated_cluster(1, journal=True) as cluster:
+        for namespace in ("a", "b"):
+            await cluster.client.create(core.NAMESPACE, {"metadata": {"name": namespace}})
+            await cluster.apply([config_map("open", namespace, k="1"), config_map("closed", namespace, k="1")])
+        await cluster.advance(1)
+        yield cluster
+
+
+def objects(page):
+    return {(each["resource"], each["namespace"], each["name"]) for each in page["items"]}
+
+
+async def refused(question, message):
+    with pytest.raises(Forbidden, match=message):
+        await question
+
+
+@asynchronous
+async def test_list_shows_a_kind_in_its_namespace_since_that_was_created():
+    async with two_teams() as cluster:
+        admin, ann = cluster.client, cluster.client_of("ann")
+        earlier = revision_of(await set_data(admin, "closed", "a", k="of the earlier team"))
+        await admin.delete(core.NAMESPACE, "a")
+        await cluster.advance(30)
+        await admin.create(core.NAMESPACE, {"metadata": {"name": "a"}})
+        await cluster.apply([config_map("open", "a"), *grant("ann", ["list"], "configmaps", "a")])
+        await admin.delete(core.CONFIG_MAP, "open", "a")
+        await cluster.advance(1)
+        page = await changes(ann, "a")
+        assert objects(page) == {("configmaps", "a", "open"), ("configmaps", "a", "kube-root-ca.crt")}
+        assert reasons(page) == ["hidden"]
+        assert (await changes(ann, "a", "configmaps", "closed"))["items"] == []
+        then = await snapshot(ann, "a", revision=earlier)
+        assert (then["items"], then["unknown"]) == ([], [])
+        assert {each["kind"] for each in (await snapshot(ann, "a", revision=page["revision"]))["items"]} == {
+            "ConfigMap"
+        }
+        assert [(await changes(ann, where))["items"] for where in ("b", "")] == [[], []]
+        await refused(changes(ann, "a", "secrets"), 'cannot list resource "secrets"')
+        await refused(changes(ann, "", "configmaps"), "at the cluster scope")
+        await refused(snapshot(ann, "b", revision=earlier, resource="configmaps"), 'in the namespace "b"')
+        assert ("configmaps", "a", "closed") in objects(await changes(admin, "a"))
+
+
+@asynchronous
+async def test_get_shows_one_named_object_since_it_was_created():
+    async with two_teams() as cluster:
+        admin, ann = cluster.client, cluster.client_of("ann")
+        role, binding = grant("ann", ["get"], "configmaps", "a")
+        role["rules"][0]["resourceNames"] = ["open"]
+        await cluster.apply([role, binding])
+        await cluster.advance()
+        assert objects(await changes(ann, "a", "configmaps", "open")) == {("configmaps", "a", "open")}
+        assert (await changes(ann, "a"))["items"] == []
+        await refused(changes(ann, "a", "configmaps"), "cannot list")
+        for namespace, name in (("a", "closed"), ("a", "missing"), ("b", "open"), ("", "open")):
+            await refused(changes(ann, namespace, "configmaps", name), "cannot get")
+        await admin.delete(core.CONFIG_MAP, "open", "a")
+        await refused(changes(ann, "a", "configmaps", "open"), "a deleted object")
+        await cluster.apply([config_map("open", "a", k="2")])
+        page = await changes(ann, "a", "configmaps", "open", detail="states")
+        assert [each["after"]["data"] for each in page["items"]] == [{"k": "2"}]
+        await admin.raw("DELETE", "/apis/rbac.authorization.k8s.io/v1/namespaces/a/rolebindings/ann-configmaps-role")
+        await cluster.advance()
+        await refused(changes(ann, "a", "configmaps", "open"), "cannot get")
+
+
+@asynchronous
+async def test_nodes_and_anonymous_users_read_nothing_and_impersonation_applies():
+    async with two_teams() as cluster:
+        user = pod("p", "a", nodeName="sim-1", volumes=[{"name": "v", "configMap": {"name": "open"}}])
+        await cluster.apply([user, *grant("ann", ["list", "patch"], "configmaps", "a")])
+        await cluster.advance()
+        node = cluster.client_of("system:node:sim-1", "system:nodes")
+        await node.get(core.CONFIG_MAP, "open", "a")
+        await refused(changes(node, "a", "configmaps", "open"), "cannot read the journal")
+
+        server = cluster._server
+        with pytest.raises(NoJournal, match="system:anonymous"):
+            await changes(LocalClient(server, ANONYMOUS), "a")
+        server.install(replace(server.extension, authenticator=Extension().authenticator))
+
+        async def as_ann(method, path, body=b""):
+            headers = {"impersonate-user": "ann", "content-type": "application/merge-patch+json"}
+            return orjson.loads((await server.answer(Request(method, path, headers=headers, body=body), None)).body)
+
+        await as_ann("PATCH", "/api/v1/namespaces/a/configmaps/open", b'{"data": {"k": "2"}}')
+        page = await as_ann("GET", "/apis/journal.kajitori.io/v1/namespaces/a/changes")
+        assert {each["resource"] for each in page["items"]} == {"configmaps"}
+        assert (page["items"][0]["user"], page["items"][0]["impersonator"]) == ("ann", "kubernetes-admin")
+
+
+@asynchronous
+async def test_a_webhook_authorizer_is_asked_for_each_kind_and_not_for_each_change():
+    class Webhook:
+        def __init__(self):
+            self.asked = []
+
+        def authorize(self, asked):
+            return Verdict.ASK if asked.verb == "list" and asked.resource != "changes" else Verdict.ALLOW, ""
+
+        async def ask(self, asked):
+            self.asked.append((asked.version, asked.resource, asked.namespace))
+            return Verdict.ALLOW if (asked.resource, asked.namespace) == ("configmaps", "a") else Verdict.DENY, ""
+
+    async with journaled() as (server, alice):
+        server.install(Extension(authorizer=(webhook := Webhook())))
+        await alice.create(core.NAMESPACE, {"metadata": {"name": "a"}})
+        for name in "xyz":
+            await alice.create(core.CONFIG_MAP, config_map(name, "a"))
+            await alice.create(core.SECRET, {"metadata": {"name": name}}, "a")
+        assert objects(await changes(alice, "a")) == {("configmaps", "a", name) for name in "xyz"}
+        assert webhook.asked == [("v1", kind, where) for kind in ("configmaps", "secrets") for where in ("", "a")]

@@ -1,0 +1,133 @@
+"""The journal across restarts, crashes, failures of its file, and changes of encryption."""
+
+import base64
+import shutil
+
+import apsw
+import pytest
+
+from kajitori.api import core
+from kajitori.api.errors import ServiceUnavailable
+from kajitori.apiserver.journal.config import JournalConfig
+from kajitori.apiserver.journal.file import JournalFile
+from kajitori.app.components.encrypted_store import encrypted_storage
+from kajitori.history.reading import changes
+from kajitori.kit.clock import VirtualClock
+from kajitori.storage.memory import MemoryStorage
+from kajitori.storage.sqlite import SqliteStorage
+from tests.support.apiserver.journal import asynchronous, config_map, journaled, reasons, revision_of, set_data
+
+
+@pytest.fixture
+def config(tmp_path):
+    return JournalConfig(tmp_path / "journal")
+
+
+async def begin(config, storage):
+    async with journaled(config, storage) as (_, alice):
+        await alice.create(core.NAMESPACE, {"metadata": {"name": "kube-system"}})
+        await alice.create(core.CONFIG_MAP, config_map("a", k="first"))
+        await set_data(alice, "a", k="second")
+
+
+async def history(config, storage, cipher=None):
+    """The user and the new value of each change, the oldest first, and the reasons of the gaps."""
+    async with journaled(config, storage, cipher=cipher) as (_, alice):
+        page = await changes(alice, "default", "configmaps", "a", oldest_first=True, detail="states")
+    return [(each["user"], each["after"] and each["after"]["data"]["k"]) for each in page["items"]], reasons(page)
+
+
+BEGUN = [("alice", "first"), ("alice", "second")]
+
+
+@asynchronous
+async def test_a_restart_loses_nothing(config):
+    await begin(config, storage := MemoryStorage())
+    assert await history(config, storage) == (BEGUN, [])
+    assert config.path.stat().st_mode & 0o077 == 0
+
+
+@pytest.mark.parametrize(
+    ("is_compacted", "expected"),
+    [
+        (False, ([*BEGUN, ("", "third"), ("", "fourth")], ["unattributed"])),
+        (True, ([BEGUN[0], ("alice", None), ("", "fourth")], ["unrecorded", "unattributed"])),
+    ],
+)
+@asynchronous
+async def test_writes_that_a_crash_kept_from_the_journal_are_recovered_or_reported(config, is_compacted, expected):
+    store, saved = config.path.with_name("store.db"), config.path.with_name("saved")
+    await begin(config, storage := await SqliteStorage.open(store))
+    shutil.copy(config.path, saved)
+    async with journaled(config, storage) as (_, alice):
+        third = await set_data(alice, "a", k="third")
+        await set_data(alice, "a", k="fourth")
+    if is_compacted:
+        await storage.compact(revision_of(third))
+    await storage.close()
+    saved.replace(config.path)
+    storage = await SqliteStorage.open(store)
+    assert await history(config, storage) == expected
+    await storage.close()
+
+
+@asynchronous
+async def test_the_journal_of_another_cluster_is_discarded(config):
+    await begin(config, MemoryStorage())
+    async with journaled(None, other := MemoryStorage()) as (_, alice):
+        for name in ("kube-system", *"bcde"):
+            await alice.create(core.NAMESPACE, {"metadata": {"name": name}})
+    assert await history(config, other) == ([], ["unrecorded"])
+
+
+@asynchronous
+async def test_a_damaged_journal_begins_again(config):
+    await begin(config, storage := MemoryStorage())
+    config.path.write_bytes(b"rubbish" * 1000)
+    assert await history(config, storage) == ([], ["unrecorded"])
+
+
+@asynchronous
+async def test_a_full_disk_fails_no_write_and_leaves_a_gap(config, monkeypatch):
+    def full(*_):
+        raise apsw.FullError("disk is full")
+
+    await begin(config, storage := MemoryStorage())
+    async with journaled(config, storage) as (_, alice):
+        with monkeypatch.context() as patched:
+            patched.setattr(JournalFile, "_expire", full)
+            lost = revision_of(await set_data(alice, "a", k="third"))
+            for _ in range(2):
+                with pytest.raises(ServiceUnavailable, match="disk is full"):
+                    await changes(alice)
+        gaps = (await changes(alice))["gaps"]
+    assert [(gap["reason"], gap["fromRevision"], gap["toRevision"]) for gap in gaps] == [("dropped", lost, lost)]
+
+
+async def encrypted(storage, folder, *keys):
+    listed = ", ".join(f"{{name: {key}, secret: {base64.b64encode(key.encode() * 32).decode()}}}" for key in keys)
+    (file := folder / "encryption.yaml").write_text(
+        "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n"
+        f"- resources: [configmaps]\n  providers: [{{aesgcm: {{keys: [{listed}]}}}}, {{identity: {{}}}}]\n"
+    )
+    return (await encrypted_storage(storage, file, VirtualClock())).storage
+
+
+@asynchronous
+async def test_an_encrypted_resource_is_encrypted_in_the_journal_too(config, tmp_path):
+    await begin(config, plain := MemoryStorage())
+    assert b'"k":"first"' in config.path.read_bytes()
+    storage = await encrypted(plain, tmp_path, "k")
+    async with journaled(config, storage, cipher=storage) as (_, alice):
+        await set_data(alice, "a", k="third")
+        await set_data(alice, "a", k="fourth")
+    assert not any(b'"k":' in file.read_bytes() for file in tmp_path.glob("journal*"))
+    expected = [("alice", None), ("alice", "second"), ("alice", "third"), ("alice", "fourth")]
+    assert await history(config, storage, storage) == (expected, [])
+
+    rotated = await encrypted(plain, tmp_path, "m", "k")
+    async with journaled(config, rotated, cipher=rotated):
+        assert await rotated.renew() == 1
+    retired = await encrypted(plain, tmp_path, "m")
+    expected = [("alice", None)] * 3 + [("alice", "fourth"), ("system:apiserver", "fourth")]
+    assert await history(config, retired, retired) == (expected, [])
