@@ -39,7 +39,8 @@ class ControlPlane:
 
 @contextmanager
 def own(*, schedules: bool) -> Iterator[ControlPlane]:
-    with running(("--nodes", "0", *(() if schedules else ("--disable", "scheduler")))) as (cluster, _):
+    options = ("--nodes=0", f"--port={free_port()}", *(() if schedules else ("--disable", "scheduler")))
+    with running(options) as (cluster, _):
         pids = {part: cluster.pid_of(part) for part in ("apiserver", "controllers")}
         yield ControlPlane(cluster.target(), cluster.data_dir / "kubeconfig", pids)
 

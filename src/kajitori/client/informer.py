@@ -90,10 +90,10 @@ class Informer:
     def by_index(self, name: str, value: str) -> Objects:
         return self._store.by_index(name, value)
 
-    def subscribe(self, handler: Handler) -> Callable[[], None]:
-        """Call `handler` with ADDED for every existing object, then with every change. Returns a function that ends the
-        subscription."""
-        for obj in self._store.list():
+    def subscribe(self, handler: Handler, *, existing: bool = True) -> Callable[[], None]:
+        """Call `handler` with ADDED for every `existing` object, then with every change. Returns a function that ends
+        the subscription."""
+        for obj in self._store.list() if existing else ():
             _tell(handler, WatchEventType.ADDED, obj, None)
         self._handlers.append(handler)
 

@@ -53,8 +53,9 @@ class ClaimWriter:
         """Return when all binding conditions are true. Raises ClaimProblem on a failure or after the timeout."""
         clock, changed = self._handle.clock, asyncio.Event()
         keys = {key_of(claim) for claim in self._reserved}
-        informer = self._handle.cache.informer(RESOURCE_CLAIM)
-        unsubscribe = informer.subscribe(lambda _kind, claim, _old: changed.set() if key_of(claim) in keys else None)
+        unsubscribe = self._handle.cache.informer(RESOURCE_CLAIM).subscribe(
+            lambda _kind, claim, _old: changed.set() if key_of(claim) in keys else None, existing=False
+        )
         try:
             while waiting := [claim for claim in self._latest(timeout_s) if not binding_conditions.is_ready(claim)]:
                 changed.clear()

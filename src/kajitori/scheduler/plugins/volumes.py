@@ -202,10 +202,11 @@ async def _all_bound(pod: PodView, node: str, planned: VolumePlan, handle: Handl
             look()
 
     unsubscribe = [
-        handle.cache.informer(core.PERSISTENT_VOLUME_CLAIM).subscribe(on_claim),
-        handle.cache.informer(core.PERSISTENT_VOLUME).subscribe(on_volume),
+        handle.cache.informer(core.PERSISTENT_VOLUME_CLAIM).subscribe(on_claim, existing=False),
+        handle.cache.informer(core.PERSISTENT_VOLUME).subscribe(on_volume, existing=False),
     ]
     try:
+        look()
         await within(handle.clock, timeout_s, done)
     except TimeoutError:
         raise VolumesNotBound("context deadline exceeded") from None
