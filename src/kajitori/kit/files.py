@@ -1,6 +1,8 @@
 """Replaces a file in one step: a reader sees the old content or the new, and a failure leaves the old."""
 
 import os
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 
@@ -19,3 +21,14 @@ def replace_file(path: Path, content: bytes, mode: int = 0o600, *, durable: bool
     except BaseException:
         draft.unlink(missing_ok=True)
         raise
+
+
+@contextmanager
+def draft_of(path: Path, mode: int = 0o600) -> Iterator[Path]:
+    """A new, empty file beside `path`, which is deleted unless it has been renamed. Raises OSError."""
+    draft = path.with_name(f".{path.name[:50]}.{os.urandom(6).hex()}")
+    draft.touch(mode, exist_ok=False)
+    try:
+        yield draft
+    finally:
+        draft.unlink(missing_ok=True)

@@ -20,6 +20,7 @@ from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ETCD, ClusterRecord, require_server
 from kajitori.cli.console import warn
 from kajitori.cli.interface import CommandError
+from kajitori.kit.files import draft_of
 from kajitori.storage.interface import StorageError
 from kajitori.storage.sqlite_file import open_reader, unavailable
 
@@ -101,17 +102,6 @@ def _copy_file(store: Path, copy: Path) -> None:
     finally:
         target.close()
         source.close()
-
-
-@contextmanager
-def draft_of(archive: Path) -> Iterator[Path]:
-    """A private temporary file beside the archive, which is deleted unless it has been renamed."""
-    descriptor, name = tempfile.mkstemp(prefix=f".{archive.name}.", dir=archive.parent)
-    os.close(descriptor)
-    try:
-        yield Path(name)
-    finally:
-        Path(name).unlink(missing_ok=True)
 
 
 @contextmanager

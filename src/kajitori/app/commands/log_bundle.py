@@ -16,7 +16,7 @@ from dataclasses import asdict
 from pathlib import Path
 
 from kajitori.api.redaction import HIDDEN
-from kajitori.app.commands.backup import as_command_error, draft_of
+from kajitori.app.commands.backup import as_command_error
 from kajitori.app.commands.certificates import list_certificates
 from kajitori.app.commands.logs import LogReader, component_logs, program_logs
 from kajitori.app.commands.status import cluster_status
@@ -26,6 +26,7 @@ from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import require_record
 from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
+from kajitori.kit.files import draft_of
 from kajitori.kit.version import program_versions
 
 LINES_MAX = 50_000

@@ -1,4 +1,4 @@
-"""Built images and their layers of packages, kept for the next build. Those that were not used for longest go first."""
+"""Built images and their layers, kept for the next build. Those that were not used for longest go first."""
 
 import contextlib
 import os
@@ -33,6 +33,6 @@ def trim(cache: Path) -> None:
             break
         if path.is_dir():
             shutil.rmtree(path, ignore_errors=True)
-        elif total > KEPT_BYTES_MAX:
+        elif total > KEPT_BYTES_MAX or path.name.startswith("."):
             path.unlink(missing_ok=True)
             total -= size

@@ -1,11 +1,9 @@
 """`kajitori image list`, `remove` and `save`, for the nodes of this machine."""
 
 import sys
-import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
-from kajitori.api.images import full_repository
 from kajitori.app.image.image_users import listed, pods_and_nodes, pods_using
 from kajitori.app.image.node_images import NodeImages, StoredImage, local_nodes
 from kajitori.app.image.oci import canonical_name
@@ -13,6 +11,7 @@ from kajitori.app.state.layout import Layout
 from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 from kajitori.cli.reports import ImageSummary
+from kajitori.kit.files import draft_of
 from kajitori.kubelet.runtime.pause_image import PAUSE_IMAGE
 
 STANDARD_OUTPUT = Path("-")
@@ -73,15 +72,14 @@ def save_images(data_dir: Path, given: Sequence[str], output: Path) -> None:
         with output.open("wb") as stream:
             node.export(stream, *names)
     else:
-        with tempfile.TemporaryDirectory(dir=output.resolve().parent, prefix=".") as directory:
-            draft = Path(directory) / "archive"
+        with draft_of(output.resolve(), 0o666) as draft:
             with draft.open("wb") as stream:
                 node.export(stream, *names)
             draft.replace(output.resolve())
 
 
 def _existing(given: Sequence[str], stored: dict[NodeImages, list[StoredImage]]) -> list[str]:
-    names = list(dict.fromkeys(full_repository(name) if "@" in name else canonical_name(name) for name in given))
+    names = list(dict.fromkeys(map(canonical_name, given)))
     if missing := [name for name in names if not any(one.name == name for all_ in stored.values() for one in all_)]:
         raise CommandError(f"no node on this machine has {', '.join(missing)}: see `kajitori image list`")
     return names

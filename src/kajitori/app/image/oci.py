@@ -5,13 +5,13 @@ import io
 import json
 import platform
 import tarfile
-import tempfile
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from kajitori.api.images import full_repository
+from kajitori.kit.files import draft_of
 
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
@@ -35,7 +35,8 @@ class Layer:
 
 
 def canonical_name(name: str) -> str:
-    """The name under which containerd keeps an image: `notes:1` becomes `docker.io/library/notes:1`."""
+    """The name under which containerd keeps an image: `notes:1` becomes `docker.io/library/notes:1`. A name
+    without a tag or digest gets `latest`."""
     name = full_repository(name)
     return name if ":" in name.rpartition("/")[2] else f"{name}:latest"
 
@@ -54,14 +55,7 @@ def write_archive(output: Path, name: str, layers: Sequence[Layer], config: dict
         "schemaVersion": 2,
         "mediaType": "application/vnd.oci.image.manifest.v1+json",
         "config": _descriptor("application/vnd.oci.image.config.v1+json", image_blob),
-        "layers": [
-            {
-                "mediaType": "application/vnd.oci.image.layer.v1.tar",
-                "digest": f"sha256:{layer.digest}",
-                "size": layer.path.stat().st_size,
-            }
-            for layer in layers
-        ],
+        "layers": [layer_descriptor(layer) for layer in layers],
     }
     write_image(output, [name], json.dumps(manifest).encode(), image_blob, layers)
 
@@ -73,9 +67,8 @@ def write_image(output: Path, names: Sequence[str], manifest: bytes, config: byt
     entries = [entry | {"annotations": dict.fromkeys(keys, canonical_name(name))} for name in names]
     index = {"schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": entries}
     # Each writer has a draft of its own: the same image may be built twice at the same time.
-    with tempfile.TemporaryDirectory(dir=output.parent, prefix=".") as folder:
-        draft = Path(folder) / output.name
-        with tarfile.open(draft, "w") as archive:
+    with draft_of(output, 0o666) as draft:
+        with tarfile.TarFile(draft, "w", copybufsize=1 << 20) as archive:
             _add(archive, "oci-layout", b'{"imageLayoutVersion":"1.0.0"}')
             _add(archive, "index.json", json.dumps(index).encode())
             for blob in (manifest, config):
@@ -83,6 +76,11 @@ def write_image(output: Path, names: Sequence[str], manifest: bytes, config: byt
             for layer in {layer.digest: layer for layer in layers}.values():
                 archive.add(layer.path, f"blobs/sha256/{layer.digest}")
         draft.rename(output)
+
+
+def layer_descriptor(layer: Layer) -> dict[str, Any]:
+    media_type = "application/vnd.oci.image.layer.v1.tar"
+    return {"mediaType": media_type, "digest": f"sha256:{layer.digest}", "size": layer.path.stat().st_size}
 
 
 def _descriptor(media_type: str, blob: bytes) -> dict[str, Any]:
