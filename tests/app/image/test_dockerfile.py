@@ -1,8 +1,15 @@
 """The images that a Dockerfile names, its heredocs, and builds that are rejected before buildah runs."""
 
+import hashlib
+import os
+import shutil
+import tarfile
+
 import pytest
 
 from kajitori.app.image.build_command import build
+from kajitori.app.image.buildah import Buildah
+from kajitori.app.image.cache import cache_folder
 from kajitori.app.image.dockerfile import read_dockerfile
 from kajitori.cli.interface import CommandError, DockerfileOptions
 
@@ -55,3 +62,31 @@ def test_an_old_buildah_rejects_a_heredoc_in_one_line(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     with pytest.raises(CommandError, match=r"Dockerfile:3: buildah 1\.28 does not support heredocs: install 1\.33"):
         build(tmp_path / "none", tmp_path, DockerfileOptions(("web:1",)), None, load=False)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(os.geteuid() != 0 or shutil.which("buildah") is None, reason="needs root and buildah")
+def test_an_export_with_cached_layers_equals_one_without(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    (context := tmp_path / "context").mkdir()
+    (context / "Dockerfile").write_text("FROM scratch\nCOPY large /\nCOPY small /\n")
+    (context / "large").write_bytes(b"x" * 100_000)
+    destinations, run = [], Buildah.run
+
+    def spy(buildah, *arguments):
+        destinations.extend([arguments[-1].partition(":")[0]] if arguments[0] == "push" else [])
+        return run(buildah, *arguments)
+
+    def blobs(text):
+        (context / "small").write_text(text)
+        with tarfile.open(build(tmp_path / "none", context, DockerfileOptions(("web:1",)), None, load=False)) as tar:
+            return {each.name: hashlib.sha256(tar.extractfile(each).read()).hexdigest() for each in tar}
+
+    monkeypatch.setattr(Buildah, "run", spy)
+    blobs("one")
+    incremental = blobs("two")
+    for layer in cache_folder().glob("layer-*"):
+        layer.unlink()
+    assert blobs("two") == incremental
+    assert destinations == ["dir", "oci", "dir"]
+    assert all(name.endswith(digest) for name, digest in incremental.items() if name.startswith("blobs/"))

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
+from kajitori.api.meta import Object
 from kajitori.app.image.cache import KEPT_BYTES_MAX
 from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
@@ -52,6 +53,18 @@ class Buildah:
     def image_ids(self) -> set[str]:
         return set(self.run("images", "--quiet", "--no-trunc").split())
 
+    def diff_ids(self, image_id: str) -> list[str]:
+        """The digests of an image's uncompressed layers."""
+        return json.loads(self.run("inspect", "--type=image", image_id))["OCIv1"]["rootfs"].get("diff_ids") or []
+
+    def layer_sizes(self) -> dict[str, int]:
+        """Uncompressed bytes, by the digests of `diff_ids`."""
+        return {layer.get("diff-digest", ""): layer.get("diff-size", 0) for layer in self._layers()}
+
+    def _layers(self) -> Iterator[Object]:
+        for table in (self.directory / "storage").glob("*-layers/layers.json"):
+            yield from json.loads(table.read_text())
+
     @contextmanager
     def exclusively(self) -> Iterator[None]:
         """One build at a time, because a build may empty the cache or replace a base image."""
@@ -65,11 +78,7 @@ class Buildah:
 
     def trim(self) -> None:
         """Empty the layer cache when it exceeds its limit."""
-        tables = (self.directory / "storage").glob("*-layers/layers.json")
-        if (
-            sum(layer.get("diff-size", 0) for table in tables for layer in json.loads(table.read_text()))
-            > KEPT_BYTES_MAX
-        ):
+        if sum(layer.get("diff-size", 0) for layer in self._layers()) > KEPT_BYTES_MAX:
             progress(f"the build cache exceeds {KEPT_BYTES_MAX >> 30} GiB and is emptied")
             self.run("rmi", "--all", "--force")
 

@@ -1,18 +1,18 @@
 """`kajitori image build DIRECTORY` builds a Dockerfile with buildah, and writes an OCI archive."""
 
 import hashlib
-import json
 import os
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
-from kajitori.api.images import full_repository, parse_image
+from kajitori.api.images import parse_image
 from kajitori.app.image.buildah import HEREDOCS_SINCE, Buildah, dotted
 from kajitori.app.image.cache import cache_folder, trim
 from kajitori.app.image.dockerfile import Dockerfile, read_dockerfile
+from kajitori.app.image.export import export
 from kajitori.app.image.node_images import NodeImages
-from kajitori.app.image.oci import Layer, canonical_name, write_image
+from kajitori.app.image.oci import canonical_name
 from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError, DockerfileOptions
 
@@ -42,7 +42,7 @@ def build_dockerfile(context: Path, options: DockerfileOptions, node: NodeImages
             _import_bases(buildah, node, dockerfile)
         id_file = directory / "built"
         buildah.build(context, [f"--file={path.absolute()}", f"--iidfile={id_file}", *_flags(options, dockerfile)])
-        _export(buildah, id_file.read_text().strip().removeprefix("sha256:"), options.tags, archive)
+        export(buildah, id_file.read_text().strip().removeprefix("sha256:"), options.tags, archive)
     trim(cache)
     return archive
 
@@ -80,19 +80,15 @@ def _flags(options: DockerfileOptions, dockerfile: Dockerfile) -> list[str]:
     flags += (f"--build-arg={name}={value}" for name, value in _build_args(options.build_args).items())
     flags += (f"--secret={secret}" for secret in options.secrets)
     # A short name means Docker Hub, as it does for Docker and in a pod. buildah would reject most of them.
-    flags += (f"--build-context={image}=container-image://{_full_name(image)}" for image in dockerfile.images)
+    flags += (f"--build-context={image}=container-image://{canonical_name(image)}" for image in dockerfile.images)
     switches = {f"--target={options.target}": options.target, "--no-cache": options.no_cache}
     return [*flags, *(flag for flag, is_set in switches.items() if is_set)]
-
-
-def _full_name(image: str) -> str:
-    return full_repository(image) if "@" in image else canonical_name(image)
 
 
 def _import_bases(buildah: Buildah, node: NodeImages, dockerfile: Dockerfile) -> None:
     """Give buildah the node's version of each image that the Dockerfile names."""
     stored = node.images()
-    for image in (image for image in stored if image.is_tag and image.name in map(_full_name, dockerfile.images)):
+    for image in (image for image in stored if image.is_tag and image.name in map(canonical_name, dockerfile.images)):
         ids = {alias.name for alias in stored if alias.digest == image.digest} & buildah.image_ids()
         if not ids:
             progress(f"using {image.name} from {node.node}")
@@ -100,17 +96,3 @@ def _import_bases(buildah: Buildah, node: NodeImages, dockerfile: Dockerfile) ->
                 node.export(archive.file, image.name)
                 ids = {buildah.run("pull", "--quiet", f"oci-archive:{archive.name}")}
         buildah.run("tag", ids.pop().removeprefix("sha256:"), image.name)
-
-
-def _export(buildah: Buildah, image_id: str, tags: Sequence[str], archive: Path) -> None:
-    """Only buildah's format `dir` can leave the layers uncompressed; compression takes longer than the build."""
-    with tempfile.TemporaryDirectory(dir=archive.parent) as name:
-        buildah.run("push", "--quiet", "--disable-compression", "--format=oci", image_id, f"dir:{name}")
-
-        def blob(descriptor: dict[str, str]) -> Layer:
-            digest = descriptor["digest"].removeprefix("sha256:")
-            return Layer(Path(name, digest), digest)
-
-        manifest = Path(name, "manifest.json").read_bytes()
-        blobs = json.loads(manifest)
-        write_image(archive, tags, manifest, blob(blobs["config"]).path.read_bytes(), map(blob, blobs["layers"]))
