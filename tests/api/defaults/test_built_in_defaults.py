@@ -317,3 +317,11 @@ def test_a_claim_without_requests_says_so():
 
 def test_a_node_without_storage_drivers_says_so():
     assert created(storage.CSI_NODE, spec={"drivers": []})["spec"] == {"drivers": None}
+
+
+def test_disabled_fields_of_drivers_are_dropped():
+    driver = created(storage.CSI_DRIVER, spec={"preventPodSchedulingIfMissing": True})
+    assert "preventPodSchedulingIfMissing" not in driver["spec"]
+    device = {"attributes": {"a": {"ints": [1], "int": 2}}, "nodeAllocatableResourceMappings": {"cpu": {}}}
+    devices = created(dynamic_resources.RESOURCE_SLICE, spec={"devices": [device]})["spec"]["devices"]
+    assert devices == [{"attributes": {"a": {"int": 2}}}]

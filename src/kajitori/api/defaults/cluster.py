@@ -125,6 +125,15 @@ def default_resource_claim(claim: Object) -> None:
     default_resource_claim_spec(part(claim, "spec"))
 
 
+def default_resource_slice(resource_slice: Object) -> None:
+    """Drops list attributes and node-allocatable resources, which are disabled in v1.36."""
+    for device in each(resource_slice.get("spec") or {}, "devices"):
+        device.pop("nodeAllocatableResourceMappings", None)
+        for attribute in filter(None, (device.get("attributes") or {}).values()):
+            for kind in ("bools", "ints", "strings", "versions"):
+                attribute.pop(kind, None)
+
+
 def prepare_resource_slice(resource_slice: Object) -> None:
     """Dates the taints that have no time: they were added when the slice was created."""
     created = resource_slice["metadata"].get("creationTimestamp")

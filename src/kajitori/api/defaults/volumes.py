@@ -121,6 +121,7 @@ def default_csi_driver(driver: Object) -> None:
         seLinuxMount=False,
     )
     fill_zero(spec, volumeLifecycleModes=["Persistent"])
+    spec.pop("preventPodSchedulingIfMissing", None)  # disabled in v1.36
 
 
 def prepare_attachment(attachment: Object) -> None:
