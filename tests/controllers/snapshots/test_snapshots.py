@@ -224,12 +224,16 @@ async def test_mistakes_are_reported_and_a_failed_snapshot_can_be_deleted(world)
     await world.snapshot("odd", volumeSnapshotClassName="odd")
     await world.snapshot("unknown", volumeSnapshotClassName="unknown")
     await world.snapshot("pending")
+    spec = {"driver": local_path.PROVISIONER, "deletionPolicy": "Delete", "source": {"snapshotHandle": "snapshot-1"}}
+    spec |= {"sourceVolumeMode": "Block", "volumeSnapshotRef": {"name": "block", "namespace": "default"}}
+    await world.add(SNAPSHOT_CONTENT, "block", spec=spec)
+    await world.add(SNAPSHOT, "block", spec={"source": {"volumeSnapshotContentName": "block"}})
     await world.delete(NODE, "n1")
     await world.clock.advance(15)
     assert await world.status("foreign") is None
     assert "install the CRDs and the snapshot-controller" in await world.said("SnapshotNotHandled")
     errors = {"unused": "no data yet", "odd": 'speed: "high"', "unknown": "must exist", "pending": "not in the cluster"}
-    for name, error in errors.items():
+    for name, error in (errors | {"block": "must be Filesystem"}).items():
         assert error in (await world.status(name))["error"]["message"]
         await world.delete(SNAPSHOT, name)
     assert (await world.names(SNAPSHOT), await world.names(SNAPSHOT_CONTENT)) == (["foreign"], [])

@@ -59,6 +59,8 @@ class SnapshotContents(SnapshotLoop):
             return None
         content = await self.protect(SNAPSHOT_CONTENT, obj)
         try:
+            if content["spec"].get("sourceVolumeMode", "Filesystem") != "Filesystem":
+                raise Problem("sourceVolumeMode must be Filesystem: this provisioner has no block volumes")
             await self._show(content, data or await self._create(content))
         except Problem as problem:
             await self.report(content, problem)
