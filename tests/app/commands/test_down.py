@@ -218,6 +218,7 @@ def test_a_purge_in_a_script_names_volumes(layout: Layout, volume: Path, capsys:
 
 
 def test_a_purge_can_keep_volumes_for_the_next_cluster(layout: Layout, volume: Path) -> None:
+    (snapshot := layout.volumes / "snapshot-1").mkdir()
     down(layout.root, purge=True, keep_volumes=True)
-    assert sorted(layout.root.rglob("*")) == [layout.volumes, volume, volume / "orders"]
+    assert sorted(layout.root.rglob("*")) == [layout.volumes, volume, volume / "orders", snapshot]
     refuse_foreign(layout)

@@ -132,6 +132,8 @@ def test_defaults_are_kept_beside_own_marks_where_that_is_asked_for(tmp_path: Pa
         ),
         ("staticPodURL: file:///etc/pod.yaml", "staticPodURL: 'file:///etc/pod.yaml': must begin with http://"),
         ("cpuManagerPolicy: static", "cpuManagerPolicy: static needs CPUs for the other pods"),
+        ("memoryManagerPolicy: Static", 'memoryManagerPolicy: "Static": only "None" is supported'),
+        ("topologyManagerPolicy: restricted", 'topologyManagerPolicy: "restricted": only "none" is supported'),
         ("registerNode: false", "registerNode: false: only true is supported"),
         ("reservedSystemCPUs: '3-1'", "reservedSystemCPUs: '3-1': must be a list of CPUs"),
         ("shutdownGracePeriodCriticalPods: 10s", "shutdownGracePeriodCriticalPods: must be at most"),

@@ -3,6 +3,7 @@
 import asyncio
 
 from kajitori.api.core import NODE, POD
+from kajitori.kubelet.devices.pod_resources import allocatable_message, pod_message
 from kajitori.kubelet.plugins.interface import CallFailed
 from kajitori.testing.node import NODE_NAME, fake_node, pod_object
 from tests.support.kubelet.device_drivers import GPU, DevicePlugin, config_of, container
@@ -57,6 +58,9 @@ async def test_unhealthy_devices_are_not_allocatable_and_a_lost_plugin_expires(n
     assert await offered(node) == ("3", "2")
     health = [{"name": GPU, "resources": [{"resourceID": "c", "health": "Unhealthy"}]}]
     assert (await node.container())["allocatedResourcesStatus"] == health
+    (listed,) = pod_message(node.kubelet.devices, await node.pod()).containers
+    assert [list(each.device_ids) for each in listed.devices] == [["c"]]
+    assert [list(each.device_ids) for each in allocatable_message(node.kubelet.devices).devices] == [["a"], ["b"]]
     plugin.die()
     await node.advance(1)
     assert await offered(node) == ("3", "0")

@@ -343,6 +343,11 @@ def test_a_block_volume_is_a_device_and_no_directory(tmp_path):
             set_up(tmp_path, volume, use=use, **claimed(local={"path": str(tmp_path)}, volumeMode=mode))
 
 
+def test_an_iscsi_volume_is_rejected_with_the_fix(tmp_path):
+    with pytest.raises(VolumeProblem, match="volumes of type iscsi are not supported; use a CSI driver"):
+        set_up(tmp_path, {"iscsi": {"targetPortal": "storage.example.com", "iqn": "iqn.2026-01.com.example", "lun": 0}})
+
+
 def test_options_of_a_mount_and_the_nodes_of_a_volume_are_heeded(tmp_path):
     volume = {"persistentVolumeClaim": {"claimName": "data"}}
     with pytest.raises(VolumeProblem, match="mount options are not supported for this volume type"):
