@@ -27,6 +27,9 @@ ASKED, AGREED = "asked", "agreed"
 SERVES_INGRESS = "kajitori.io/serves-ingress"
 """The annotation of a Node whose machine serves Ingresses at that address."""
 
+SIMULATED_PREFIX = "simulated-"
+"""The beginning of the default names of simulated nodes."""
+
 SIMULATED = "kajitori.dev/simulated"
 """The label of simulated nodes, and the taint that keeps pods off them while there are real nodes, too."""
 

@@ -122,9 +122,9 @@ def test_objects_that_policies_construct_know_where_they_belong() -> None:
     ]
 
 
-def test_the_api_server_is_imported_without_the_language() -> None:
+def test_the_control_plane_is_imported_without_the_language() -> None:
     code = (
-        "import sys, kajitori.apiserver.server\n"
+        "import sys, kajitori.apiserver.server, kajitori.controllers.catalogue, kajitori.scheduler.scheduler\n"
         "sys.exit(any(name in sys.modules for name in ('kajitori.api.cel.parser', 're2')))"
     )
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0

@@ -5,7 +5,6 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from kajitori.api.expressions.devices import device_variable, evaluate_selector
 from kajitori.api.meta import Object, name_of
 from kajitori.api.node_fit import matches_terms
 from kajitori.api.quantity import parse
@@ -56,11 +55,15 @@ class Device:
 
     @cached_property
     def variable(self) -> dict[str, Any]:
-        """The device as CEL selectors see it."""
+        """The device as CEL selectors see it. CEL is imported late, because it takes 2 MB in a cluster without DRA."""
+        from kajitori.api.expressions.devices import device_variable
+
         return device_variable(self.pool.id.driver, self.document)
 
     def evaluate(self, expression: str) -> tuple[bool, int]:
         """The result of a selector, which is also stored in `selected`, and its cost. Raises CelError."""
+        from kajitori.api.expressions.devices import evaluate_selector
+
         result, cost = evaluate_selector(expression, self.variable)
         if len(self.selected) >= _SELECTORS_CACHED:
             self.selected.clear()
