@@ -13,6 +13,7 @@ from typing import Any
 
 from kajitori.api.formats import label_errors, subdomain_errors
 from kajitori.api.gpus import GPU, GPU_MILLI, GPU_MODEL, GPUS_MAX, WHOLE
+from kajitori.api.machines import SIMULATED_PREFIX
 from kajitori.api.meta import Object
 from kajitori.api.metadata import validate_labels
 from kajitori.api.quantity import canonical, milli
@@ -20,7 +21,7 @@ from kajitori.configuration.lines import read_text, read_yaml, with_lines
 from kajitori.configuration.section import Section
 from kajitori.sim.devices import read_devices
 
-NAME_PREFIX = "simulated-"
+NAME_PREFIX = SIMULATED_PREFIX
 CAPACITY = {"cpu": "4", "memory": "32Gi", "ephemeral-storage": "100Gi", "pods": "110"}
 GROUP, ZONE = "kajitori.dev/node-group", "topology.kubernetes.io/zone"
 NODES_MAX = 50_000

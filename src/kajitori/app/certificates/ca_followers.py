@@ -12,6 +12,7 @@ from pathlib import Path
 
 from kajitori.api.core import NODE
 from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.machines import SIMULATED_PREFIX
 from kajitori.api.meta import Object, annotations_of, condition_is, name_of
 from kajitori.apiserver.authn.rotation import STORE_AUTHORITY
 from kajitori.app.host.processes import RENEW_NOW, handles
@@ -20,7 +21,6 @@ from kajitori.app.state.locks import supervisor_of
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock
-from kajitori.sim.node import NAME_PREFIX
 
 WANTED, FOLLOWED = "kajitori.io/authorities-wanted", "kajitori.io/authorities"
 POLL_S = 1.0
@@ -122,7 +122,7 @@ class Followers:
         for node in (await self._client.list(NODE)).items:
             name, followed = name_of(node), annotations_of(node).get(FOLLOWED)
             wanted = servers.get(name, common)
-            if name in self._without or name.startswith(NAME_PREFIX) or followed == wanted:
+            if name in self._without or name.startswith(SIMULATED_PREFIX) or followed == wanted:
                 continue
             if annotations_of(node).get(WANTED) != wanted and not (name in servers and server_told):
                 try:
