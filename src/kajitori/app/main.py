@@ -21,6 +21,7 @@ from kajitori.cli.interface import (
 
 if TYPE_CHECKING:
     from kajitori.cli import reports
+    from kajitori.why.chain import Chain
     from kajitori.why.explanation import Explanation
 
 
@@ -209,6 +210,25 @@ class Kajitori:
         from kajitori.app.commands.why import why
 
         return why(options, kind, name)
+
+    def why_url(self, options: WhyOptions, url: str) -> Chain:
+        from kajitori.app.commands.why import query_cluster
+        from kajitori.why.urls import explain_url
+
+        return query_cluster(options, lambda client, namespace: explain_url(client, url, namespace))
+
+    def why_connection(
+        self, options: WhyOptions, source: str, target: tuple[str, str], port: str, protocol: str
+    ) -> Chain:
+        from kajitori.app.commands.why import query_cluster
+        from kajitori.why.connections import explain_connection
+
+        return query_cluster(
+            options,
+            lambda client, own: explain_connection(
+                client, (own, source), (target[0] or own, target[1]), port, protocol
+            ),
+        )
 
     def why_manifests(self, options: WhyOptions, files: Sequence[Path]) -> list[Explanation]:
         from kajitori.app.commands.why import why_manifests

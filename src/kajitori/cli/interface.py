@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
     from kajitori.cli import reports
+    from kajitori.why.chain import Chain
     from kajitori.why.explanation import Explanation
 
 
@@ -225,6 +226,13 @@ class Application(Protocol):
         """Returns the number of saved objects by kind."""
 
     def why(self, options: WhyOptions, kind: str, name: str) -> Explanation: ...
+
+    def why_url(self, options: WhyOptions, url: str) -> Chain: ...
+
+    def why_connection(
+        self, options: WhyOptions, source: str, target: tuple[str, str], port: str, protocol: str
+    ) -> Chain:
+        """`source` is a pod's name; `target` has a namespace, which may be empty, and a name."""
 
     def why_manifests(self, options: WhyOptions, files: Sequence[Path]) -> list[Explanation]:
         """One explanation per workload in the files; `-` is standard input."""

@@ -34,6 +34,23 @@ class Reader:
             return None
 
     async def all(self, resource: Resource, namespace: str, labels: str = "", fields: str = "") -> list[Object]:
+        return await self.listed(resource, namespace, labels, fields) or []
+
+    async def visible(self, resource: Resource, namespace: str) -> list[Object]:
+        """The objects of all namespaces, or with fewer permissions those of one; none if the kind is not served."""
+        try:
+            found = await Reader(self.client, []).listed(resource)
+            if found is None:
+                self.note(f"{resource.plural} of other namespaces were not checked: you may not list them")
+                found = await self.all(resource, namespace) if namespace else None
+            return found or []
+        except NotFound:
+            return []
+
+    async def listed(
+        self, resource: Resource, namespace: str | None = None, labels: str = "", fields: str = ""
+    ) -> list[Object] | None:
+        """None without the permission."""
         found: list[Object] = []
         token = ""
         try:
@@ -46,7 +63,7 @@ class Reader:
                     return found
         except Forbidden:
             self.note(f"{resource.plural} were not checked: this needs the permission to list {resource.plural}")
-            return []
+            return None
 
     async def events(self, obj: Object) -> list[Object]:
         """The object's events, the latest first."""

@@ -1,5 +1,6 @@
 """`kajitori why`."""
 
+import re
 from pathlib import Path
 
 import click
@@ -14,11 +15,13 @@ _EXAMPLES = (
     "kajitori why pod/web-0 -n shop     # why is it pending, or why does it run on this node?",
     "kajitori why deployment/web        # follow a workload down to the cause",
     "kajitori why -f app.yaml           # would this fit? Nothing is created",
+    "kajitori why http://shop.test/api  # follow a URL to its pods",
+    "kajitori why pod/web-0 --to db/pg-0:5432   # does a NetworkPolicy block this?",
 )
 
 
 @click.command(cls=Command, examples=_EXAMPLES)
-@click.argument("words", nargs=-1, metavar="[KIND/NAME]")
+@click.argument("words", nargs=-1, metavar="[KIND/NAME | URL]")
 @click.option(
     "-f",
     "--filename",
@@ -27,6 +30,13 @@ _EXAMPLES = (
     type=click.Path(path_type=Path, exists=True, allow_dash=True),
     metavar="FILE",
     help="Manifest or directory to try out; - for standard input. Repeatable.",
+)
+@click.option("--to", default="", metavar="[NAMESPACE/]POD:PORT", help="Explain a connection from the pod to this one.")
+@click.option(
+    "--protocol",
+    type=click.Choice(("TCP", "UDP", "SCTP"), case_sensitive=False),
+    metavar="NAME",
+    help="Protocol of --to: TCP, UDP or SCTP. [default: TCP]",
 )
 @click.option("-n", "--namespace", default="", metavar="NAME", help="Namespace. [default: that of the context]")
 @output_option
@@ -38,6 +48,8 @@ def why(
     *,
     words: tuple[str, ...],
     files: tuple[Path, ...],
+    to: str,
+    protocol: str | None,
     namespace: str,
     output: str,
     kubeconfig: Path | None,
@@ -48,7 +60,7 @@ def why(
     """Explain why a pod is pending or not running, or whether a manifest would fit.
 
     KIND is pod, deployment, replicaset, statefulset, daemonset, job, cronjob or replicationcontroller. A name without
-    a kind is that of a pod.
+    a kind is that of a pod. With a URL or --to, explain where traffic goes and what blocks it.
     """
     from kajitori.why.text import render
 
@@ -57,6 +69,18 @@ def why(
     options = WhyOptions(data_dir, is_explicit, kubeconfig, context_name, user, namespace)
     if bool(words) == bool(files):
         raise click.UsageError("give either KIND/NAME or -f FILE")
+    if protocol and not to:
+        raise click.UsageError("--protocol needs --to")
+    if to or (len(words) == 1 and "://" in words[0]):
+        if to:
+            chain = application.why_connection(options, *_connection(words, to), protocol or "TCP")
+        else:
+            chain = application.why_url(options, words[0])
+        if output == "text":
+            click.echo(chain.text())
+        else:
+            print_json(chain.document())
+        return
     found = application.why_manifests(options, files) if files else [application.why(options, *_kind_and_name(words))]
     if output == "text":
         click.echo("\n\n".join(map(render, found)))
@@ -64,6 +88,16 @@ def why(
         print_json({"ok": all(each.ok for each in found), "items": [each.document() for each in found]})
     else:
         print_json(found[0].document())
+
+
+def _connection(words: tuple[str, ...], to: str) -> tuple[str, tuple[str, str], str]:
+    """The source's name, the target's namespace and name, and the port."""
+    kind, source = _kind_and_name(words) if words else ("", "")
+    if kind.lower() not in ("pod", "pods", "po"):
+        raise click.UsageError("--to needs a pod as the source: give pod/NAME")
+    if (target := re.fullmatch(r"(?:([^/:]+)/)?([^/:]+):([^/:]+)", to)) is None:
+        raise click.UsageError(f"--to {to}: must be POD:PORT or NAMESPACE/POD:PORT")
+    return source, (target[1] or "", target[2]), target[3]
 
 
 def _kind_and_name(words: tuple[str, ...]) -> tuple[str, str]:

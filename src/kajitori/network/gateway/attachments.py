@@ -70,4 +70,4 @@ def _attach(
 
 def _admits(listener: Listener, home: str, namespace: str, world: World) -> bool:
     allowed = (listener.document.get("allowedRoutes") or {}).get("namespaces") or {}
-    return admits(allowed, home, namespace, world)
+    return admits(allowed, home, namespace, world.namespace)

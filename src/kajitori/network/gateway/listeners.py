@@ -3,7 +3,7 @@
 Source: the reference of Gateway, "Distinct Listeners" and "Handling indistinct Listeners"; GEP-1713 for ListenerSets.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 from kajitori.api.errors import BadRequest
 from kajitori.api.gateway import kinds
@@ -56,14 +56,14 @@ def parent_of(listener_set: Object) -> ObjectKey:
 
 def may_join(gateway: Object, listener_set: Object, world: World) -> bool:
     allowed = (gateway["spec"].get("allowedListeners") or {}).get("namespaces") or {"from": "None"}
-    return admits(allowed, key_of(gateway).namespace, key_of(listener_set).namespace, world)
+    return admits(allowed, key_of(gateway).namespace, key_of(listener_set).namespace, world.namespace)
 
 
-def admits(allowed: Object, home: str, namespace: str, world: World) -> bool:
+def admits(allowed: Object, home: str, namespace: str, namespace_at: Callable[[ObjectKey], Object | None]) -> bool:
     """Whether a `namespaces` field, of an object in `home`, admits objects of another namespace."""
     choice = allowed.get("from") or "Same"
     if choice == "Selector":
-        found = world.namespace(ObjectKey("", namespace))
+        found = namespace_at(ObjectKey("", namespace))
         selector = allowed.get("selector")
         try:
             return (

@@ -56,7 +56,7 @@ def route_configuration(name: str, sites: Sequence[Site], others: Iterable[Liste
         by_host: Mapping[str, list[tuple[Order, Resource]]] = {site.listener.host: [], **site.routes}
         for host, routes in by_host.items():
             if owner_of(host, listeners) is site.listener:
-                hosts[host] = _virtual_host(host, [route for _, route in sorted(routes, key=_first_to_last)])
+                hosts[host] = _virtual_host(host, [route for _, route in sorted(routes, key=first_to_last)])
     for other in others:
         if other.host not in hosts:
             answer = {"match": _EVERYTHING, "direct_response": MISDIRECTED}
@@ -69,7 +69,7 @@ def route_configuration(name: str, sites: Sequence[Site], others: Iterable[Liste
     return found | {"validate_clusters": False}
 
 
-def _first_to_last(entry: tuple[Order, Resource]) -> Order:
+def first_to_last(entry: tuple[Order, Resource]) -> Order:
     rank, age, rule, match = entry[0]
     return tuple(-part for part in rank), age, rule, match
 

@@ -202,7 +202,7 @@ def address_in(name: str) -> IPv4Address | IPv6Address | None:
 def why_unreachable(upstream: Upstream, slices: Iterable[Object]) -> str:
     """The reason why a name outside the cluster has no address; "" when it has one or is still being resolved."""
     resolved = list(slices) if upstream.external else []
-    if not resolved or any(_ready_addresses(upstream, resolved)):
+    if not resolved or any(ready_addresses(upstream, resolved)):
         return ""
     return f"{upstream.external} {resolved[0].get('error') or 'resolves only to addresses of the node itself'}"
 
@@ -281,7 +281,7 @@ def _proxy_socket() -> Resource:
 
 def assignment(upstream: Upstream, slices: Iterable[Object]) -> Resource:
     """The ready endpoints (envoy.config.endpoint.v3.ClusterLoadAssignment)."""
-    addresses = sorted(set(_ready_addresses(upstream, slices)))
+    addresses = sorted(set(ready_addresses(upstream, slices)))
     endpoints = [_endpoint(ip, port) for ip, port in addresses]
     return {
         "@type": f"{_TYPE}config.endpoint.v3.ClusterLoadAssignment",
@@ -297,14 +297,14 @@ def endpoints_of(upstream: Upstream, slices_of: Callable[[ObjectKey], Iterable[O
     unit = _WEIGHTS_SUM // sum(weight for _, weight in upstream.shares)
     weights: dict[tuple[str, int], int] = defaultdict(int)
     for one, weight in upstream.shares:
-        addresses = set(_ready_addresses(one, slices_of(one.key)))
+        addresses = set(ready_addresses(one, slices_of(one.key)))
         for address in addresses:
             weights[address] += max(weight * unit // len(addresses), 1)
     endpoints = [_endpoint(*address) | {"load_balancing_weight": weight} for address, weight in sorted(weights.items())]
     return {**assignment(upstream, ()), "endpoints": [{"lb_endpoints": endpoints}] if endpoints else []}
 
 
-def _ready_addresses(upstream: Upstream, slices: Iterable[Object]) -> Iterable[tuple[str, int]]:
+def ready_addresses(upstream: Upstream, slices: Iterable[Object]) -> Iterable[tuple[str, int]]:
     if upstream.external:
         found = [ip for piece in slices for entry in piece["endpoints"] for ip in entry["addresses"]]
         if literal := address_in(upstream.external):

@@ -116,12 +116,12 @@ class _HostCompiler:
         """`/` is redirected whichever paths the Ingress has, as in ingress-nginx."""
         for rule in rules:
             if rule.settings.app_root and rule.host == self._host and not rule.settings.closed:
-                location, match = Location(rule), _match(replace(rule, path="/", exact=True, pattern=False))
+                location, match = Location(rule), match_of(replace(rule, path="/", exact=True, pattern=False))
                 return [{"match": match, **location.redirect(302, to=location.text(rule.settings.app_root))}]
         return []
 
     def _routes(self, rule: Rule) -> list[Resource]:
-        settings, match = rule.settings, _match(rule)
+        settings, match = rule.settings, match_of(rule)
         if settings.closed:
             return [_answer(match, 503, "503: this Ingress is closed; its events have the reason\n")]
         found = [
@@ -162,7 +162,7 @@ def _with(match: Resource, *headers: Resource) -> Resource:
     return {**match, "headers": [*match.get("headers", ()), *headers]} if headers else match
 
 
-def _match(rule: Rule) -> Resource:
+def match_of(rule: Rule) -> Resource:
     match: Resource
     if rule.pattern:
         match = {"safe_regex": {"regex": path_pattern(rule.path)}}

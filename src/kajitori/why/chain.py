@@ -1,0 +1,64 @@
+"""The result of `kajitori why` for traffic: the objects that a request or a connection passes, in order."""
+
+from collections.abc import Iterator
+from dataclasses import asdict, dataclass, field
+from typing import Literal
+
+from kajitori.api.meta import Object
+from kajitori.kit.terminal import printable
+
+State = Literal["ok", "broken", "unknown"]
+
+
+@dataclass(frozen=True, slots=True)
+class Hop:
+    """`name` is empty if no such object exists. `reason` is machine-readable."""
+
+    kind: str
+    namespace: str
+    name: str
+    state: State
+    reason: str
+    message: str
+    fix: str = ""
+
+    @property
+    def subject(self) -> str:
+        return f"{self.kind} {self.namespace}/{self.name}" if self.name else self.kind
+
+
+@dataclass(slots=True)
+class Chain:
+    subject: str
+    hops: list[Hop] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+
+    @property
+    def ok(self) -> bool:
+        """Whether every hop is known to pass the traffic."""
+        return all(hop.state == "ok" for hop in self.hops)
+
+    @property
+    def summary(self) -> str:
+        for state, words in (("broken", "fails at"), ("unknown", "could not be checked completely at")):
+            for hop in self.hops:
+                if hop.state == state:
+                    return f"{words} {hop.subject}"
+        return f"reaches {self.hops[-1].subject}"
+
+    def document(self) -> Object:
+        hops = [asdict(hop) for hop in self.hops]
+        return {"subject": self.subject, "ok": self.ok, "summary": self.summary, "hops": hops, "notes": self.notes}
+
+    def text(self) -> str:
+        return "\n".join(map(printable, self._lines()))
+
+    def _lines(self) -> Iterator[str]:
+        yield from (f"{self.subject} {self.summary}.", "")
+        for hop in self.hops:
+            yield f"  {hop.state:8}{hop.subject}: {hop.message}"
+            if hop.fix:
+                yield f"  {'':8}Fix: {hop.fix}"
+        if self.notes:
+            yield ""
+        yield from (f"  Note: {note}." for note in self.notes)

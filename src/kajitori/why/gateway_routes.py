@@ -1,0 +1,199 @@
+"""Finds the listener and the HTTPRoute rule of a request, with the Gateway controller's hosts, matches and order."""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+from kajitori.api import core
+from kajitori.api.gateway import kinds
+from kajitori.api.gateway.grants import ReferenceGrants
+from kajitori.api.meta import Object, ObjectKey, condition_of, key_of, namespace_of
+from kajitori.network.envoy.resources.clusters import Backend
+from kajitori.network.gateway.hosts import common_hosts, covers, specificity
+from kajitori.network.gateway.listeners import admits
+from kajitori.network.gateway.matches import http_match
+from kajitori.network.gateway.model import age
+from kajitori.network.gateway.virtual_hosts import Order, first_to_last
+from kajitori.why.chain import Hop, State
+from kajitori.why.http_request import HttpRequest
+from kajitori.why.ingress_routes import Entrance
+from kajitori.why.reader import Reader
+
+NamespaceAt = Callable[[ObjectKey], Object | None]
+_BACKENDS_MAX = 16
+
+
+@dataclass(frozen=True, slots=True)
+class Listening:
+    """A listener of a Gateway. `owner` is the Gateway itself, or one of its ListenerSets."""
+
+    kind: str
+    owner: Object
+    listener: Object
+
+    @property
+    def host(self) -> str:
+        return (self.listener.get("hostname") or "").lower()
+
+
+def listener_for(request: HttpRequest, gateway: Object, sets: Sequence[Object] = ()) -> Listening | None:
+    owners = [(kinds.GATEWAY.kind, gateway), *((kinds.LISTENER_SET.kind, each) for each in sorted(sets, key=age))]
+    wanted = request.scheme.upper(), request.port
+    every = (Listening(kind, owner, each) for kind, owner in owners for each in owner["spec"]["listeners"])
+    fitting = (
+        each
+        for each in every
+        if (each.listener["protocol"], each.listener["port"]) == wanted and covers(each.host, request.host)
+    )
+    return max(fitting, key=lambda each: specificity(each.host), default=None)
+
+
+def rule_for(
+    request: HttpRequest, at: Listening, routes: Sequence[Object], namespace_at: NamespaceAt
+) -> tuple[Object, int] | None:
+    """The route that takes the request, and the index of its rule."""
+    by_host: defaultdict[str, list[Object]] = defaultdict(list, {at.host: []})
+    for route in routes:
+        if _names(route, at) and _is_allowed(route, at, namespace_at):
+            for host in common_hosts(at.host, route["spec"].get("hostnames") or ()):
+                by_host[host].append(route)
+    found: list[tuple[Order, Object]] = []
+    for route in by_host[request.virtual_host(by_host) or ""]:
+        for number, rule in enumerate(route["spec"].get("rules") or ()):
+            for index, match in enumerate(rule.get("matches") or [{}]):
+                with suppress(ValueError):  # the controller leaves out an invalid pattern
+                    rank, wanted = http_match(match)
+                    if request.matches(wanted, request.merged_path):
+                        found.append(((rank, age(route), number, index), route))
+    if not found:
+        return None
+    order, route = min(found, key=first_to_last)
+    return route, order[2]
+
+
+def _names(route: Object, at: Listening) -> bool:
+    return any(
+        (each.get("group", kinds.GROUP), each.get("kind", kinds.GATEWAY.kind)) == (kinds.GROUP, at.kind)
+        and (each.get("namespace") or namespace_of(route), each["name"]) == key_of(at.owner)
+        and each.get("sectionName") in (None, "", at.listener["name"])
+        and each.get("port") in (None, at.listener["port"])
+        for each in route["spec"].get("parentRefs") or ()
+    )
+
+
+def _is_allowed(route: Object, at: Listening, namespace_at: NamespaceAt) -> bool:
+    allowed = at.listener.get("allowedRoutes") or {}
+    has_kind = not allowed.get("kinds") or any(each["kind"] == kinds.HTTP_ROUTE.kind for each in allowed["kinds"])
+    return has_kind and admits(
+        allowed.get("namespaces") or {}, namespace_of(at.owner), namespace_of(route), namespace_at
+    )
+
+
+async def through_gateways(reader: Reader, request: HttpRequest, namespace: str) -> list[Entrance]:
+    """One entrance for each Gateway that listens for the request, those with a matching rule first."""
+    gateways = await reader.visible(kinds.GATEWAY, namespace)
+    if not gateways:
+        return []
+    addressed = [each for each in gateways if any(one["value"] == request.host for one in _addresses(each))]
+    sets = [each for each in await reader.visible(kinds.LISTENER_SET, namespace) if _problem(each, "Accepted") == ""]
+    routes = await reader.visible(kinds.HTTP_ROUTE, namespace)
+    namespaces: dict[ObjectKey, Object] | None = None
+    found = []
+    for gateway in sorted(addressed or gateways, key=age):
+        at = listener_for(request, gateway, [each for each in sets if _parent(each) == key_of(gateway)])
+        if at is None:
+            continue
+        choice = ((at.listener.get("allowedRoutes") or {}).get("namespaces") or {}).get("from")
+        if choice == "Selector" and namespaces is None:
+            namespaces = {key_of(each): each for each in await reader.listed(core.NAMESPACE) or ()}
+        namespace_at = (namespaces or {}).get
+        hops, backends = [_gateway_hop(gateway, at)], list[Backend]()
+        if matched := rule_for(request, at, routes, namespace_at):
+            hops += await _route_hops(reader, *matched, backends)
+        else:
+            is_known = choice != "Selector" or bool(namespaces)
+            hops.append(_unrouted(request, at, routes, namespace_at, "broken" if is_known else "unknown"))
+        names_host = bool(addressed or at.host or (matched and matched[0]["spec"].get("hostnames")))
+        found.append(Entrance(hops, backends, names_host or (not matched and bool(hops[-1].name))))
+    return sorted(found, key=lambda each: (each.hops[1].reason in ("NoRule", "NotAllowed"), not each.is_specific))
+
+
+def _addresses(gateway: Object) -> list[Object]:
+    return (gateway.get("status") or {}).get("addresses") or []
+
+
+def _parent(listener_set: Object) -> ObjectKey:
+    parent = listener_set["spec"]["parentRef"]
+    return ObjectKey(parent.get("namespace") or namespace_of(listener_set), parent["name"])
+
+
+def _problem(holder: Object, kind: str) -> str:
+    """The message of a condition that is not true; empty if it is."""
+    condition = condition_of(holder, kind) or {"message": "no controller has reported on it"}
+    return "" if condition.get("status") == "True" else condition.get("message") or condition.get("reason") or kind
+
+
+def _gateway_hop(gateway: Object, at: Listening) -> Hop:
+    name, key = at.listener["name"], key_of(gateway)
+    statuses = [each for each in (at.owner.get("status") or {}).get("listeners") or () if each["name"] == name]
+    problems = [_problem({"status": each}, "Programmed") for each in statuses] + [_problem(gateway, "Programmed")]
+    if problem := next(filter(None, problems), ""):
+        fix = f"see `kubectl describe gateway {key.name} -n {key.namespace}`"
+        return Hop("Gateway", *key, "broken", "NotProgrammed", f"the listener {name} is not programmed: {problem}", fix)
+    where = ", ".join(each["value"] for each in _addresses(gateway)) or "its address"
+    return Hop("Gateway", *key, "ok", "Listening", f"the listener {name} has port {at.listener['port']} of {where}")
+
+
+def _unrouted(
+    request: HttpRequest, at: Listening, routes: Sequence[Object], namespace_at: NamespaceAt, state: State
+) -> Hop:
+    for route in routes:
+        hosts = route["spec"].get("hostnames") or [""]
+        is_meant = _names(route, at) and any(covers(host, request.host) for host in hosts)
+        if is_meant and not _is_allowed(route, at, namespace_at):
+            message = f"the listener {at.listener['name']} does not allow HTTPRoutes of this namespace"
+            return Hop("HTTPRoute", *key_of(route), state, "NotAllowed", message, "change its allowedRoutes")
+    message = f"no attached route matches a GET of {request.host}{request.merged_path} without headers (404)"
+    return Hop("HTTPRoute", "", "", state, "NoRule", message, "check parentRefs, hostnames and matches")
+
+
+async def _route_hops(reader: Reader, route: Object, number: int, backends: list[Backend]) -> list[Hop]:
+    """Appends the usable backends of the rule to `backends`."""
+    rule, key = route["spec"]["rules"][number], key_of(route)
+
+    def hop(state: State, reason: str, outcome: str, fix: str = "") -> Hop:
+        return Hop("HTTPRoute", *key, state, reason, f"spec.rules[{number}] {outcome}", fix)
+
+    filters = {each["type"] for each in rule.get("filters") or ()}
+    references = [each for each in rule.get("backendRefs") or () if each.get("weight", 1)][:_BACKENDS_MAX]
+    hops = [hop("broken", "NotAccepted", f"is not in effect: {problem}") for problem in _rejections(route)]
+    if unknown := filters & {"ExtensionRef", "ExternalAuth"}:
+        hops.append(
+            hop("unknown", "Filter", f"has an {min(unknown)} filter; the built-in controller responds with 500")
+        )
+    if "RequestRedirect" in filters:
+        return [*hops, hop("ok", "Redirect", "redirects the request")]
+    if not references:
+        return [*hops, hop("broken", "NoBackend", "has no backend (500)", "add backendRefs with a weight above 0")]
+    for each in references:
+        target = ObjectKey(each.get("namespace") or key.namespace, each["name"])
+        share = f" (weight {each.get('weight', 1)})" if len(references) > 1 else ""
+        grants = await reader.listed(kinds.REFERENCE_GRANT, target.namespace) if target[0] != key[0] else []
+        if each.get("group") or each.get("kind", "Service") != "Service":
+            hops.append(hop("unknown", "NoBackend", f"leads to a {each.get('kind')}, not to a Service{share}"))
+        elif not ReferenceGrants(grants or ()).allow(kinds.HTTP_ROUTE.kind, key.namespace, "Service", target):
+            outcome = f"needs a ReferenceGrant for Service {target}{share}"
+            fix = f"allow HTTPRoutes of {key.namespace} with a ReferenceGrant in {target.namespace}"
+            hops.append(hop("unknown" if grants is None else "broken", "RefNotPermitted", outcome, fix))
+        else:
+            backends.append(Backend(*target, str(each.get("port", ""))))
+            hops.append(hop("ok", "Matched", f"leads to Service {target.name}, port {each.get('port')}{share}"))
+    return hops
+
+
+def _rejections(route: Object) -> Iterator[str]:
+    """The reason, if every parent has rejected the route."""
+    problems = [_problem({"status": each}, "Accepted") for each in (route.get("status") or {}).get("parents") or ()]
+    if problems and all(problems):
+        yield problems[0]

@@ -1,0 +1,119 @@
+"""Finds the Ingress rule of a request, with the code by which the Ingress controller reads and orders rules."""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from kajitori.api import networking
+from kajitori.api.ingresses import NGINX_PREFIX, class_names, class_of
+from kajitori.api.meta import Object, annotations_of, key_of, name_of
+from kajitori.network.envoy.resources.clusters import Backend
+from kajitori.network.envoy.resources.routes import match_of
+from kajitori.network.envoy.resources.rules import Rule
+from kajitori.network.envoy.resources.settings import Settings
+from kajitori.network.ingress.ingress_rules import by_age, read_ingress, route
+from kajitori.why.chain import Hop, State
+from kajitori.why.http_request import HttpRequest
+from kajitori.why.reader import Reader
+
+_EVENTS_MAX = 3
+_USUAL_CLASSES = frozenset({"kajitori"})
+"""Those of the built-in controller, for a user who may not list IngressClasses."""
+
+
+@dataclass(frozen=True, slots=True)
+class Entrance:
+    """The hops up to the Services of a request. `is_specific` says that a rule names its host."""
+
+    hops: Sequence[Hop]
+    backends: Sequence[Backend] = ()
+    is_specific: bool = False
+
+
+def rule_for(request: HttpRequest, ingresses: Sequence[Object]) -> Rule | None:
+    """The rule that takes the request, among the Ingresses of one controller."""
+    routing = route([read_ingress(ingress, _with_ca) for ingress in by_age(ingresses)])
+    by_host, path = routing.by_host(), request.canonical_path or request.merged_path
+    rules = [*by_host[request.virtual_host(by_host) or ""], *filter(None, [routing.default])]
+    return next((rule for rule in rules if request.matches(match_of(rule), path)), None)
+
+
+def _with_ca(settings: Settings) -> Settings:
+    """Secrets are not read: the CA of client certificates is taken to be usable."""
+    auth = settings.client_auth
+    return replace(settings, client_auth=replace(auth, ca="unread")) if auth else settings
+
+
+async def through_ingress(reader: Reader, request: HttpRequest, ingresses: Sequence[Object]) -> Entrance | None:
+    """None if no rule matches."""
+    classes = await reader.listed(networking.INGRESS_CLASS) if ingresses else []
+    ours = class_names(classes) if classes is not None else _USUAL_CLASSES
+    known = {name_of(each) for each in classes or ()}
+    by_controller: defaultdict[str | None, list[Object]] = defaultdict(list)
+    for ingress in ingresses:
+        is_ours = class_of(ingress) in ours
+        by_controller[None if is_ours else class_of(ingress)].append(ingress if is_ours else _routing_only(ingress))
+    found = [(rule, name) for name, group in by_controller.items() if (rule := rule_for(request, group))]
+    if not found:
+        return None
+    rule, other = max(found, key=lambda each: (bool(each[0].host), each[1] is None, each[1] in known))
+    ingress = next(each for each in ingresses if key_of(each) == rule.owner)
+    warnings = [each for each in await reader.events(ingress) if each.get("type") == "Warning"]
+    for event in warnings[:_EVENTS_MAX]:
+        reader.note(f"Ingress {rule.owner} has the event {event.get('reason')}: {event.get('message')}")
+    has_address = bool(((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress"))
+    if other is not None and classes is not None and other not in known and not has_address:
+        problem = f"its class {other} does not exist" if other else "it has no class"
+        fix = f"set spec.ingressClassName to one of: {', '.join(sorted(known))}" if known else "install a controller"
+        hop = Hop("Ingress", *rule.owner, "broken", "NoIngressClass", f"{problem}, so no controller serves it", fix)
+        return Entrance([hop], is_specific=bool(rule.host))
+    if other is not None:
+        reader.note(f"another controller serves Ingress {rule.owner}; its paths were matched as in ingress-nginx")
+    hop = _hop(request, rule, is_ours=other is None)
+    for note in _conditions(request, rule):
+        reader.note(note)
+    backends = [rule.backend] if rule.backend and hop.reason == "Matched" else []
+    return Entrance([hop], backends, bool(rule.host))
+
+
+def _routing_only(ingress: Object) -> Object:
+    """Annotations that the built-in controller cannot enforce do not close the Ingress of another one."""
+    routing = ("use-regex", "rewrite-target", "canary", "server-alias", "permanent-redirect", "temporal-redirect")
+    kept = {NGINX_PREFIX + name: text for name in routing if (text := annotations_of(ingress).get(NGINX_PREFIX + name))}
+    return {**ingress, "metadata": {**ingress["metadata"], "annotations": kept}}
+
+
+def _hop(request: HttpRequest, rule: Rule, *, is_ours: bool) -> Hop:
+    def hop(state: State, reason: str, outcome: str, fix: str = "") -> Hop:
+        what = "the default backend" if rule.fallback else f"the rule {rule.host or '*'}{rule.written}"
+        return Hop("Ingress", *rule.owner, state, reason, f"{what} {outcome}", fix)
+
+    settings, backend = rule.settings, rule.backend
+    if is_ours and request.canonical_path is None:
+        return hop("broken", "MalformedPath", "gets no such path: it is malformed", "escape % as %25")
+    if settings.closed:
+        return hop("broken", "Closed", f"responds with 503: {settings.closed}", "fix or remove the annotation")
+    if settings.redirects or (settings.app_root and request.path == "/"):
+        target = settings.redirect_to or (settings.rewrite_target if settings.redirects else settings.app_root)
+        return hop("ok", "Redirect", f"redirects to {target}")
+    if backend is None:
+        return hop("broken" if is_ours else "unknown", "NoBackend", "has no Service as its backend", "name a Service")
+    return hop("ok", "Matched", f"leads to Service {backend.service}, port {backend.port}")
+
+
+def _conditions(request: HttpRequest, rule: Rule) -> list[str]:
+    """The settings that decide by something that a URL does not have."""
+    settings, notes = rule.settings, []
+    needs = {
+        "a password": settings.auth,
+        "external authentication": settings.external_auth,
+        "a client certificate": settings.client_auth,
+        "an allowed source IP": settings.allowed or settings.denied,
+    }
+    if needed := [words for words, setting in needs.items() if setting]:
+        notes.append(f"the Ingress also checks for {' and '.join(needed)}")
+    if request.scheme == "http" and (settings.force_https_redirect or (settings.https_redirect and rule.has_tls)):
+        notes.append("the Ingress first redirects HTTP to HTTPS")
+    if rule.canary is not None:
+        notes.append(f"the canary Ingress {rule.canary.owner} takes some of the requests")
+    return notes

@@ -1,0 +1,92 @@
+"""Finds the NetworkPolicy that allows or blocks a connection, reading policies and pods as the nodes do. Pure."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from kajitori.api.meta import Object, key_of, labels_of, name_of, namespace_of
+from kajitori.api.selectors import EVERYTHING
+from kajitori.network.family import family_of
+from kajitori.network.policy.blocks import contains
+from kajitori.network.policy.documents import Direction, Ends, Peers, Port, read_policy
+from kajitori.network.policy.pods import pod_of
+from kajitori.network.policy.selections import Pod
+from kajitori.why.chain import Hop, State
+
+_NAMES_MAX = 5
+
+
+@dataclass(frozen=True, slots=True)
+class End:
+    """A pod at one end of a connection. The labels of its namespace are None if they are unknown."""
+
+    document: Object
+    ip: str
+    namespace_labels: Mapping[str, str] | None = None
+
+    @property
+    def pod(self) -> Pod | None:
+        """None for a pod on the host's network, which no selector chooses."""
+        return pod_of(self.document, family=family_of(self.ip))
+
+
+def policy_hop(
+    policies: Sequence[Object] | None, direction: Direction, own: End, other: End | None, port: tuple[str, int]
+) -> Hop:
+    """The verdict of the policies in the namespace of `own`, which are None if they are unknown. `other` None stands
+    for any client. `port` has the protocol."""
+    namespace, pod = key_of(own.document)
+
+    def hop(name: str, state: State, reason: str, message: str, fix: str = "") -> Hop:
+        return Hop("NetworkPolicy", namespace, name, state, reason, message, fix)
+
+    if policies is None and own.pod is not None:
+        return hop("", "unknown", "Forbidden", f"you may not list the policies of the namespace {namespace}")
+    server = (own if direction is Direction.INGRESS or other is None else other).pod
+    traffic = f"{port[0]} port {port[1]} {'from' if direction is Direction.INGRESS else 'to'} "
+    traffic += str(key_of(other.document)) if other else "every client"
+    isolating, doubtful = [], ""
+    for document in sorted(policies or (), key=name_of) if own.pod is not None else ():
+        policy = read_policy(document, family_of(own.ip))
+        if (rules := policy.rules(direction)) is None or not policy.pods.matches(labels_of(own.document)):
+            continue
+        isolating.append(name_of(document))
+        for number, rule in enumerate(rules):
+            if rule.ports and not any(_is_port(each, port, server) for each in rule.ports):
+                continue
+            if verdict := _includes(rule.ends, other):
+                return hop(name_of(document), "ok", "Allowed", f"spec.{direction}[{number}] allows {traffic}")
+            doubtful = doubtful or (name_of(document) if verdict is None else "")
+    if not isolating:
+        return hop("", "ok", "NotIsolated", f"no policy restricts the {direction} of {pod}")
+    if doubtful:
+        return hop(doubtful, "unknown", "Forbidden", "it depends on labels of a namespace that you may not get")
+    names = ", ".join(isolating[:_NAMES_MAX]) + (" and more" if len(isolating) > _NAMES_MAX else "")
+    message = f"{pod} is isolated for {direction} by {names}, and no rule allows {traffic}"
+    return hop(isolating[0], "broken", "Isolated", message, f"add an {direction} rule to a policy that selects {pod}")
+
+
+def _is_port(allowed: Port, port: tuple[str, int], server: Pod | None) -> bool:
+    protocol, number = port
+    if allowed.name:
+        return (
+            allowed.protocol == protocol and server is not None and server.ports.get((protocol, allowed.name)) == number
+        )
+    return allowed.protocol == protocol and allowed.first <= number <= allowed.last
+
+
+def _includes(ends: Ends, other: End | None) -> bool | None:
+    """None if that depends on unknown labels."""
+    if ends.anywhere or other is None:
+        return ends.anywhere
+    verdicts = [contains(ends.blocks, other.ip), *(_selects(peers, other) for peers in ends.peers)]
+    return True if True in verdicts else None if None in verdicts else False
+
+
+def _selects(peers: Peers, other: End) -> bool | None:
+    if other.pod is None or not peers.pods.matches(labels_of(other.document)):
+        return False
+    if peers.namespace:
+        return peers.namespace == namespace_of(other.document)
+    if peers.namespaces == EVERYTHING:
+        return True
+    return None if other.namespace_labels is None else peers.namespaces.matches(other.namespace_labels)

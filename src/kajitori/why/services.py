@@ -1,0 +1,136 @@
+"""Follows a port of a Service to its endpoints and pods."""
+
+from collections.abc import Sequence
+
+from kajitori.api import core, discovery, networking
+from kajitori.api.errors import NotFound
+from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of
+from kajitori.api.pods import containers_of, is_ready, is_terminal, phase
+from kajitori.network.envoy.resources.clusters import Backend, Upstream, find_upstream, ready_addresses
+from kajitori.network.policy.documents import Direction
+from kajitori.why.chain import Hop, State
+from kajitori.why.policies import End, policy_hop
+from kajitori.why.reader import Reader
+
+_PODS_MAX = 3
+_SERVICE_NAME = "kubernetes.io/service-name"
+
+
+class _Unread(Exception):
+    def __init__(self, key: ObjectKey) -> None:
+        self.key = key
+
+
+async def service_hops(reader: Reader, backend: Backend, client: str) -> list[Hop]:
+    """`client` describes who connects to the pods, for the NetworkPolicies that may isolate them."""
+    key = ObjectKey(backend.namespace, backend.service)
+    services: dict[ObjectKey, Object | None] = {}
+
+    def service_at(wanted: ObjectKey) -> Object | None:
+        if wanted not in services:
+            raise _Unread(wanted)
+        return services[wanted]
+
+    while True:  # an ExternalName may lead to a few more Services
+        try:
+            upstream = find_upstream(backend, service_at)
+            break
+        except _Unread as unread:
+            try:
+                services[unread.key] = await reader.get(core.SERVICE, unread.key.name, unread.key.namespace)
+            except NotFound:
+                services[unread.key] = None
+                continue
+            if services[unread.key] is None:
+                return [Hop("Service", *unread.key, "unknown", "Forbidden", "you may not get it")]
+    if isinstance(upstream, str):
+        ports = [str(each["port"]) for each in ((services[key] or {}).get("spec") or {}).get("ports") or ()]
+        if services[key] is None:
+            return [Hop("Service", *key, "broken", "NoService", "it does not exist", "create it, or correct the name")]
+        return [Hop("Service", *key, "broken", "NoPort", upstream, f"use one of: {', '.join(ports)}" if ports else "")]
+    if upstream.external:
+        return [Hop("Service", *key, "ok", "ExternalName", f"it leads to {upstream.external}, outside the cluster")]
+    spec = (services[upstream.key] or {})["spec"]
+    target = upstream.fixed_port or next(
+        each.get("targetPort") or each["port"]
+        for each in spec["ports"]
+        if (each.get("name") or "") == upstream.port_name
+    )
+    selector = ",".join(f"{name}={value}" for name, value in (spec.get("selector") or {}).items())
+    whose = f"the pods with {selector}" if selector else "its own EndpointSlices"
+    hop = Hop("Service", *upstream.key, "ok", "Port", f"port {upstream.number} leads to port {target} of {whose}")
+    return [hop, *await _endpoint_hops(reader, upstream, selector, target, client)]
+
+
+async def _endpoint_hops(
+    reader: Reader, upstream: Upstream, selector: str, target: int | str, client: str
+) -> list[Hop]:
+    namespace, name = upstream.key
+    slices = await reader.listed(discovery.ENDPOINT_SLICE, namespace, f"{_SERVICE_NAME}={name}")
+    if slices is None:
+        return [Hop("EndpointSlice", namespace, "", "unknown", "Forbidden", "you may not list them")]
+    ready = dict(ready_addresses(upstream, slices))
+    pods = await reader.listed(core.POD, namespace, selector) if selector else None
+    pods = pods and [pod for pod in pods if not is_terminal(pod)]
+    shown = max(slices, key=lambda each: len(list(ready_addresses(upstream, [each]))), default=None)
+
+    def hop(state: State, reason: str, message: str, fix: str = "") -> Hop:
+        return Hop("EndpointSlice", namespace, name_of(shown) if shown else "", state, reason, message, fix)
+
+    if not ready:
+        if not selector:
+            return [hop("broken", "NoEndpoints", "there is no ready endpoint", "add a selector or an EndpointSlice")]
+        if pods == []:
+            return [hop("broken", "NoPods", f"no pod has the labels {selector}", "correct the Service's selector")]
+        unready = [_unserved(pod, target) for pod in (pods or ())[:_PODS_MAX]]
+        return [hop("broken", "NoEndpoints", "there is no ready endpoint"), *unready]
+    serving = [(pod, ready[ip]) for pod in pods or () for ip in _ips(pod)[:2] if ip in ready]
+    serving = list({key_of(pod): (pod, port) for pod, port in serving}.values())
+    others = f"; pods that are not ready: {len(pods) - len(serving)}" if pods and len(pods) > len(serving) else ""
+    hops = [hop("ok", "Ready", f"ready endpoints: {len(ready)}{others}")]
+    if serving:
+        hops += await _policy_hops(reader, serving, client)
+    return hops + [_served(reader, pod, port) for pod, port in serving[:_PODS_MAX]]
+
+
+def _ips(pod: Object) -> list[str]:
+    return [each["ip"] for each in (pod.get("status") or {}).get("podIPs") or ()]
+
+
+def _ports(pod: Object) -> list[Object]:
+    ports = (port for container in containers_of(pod["spec"]) for port in container.get("ports") or ())
+    return [port for port in ports if (port.get("protocol") or "TCP") == "TCP"]
+
+
+def _unserved(pod: Object, target: int | str) -> Hop:
+    key = key_of(pod)
+    if isinstance(target, str) and all(port.get("name") != target for port in _ports(pod)):
+        return Hop("Pod", *key, "broken", "NoPort", f"it has no port named {target}", "correct the targetPort")
+    if is_ready(pod) and not is_deleting(pod):
+        return Hop("Pod", *key, "unknown", "NotListed", "it is ready, but not yet an endpoint")
+    state = "being deleted" if is_deleting(pod) else f"{phase(pod) or 'Pending'} and not ready"
+    return Hop("Pod", *key, "broken", "NotReady", f"it is {state}", f"run `kajitori why pod/{key.name} -n {key[0]}`")
+
+
+def _served(reader: Reader, pod: Object, port: int) -> Hop:
+    declared = sorted({each["containerPort"] for each in _ports(pod)})
+    if declared and port not in declared:
+        message = f"it is ready, but declares only port {', '.join(map(str, declared))}, not {port}"
+        return Hop("Pod", *key_of(pod), "unknown", "UndeclaredPort", message, "check the Service's targetPort")
+    reader.note("no request was sent, so the application itself was not checked")
+    return Hop("Pod", *key_of(pod), "ok", "Ready", f"it is ready, at port {port} of {_ips(pod)[0]}")
+
+
+async def _policy_hops(reader: Reader, serving: Sequence[tuple[Object, int]], client: str) -> list[Hop]:
+    """The policies that isolate the pods, unless they allow every client."""
+    policies = await reader.listed(networking.NETWORK_POLICY, key_of(serving[0][0]).namespace)
+    hops: dict[str, Hop] = {}
+    for pod, port in serving if policies else ():
+        found = policy_hop(policies, Direction.INGRESS, End(pod, _ips(pod)[0]), None, ("TCP", port))
+        if found.reason == "Isolated":
+            hops[found.name] = Hop(
+                found.kind, found.namespace, found.name, "unknown", found.reason, found.message, client
+            )
+        elif found.name:
+            hops[found.name] = found
+    return list(hops.values())[:_PODS_MAX]

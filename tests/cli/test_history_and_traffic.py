@@ -1,0 +1,49 @@
+"""The arguments of `kajitori history` and of `kajitori why` for traffic."""
+
+import json
+from unittest import mock
+
+import pytest
+
+from kajitori.cli.interface import HistoryQuery
+from kajitori.why.chain import Chain, Hop
+from tests.support.command_line import kajitori
+
+
+def test_an_object_is_looked_up_in_the_journal_and_kinds_are_compared(capsys):
+    application = mock.Mock(**{"object_history.return_value": {"items": []}, "history.return_value": []})
+    assert kajitori("history", "deploy/web", "-n", "shop", "--since", 5, "-o", "json", application=application) == 0
+    options, query = application.object_history.call_args.args
+    assert (options.namespace, query) == ("shop", HistoryQuery("deploy", "web", 5, 0, 50, False))
+    assert json.loads(capsys.readouterr().out) == {"items": []}
+    assert kajitori("history", "--since", 5, "deployments", "pods", application=application) == 0
+    assert application.history.call_args.args[2:] == ("5", "", ("deployments", "pods"))
+
+
+def test_urls_and_connections_are_explained(capsys):
+    chain = Chain("it", [Hop("Pod", "a", "b", "ok", "Ready", "\x1b[2J")])
+    application = mock.Mock(**{"why_url.return_value": chain, "why_connection.return_value": chain})
+    assert kajitori("why", "http://shop.test/a/b", application=application) == 0
+    assert application.why_url.call_args.args[1] == "http://shop.test/a/b"
+    assert capsys.readouterr().out == "it reaches Pod a/b.\n\n  ok      Pod a/b:  [2J\n"
+    assert kajitori("why", "web", "--to", "db/pg:dns", "--protocol", "udp", application=application) == 0
+    assert application.why_connection.call_args.args[1:] == ("web", ("db", "pg"), "dns", "UDP")
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        "history deploy/",
+        "history a/b/c",
+        "history deploy/web pods",
+        "history deploy/web --since yesterday",
+        "history -n shop deployments",
+        "why pod/web --to db",
+        "why deployment/web --to db:1",
+        "why pod/web --protocol UDP",
+    ],
+)
+def test_bad_arguments_are_rejected(words):
+    application = mock.Mock()
+    assert kajitori(*words.split(), application=application) == 2
+    assert not application.mock_calls

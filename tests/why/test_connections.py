@@ -1,0 +1,93 @@
+"""`kajitori why pod/NAME --to POD:PORT`."""
+
+import random
+from collections import Counter
+
+import pytest
+
+from kajitori.api.meta import key_of
+from kajitori.network.policy.documents import read_policy
+from kajitori.network.policy.pods import pod_of
+from kajitori.network.policy.rules import PolicyRules
+from kajitori.why.connections import connection_hops, explain_connection
+from kajitori.why.explanation import WhyError
+from kajitori.why.policies import End
+from tests.support.network import policies as some
+from tests.support.why import grant, in_cluster, pod
+
+
+def some_end(rng, number, labels):
+    made, namespace = some.some_pod(rng, number), rng.choice(some.NAMESPACES)
+    ports = [{"protocol": protocol, "name": name, "containerPort": n} for (protocol, name), n in made.ports.items()]
+    is_host = number == 9
+    spec = {"nodeName": "far" if is_host else made.node, "hostNetwork": is_host, "containers": [{"ports": ports}]}
+    metadata = {"namespace": namespace, "name": str(number), "labels": made.labels}
+    return End(
+        {"metadata": metadata, "spec": spec, "status": {"podIPs": [{"ip": made.ip}]}}, made.ip, labels[namespace]
+    )
+
+
+def test_the_verdict_is_that_of_the_compiled_rules():
+    outcomes = Counter()
+    for seed in range(40):
+        rng = random.Random(seed)
+        labels = {name: some.some_labels(rng) for name in some.NAMESPACES}
+        ends = [some_end(rng, number, labels) for number in range(1, 10)]
+        policies = {name: [some.some_policy(rng, name) for _ in range(rng.randint(0, 3))] for name in labels}
+        nodes = [PolicyRules(name) for name in ("here", "there")]
+        for rules in nodes:
+            for name, own in policies.items():
+                rules.put_namespace(name, labels[name])
+                for number, policy in enumerate(own):
+                    policy["metadata"]["name"] = f"p{number}"
+                    rules.put_policy(key_of(policy), read_policy(policy))
+            for end in ends:
+                rules.put_pod(key_of(end.document), pod_of(end.document))
+            rules.settle()
+        for _ in range(60):
+            source, target = rng.choices(ends, k=2)
+            port = rng.choice(some.PROTOCOLS), rng.choice((*some.PORTS, 90))
+            passes = all(some.passes(each.rules, some.Connection(source.ip, target.ip, *port)) for each in nodes)
+            hops = connection_hops(policies, source, target, port)
+            assert all(hop.state == "ok" for hop in hops) == passes, (seed, hops)
+            outcomes.update(hop.reason for hop in hops)
+    assert min(outcomes[reason] for reason in ("Allowed", "Isolated", "NotIsolated", "Local")) > 100
+
+
+def policy(name, **spec):
+    spec = {"podSelector": {}, **spec}
+    return {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": name}, "spec": spec}
+
+
+@in_cluster
+async def test_it_names_the_policy_that_blocks_or_allows(cluster):
+    async def explained(client=cluster.client, target="db", port="sql"):
+        return await explain_connection(client, ("default", "web"), ("default", target), port)
+
+    database = pod("db")
+    database["spec"]["containers"][0]["ports"] = [{"name": "sql", "containerPort": 5432}]
+    await cluster.apply([pod("web"), database, pod("large", cpu="100"), policy("deny"), *grant("ann", ["get"], "pods")])
+    await cluster.advance(2)
+    blocked = await explained()
+    assert blocked.text().startswith("TCP from default/web to default/db:5432 fails at NetworkPolicy default/deny.")
+    assert [hop.reason for hop in blocked.hops] == ["Address", "NotIsolated", "Isolated", "Address"]
+
+    peer = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "default"}}}
+    await cluster.apply([policy("open", ingress=[{"ports": [{"port": 1}]}, {"from": [peer]}])])
+    allowed = await explained()
+    assert (allowed.ok, allowed.hops[2].name) == (True, "open")
+    assert allowed.hops[2].message == "spec.ingress[1] allows TCP port 5432 from default/web"
+
+    ann = cluster.client_of("ann")
+    assert [hop.state for hop in (await explained(ann)).hops] == ["ok", "unknown", "unknown", "ok"]
+    await cluster.apply(grant("ann", ["list"], "networkpolicies"))
+    await cluster.advance()
+    limited = await explained(ann)
+    assert (limited.ok, [hop.state for hop in limited.hops]) == (False, ["ok", "ok", "unknown", "ok"])
+
+    assert [(hop.name, hop.reason) for hop in (await explained(target="large", port="80")).hops] == [
+        ("large", "NoAddress")
+    ]
+    for target, port in (("db", "0"), ("db", "65536"), ("db", "http"), ("db", ""), ("missing", "80"), ("", "80")):
+        with pytest.raises(WhyError):
+            await explained(target=target, port=port)

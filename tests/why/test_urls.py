@@ -1,0 +1,135 @@
+"""`kajitori why URL`. tests/network/test_why_routes.py compares the choice of rules with Envoy's."""
+
+import pytest
+
+from kajitori.api import core
+from kajitori.api.gateway import kinds
+from kajitori.api.gateway.definitions import definitions
+from kajitori.why.explanation import WhyError
+from kajitori.why.urls import explain_url
+from tests.support.why import grant, in_cluster, pod
+
+
+def service(name, target, app="web", namespace="default"):
+    spec = {"selector": {"app": app}, "ports": [{"port": 80, "targetPort": target}]}
+    return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name, "namespace": namespace}, "spec": spec}
+
+
+def server(name, **spec):
+    found = pod(name, **spec)
+    found["metadata"]["labels"] = {"app": name}
+    found["spec"]["containers"][0]["ports"] = [{"name": "http", "containerPort": 8080}]
+    return found
+
+
+def ingress(name, backends, annotations=None, **spec):
+    paths = [
+        {"path": f"/{path}", "pathType": "Prefix", "backend": {"service": {"name": to, "port": {"number": port}}}}
+        for path, (to, port) in backends.items()
+    ]
+    spec["rules"] = [{"host": f"{name}.test", "http": {"paths": paths}}]
+    metadata = {"name": name, "annotations": annotations or {}}
+    return {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec}
+
+
+async def outline(client, url):
+    chain = await explain_url(client, url, "default")
+    assert chain.ok == (" reaches " in chain.text().partition("\n")[0])
+    return " ".join(
+        f"{hop.kind}:{hop.reason}" + {"ok": "", "broken": "!", "unknown": "?"}[hop.state] for hop in chain.hops
+    )
+
+
+@in_cluster
+async def test_an_ingress_leads_to_pods_or_to_the_broken_link(cluster):
+    services = [service("web", "http"), service("named", "web"), service("numbered", 80)]
+    services += [service("empty", 80, "none"), service("pending", 80, "large")]
+    backends = {each["metadata"]["name"]: (each["metadata"]["name"], 80) for each in services}
+    shop = ingress("shop", backends | {"missing": ("missing", 80), "port": ("web", 81)})
+    others = [
+        ingress("closed", backends, {"nginx.ingress.kubernetes.io/server-snippet": "deny all;"}),
+        ingress("moved", backends, {"nginx.ingress.kubernetes.io/permanent-redirect": "https://new.test"}),
+        ingress("classless", backends, ingressClassName="nginx"),
+    ]
+    await cluster.apply([server("web"), server("large", cpu="100"), *services, shop, *others])
+    await cluster.advance(2)
+    start = "Ingress:Matched Service:Port EndpointSlice:"
+    for url, expected in {
+        "http://shop.test/web/a?b": f"{start}Ready Pod:Ready",
+        "http://shop.test/named": f"{start}NoEndpoints! Pod:NoPort!",
+        "http://shop.test/numbered": f"{start}Ready Pod:UndeclaredPort?",
+        "http://shop.test/empty": f"{start}NoPods!",
+        "http://shop.test/pending": f"{start}NoEndpoints! Pod:NotReady!",
+        "http://shop.test/missing": "Ingress:Matched Service:NoService!",
+        "http://shop.test/port": "Ingress:Matched Service:NoPort!",
+        "http://shop.test/web/%zz": "Ingress:MalformedPath!",
+        "http://shop.test/webs": "Ingress:NoRule!",
+        "https://nowhere.test": "Ingress:NoRule!",
+        "http://closed.test/web": "Ingress:Closed!",
+        "http://moved.test/web": "Ingress:Redirect",
+        "http://classless.test/web": "Ingress:NoIngressClass!",
+        "http://web.default.svc.cluster.local/": "Service:Port EndpointSlice:Ready Pod:Ready",
+    }.items():
+        assert await outline(cluster.client, url) == expected, url
+
+    nginx = {"apiVersion": "networking.k8s.io/v1", "kind": "IngressClass", "metadata": {"name": "nginx"}}
+    deny = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "deny"}}
+    await cluster.apply(
+        [nginx | {"spec": {"controller": "k8s.io/ingress-nginx"}}, deny | {"spec": {"podSelector": {}}}]
+    )
+    assert (
+        await outline(cluster.client, "http://classless.test/web") == f"{start}Ready NetworkPolicy:Isolated? Pod:Ready"
+    )
+
+    await cluster.apply(grant("ann", ["list"], "ingresses", "default"))
+    await cluster.advance()
+    assert await outline(cluster.client_of("ann"), "http://shop.test/web") == "Ingress:Matched Service:Forbidden?"
+    assert await outline(cluster.client_of("ann"), "http://nowhere.test") == "Ingress:NoRule?"
+    for url in (
+        "shop.test",
+        "ftp://shop.test",
+        "http://",
+        "http://a:x/",
+        "http://[a/",
+        "http://a b/",
+        "http://a/\udc80",
+    ):
+        with pytest.raises(WhyError):
+            await explain_url(cluster.client, url)
+
+
+@in_cluster
+async def test_an_http_route_leads_to_pods_or_to_the_broken_link(cluster):
+    def document(kind, name, namespace="default", **spec):
+        metadata = {"name": name, "namespace": namespace}
+        return {"apiVersion": kind.api_version, "kind": kind.kind, "metadata": metadata, "spec": spec}
+
+    def rule(path, **backend):
+        return {"matches": [{"path": {"value": path}}], "backendRefs": [{"name": "web", "port": 80, **backend}]}
+
+    wanted = (kinds.GATEWAY.plural, kinds.HTTP_ROUTE.plural, kinds.REFERENCE_GRANT.plural)
+    await cluster.apply([each for each in definitions() if each["spec"]["names"]["plural"] in wanted])
+    await cluster.client.create(core.NAMESPACE, {"metadata": {"name": "b"}})
+    await cluster.advance(1)
+    parents, listeners = [{"name": "gate", "namespace": "default"}], [{"name": "h", "port": 80, "protocol": "HTTP"}]
+    rules = [rule("/web"), rule("/far", namespace="b"), rule("/off", weight=0)]
+    gateway = document(kinds.GATEWAY, "gate", gatewayClassName="kajitori", listeners=listeners)
+    own = document(kinds.HTTP_ROUTE, "own", parentRefs=parents, hostnames=["shop.test"], rules=rules)
+    foreign = document(kinds.HTTP_ROUTE, "foreign", "b", parentRefs=parents, hostnames=["b.test"], rules=rules)
+    await cluster.apply([server("web"), service("web", "http"), gateway, own, foreign])
+    await cluster.advance(2)
+    assert (await outline(cluster.client, "http://shop.test/web")).startswith(
+        "Gateway:NotProgrammed! HTTPRoute:Matched"
+    )
+    condition = {"type": "Programmed", "status": "True", "reason": "Programmed", "message": ""}
+    status = {"status": {"conditions": [condition | {"lastTransitionTime": "2027-01-01T00:00:00Z"}]}}
+    await cluster.client.patch(kinds.GATEWAY, "gate", status, "default", subresource="status")
+    for url, expected in {
+        "http://shop.test/web": "Matched Service:Port EndpointSlice:Ready Pod:Ready",
+        "http://shop.test/far": "RefNotPermitted!",
+        "http://shop.test/off": "NoBackend!",
+        "http://shop.test/": "NoRule!",
+        "http://b.test/web": "NotAllowed!",
+    }.items():
+        assert await outline(cluster.client, url) == f"Gateway:Listening HTTPRoute:{expected}", url
+    assert await outline(cluster.client, "http://shop.test:81/web") == "Ingress:NoRule!"
