@@ -8,6 +8,8 @@ import re
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
+from kajitori.api.private_keys import public_key_of
+
 _BLOCK = re.compile(rb"-----BEGIN ([A-Z0-9 ]+)-----\r?\n.*?\r?\n-----END \1-----", re.DOTALL)
 
 
@@ -29,7 +31,7 @@ def key_pair_problem(certificate: str, key: str) -> str:
     except Exception:  # cryptography raises unrelated exceptions for odd certificates
         return "x509: malformed certificate"
     try:
-        own = serialization.load_pem_private_key(private, None).public_key()
+        own = public_key_of(private)
     except Exception:
         return "tls: failed to parse private key"
     if type(own) is not type(public):

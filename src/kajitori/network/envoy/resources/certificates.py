@@ -64,7 +64,8 @@ def read_pair(secret: Object) -> tuple[bytes, bytes, frozenset[str]]:
     are not a pair that can be served."""
     from cryptography import x509
     from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives import serialization
+
+    from kajitori.api.private_keys import public_key_of
 
     data = secret.get("data") or {}
     try:
@@ -81,12 +82,12 @@ def read_pair(secret: Object) -> tuple[bytes, bytes, frozenset[str]]:
     except (ValueError, UnsupportedAlgorithm) as error:
         raise ValueError(f"tls.crt cannot be read: {error}") from None
     try:
-        private = serialization.load_pem_private_key(key, password=None)
+        own = public_key_of(key)
     except TypeError:
         raise ValueError("tls.key is encrypted; store it without a passphrase") from None
     except (ValueError, UnsupportedAlgorithm) as error:
         raise ValueError(f"tls.key cannot be read: {error}") from None
-    if private.public_key() != public:
+    if own != public:
         raise ValueError("tls.key does not match tls.crt")
     if reason := _unservable(public):
         raise ValueError(reason)
