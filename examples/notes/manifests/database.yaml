@@ -44,18 +44,24 @@ spec:
           ports:
             - name: postgres
               containerPort: 5432
+          # Each exec probe starts a process in the container, so only the startup probe runs often.
+          startupProbe:
+            exec:
+              command: [pg_isready, --host=127.0.0.1, --username=notes]
+            periodSeconds: 1
+            timeoutSeconds: 5
+            failureThreshold: 300
           readinessProbe:
             exec:
               command: [pg_isready, --host=127.0.0.1, --username=notes]
-            periodSeconds: 2
+            periodSeconds: 10
             timeoutSeconds: 5
           livenessProbe:
             exec:
               command: [pg_isready, --host=127.0.0.1, --username=notes]
-            initialDelaySeconds: 30
-            periodSeconds: 10
+            periodSeconds: 30
             timeoutSeconds: 5
-            failureThreshold: 6
+            failureThreshold: 3
           resources:
             requests:
               cpu: 100m
