@@ -268,6 +268,8 @@ def _find_system_programs() -> None:
 def main() -> None:
     if (system := sys.platform) != "linux":
         sys.exit(f"kajitori: Linux is required; {_OTHER_SYSTEMS.get(system, 'run it in a Linux virtual machine')}")
+    # Imports create few cycles, and the default threshold of 700 would spend a tenth of their time looking for them.
+    gc.set_threshold(20_000)
     if os.geteuid() == 0:
         _find_system_programs()
     from kajitori.cli import main as cli  # only now: it imports modules that exist on Linux only
