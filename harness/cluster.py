@@ -40,13 +40,17 @@ class Wait:
         self._what, self._usual_s, self._began_s = what, usual_s, time.monotonic()
         self._limit_s = max(LIMIT_S, PATIENCE * usual_s)
 
+    @property
+    def elapsed_s(self) -> float:
+        return time.monotonic() - self._began_s
+
     def go_on(self, last: object = None) -> None:
         """Ends the test if it has waited too long."""
-        if time.monotonic() - self._began_s > self._limit_s:
+        if self.elapsed_s > self._limit_s:
             raise AssertionError(f"not within {self._limit_s:.0f} s: {self._what}; last: {last!r}")
 
     def done(self) -> None:
-        took(time.monotonic() - self._began_s, self._what, self._usual_s)
+        took(self.elapsed_s, self._what, self._usual_s)
 
 
 def took(time_s: float, what: str, usual_s: float) -> None:
@@ -70,7 +74,7 @@ def eventually(check: Callable[[], Any], what: str, within_s: float = 60.0) -> A
                 return last
         wait.go_on(last)
         # Most checks start a program; one after the other without a pause, they would keep a core busy.
-        pause.wait(min(max(0.1, time.monotonic() - began_s), 1.0))
+        pause.wait(min(max(0.1, time.monotonic() - began_s, wait.elapsed_s / 10), 1.0))
 
 
 class Cluster:
@@ -106,10 +110,13 @@ class Cluster:
     def down(self, *options: str) -> None:
         self.kajitori("down", *options)
 
+    @property
+    def kubectl_command(self) -> tuple[str, ...]:
+        """The bundled kubectl itself, which takes half as long as `kajitori kubectl`."""
+        return "kubectl", f"--kubeconfig={self.data_dir / 'kubeconfig'}"
+
     def kubectl(self, *arguments: str, check: bool = True, stdin: str | None = None) -> str:
-        """Run the bundled kubectl itself, which takes half as long as `kajitori kubectl`."""
-        kubeconfig = f"--kubeconfig={self.data_dir / 'kubeconfig'}"
-        return self.run("kubectl", kubeconfig, *arguments, check=check, stdin=stdin).stdout
+        return self.run(*self.kubectl_command, *arguments, check=check, stdin=stdin).stdout
 
     def get(self, *arguments: str) -> dict[str, Any]:
         found: dict[str, Any] = json.loads(self.kubectl("get", *arguments, "-o", "json"))

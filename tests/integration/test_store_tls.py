@@ -14,6 +14,8 @@ from tests.support.cluster.store_load import ApiProcess
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("etcd"), reason="etcd is not installed")]
 
+NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1")
+
 
 def make_certificates(folder: Path) -> None:
     def openssl(*arguments: str) -> None:
@@ -21,13 +23,13 @@ def make_certificates(folder: Path) -> None:
 
     for authority in ("ca", "other-ca"):
         openssl(
-            *("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", f"/CN={authority}"),
+            *("req", "-x509", *NEW_KEY, "-nodes", "-days", "2", "-subj", f"/CN={authority}"),
             *("-keyout", f"{authority}.key", "-out", f"{authority}.pem"),
         )
     (folder / "names").write_text("subjectAltName=IP:127.0.0.1\n")
     for name in ("server", "client"):
         openssl(
-            *("req", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={name}"),
+            *("req", *NEW_KEY, "-nodes", "-subj", f"/CN={name}"),
             *("-keyout", f"{name}.key", "-out", f"{name}.csr"),
         )
         openssl(

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager
+from subprocess import CompletedProcess
 from typing import Any
 
 from harness.cluster import TIMEOUT, Cluster, Wait, eventually
@@ -56,9 +57,12 @@ class Space:
     def kubectl(self, *arguments: str, check: bool = True, stdin: str | None = None) -> str:
         return self.cluster.kubectl("-n", self.name, *arguments, check=check, stdin=stdin)
 
+    def _attempt(self, *arguments: str) -> CompletedProcess[str]:
+        return self.cluster.run(*self.cluster.kubectl_command, "-n", self.name, *arguments, check=False)
+
     def fails(self, *arguments: str) -> str:
         """The error output of kubectl when it refuses a command."""
-        result = self.cluster.run("kajitori", "kubectl", "-n", self.name, *arguments, check=False)
+        result = self._attempt(*arguments)
         assert result.returncode, result.stdout
         return result.stderr
 
@@ -76,9 +80,7 @@ class Space:
         """Wait for a condition (without a value), or until a JSON path has this value. Returns the object."""
         wanted = f"--for=jsonpath={{.{path}}}={value}" if value else f"--for={path}"
         wait = Wait(f"{kind} {name} with {wanted}", within_s)
-        done = self.cluster.run(
-            "kajitori", "kubectl", "-n", self.name, "wait", kind, name, wanted, TIMEOUT, check=False
-        )
+        done = self._attempt("wait", kind, name, wanted, TIMEOUT)
         if done.returncode:
             raise AssertionError(f"{done.stderr}\n{self.kubectl('describe', kind, name, check=False)}")
         wait.done()

@@ -16,7 +16,7 @@ class Release:
     def __init__(self, folder: Path, version: str, source: str = "") -> None:
         self._source = source or os.fspath(folder)
         if not source:
-            shutil.copytree(ROOT / "src", folder, ignore=shutil.ignore_patterns("__pycache__"))
+            shutil.copytree(ROOT / "src", folder)  # with its bytecode, or each process would compile it again
             package = folder / "kajitori/__init__.py"
             package.write_text(package.read_text().replace(__version__, version))
 

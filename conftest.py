@@ -1,0 +1,14 @@
+"""Garbage collection settings for every test process, including those of `examples/`.
+
+With Python's defaults, the collector takes a sixth of the CPU time: it scans all collected tests again and again.
+"""
+
+import gc
+
+from kajitori.kit.gc_pauses import YOUNG_MAX
+
+gc.set_threshold(YOUNG_MAX)
+
+
+def pytest_collection_finish() -> None:
+    gc.freeze()
