@@ -99,6 +99,17 @@ async def test_a_driver_is_listed_while_it_is_registered(s):
 
 
 @scenario
+async def test_a_driver_without_an_update_period_is_asked_for_its_limit_only_when_it_registers(s):
+    s.driver.info["max_volumes_per_node"] = 3
+    await s.install()
+    s.driver.info["max_volumes_per_node"] = 1
+    await s.node.settle()
+    await s.client.delete(CSI_DRIVER, DRIVER)
+    await s.node.advance(120)
+    assert (await s.client.get(CSI_NODE, NODE_NAME))["spec"]["drivers"][0]["allocatable"] == {"count": 3}
+
+
+@scenario
 async def test_a_volume_is_attached_staged_once_published_for_each_pod_and_released_in_reverse(s):
     await s.install(attachRequired=True)
     await bound_claim(s.client, "data", {"fsType": "ext4"}, mountOptions=["noatime"])

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.errors import StatusError
@@ -11,7 +12,7 @@ from kajitori.client.cache import Cache, Informer
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.keyed_tasks import KeyedTasks
-from kajitori.kubelet.csi.client import CsiClient
+from kajitori.kubelet.csi.client import CsiClient, NodeInfo
 from kajitori.kubelet.csi.node_info import NodeInfoWriter
 from kajitori.kubelet.plugins.interface import CallFailed, Plugin, PluginRejected
 
@@ -29,6 +30,13 @@ class DriverMissing(Exception):
         super().__init__(f"driver name {driver} not found in the list of registered CSI drivers")
 
 
+@dataclass(slots=True)
+class _Instance:
+    client: CsiClient
+    info: NodeInfo
+    """The last response to NodeGetInfo."""
+
+
 class Drivers:
     """The handler for CSI plugins. `registered` is called after a driver has become usable."""
 
@@ -39,7 +47,7 @@ class Drivers:
         self._clock = clock
         self._writer = NodeInfoWriter(client, node_name)
         self._registered = registered
-        self._clients: dict[str, dict[Path, CsiClient]] = {}
+        self._instances: dict[str, dict[Path, _Instance]] = {}
         """The instances of each driver by registration socket, the newest last."""
         self._removed: set[str] = set()
         self._objects: Informer | None = None
@@ -60,9 +68,12 @@ class Drivers:
 
     def client(self, driver: str) -> CsiClient:
         """Raises DriverMissing."""
-        if driver not in self._clients:
+        return self._newest(driver).client
+
+    def _newest(self, driver: str) -> _Instance:
+        if driver not in self._instances:
             raise DriverMissing(driver)
-        return next(reversed(self._clients[driver].values()))
+        return next(reversed(self._instances[driver].values()))
 
     async def object(self, driver: str) -> Object | None:
         """The CSIDriver. These objects are watched from the first call on. Raises TimeoutError."""
@@ -77,7 +88,7 @@ class Drivers:
         """A new Node needs a new CSINode."""
         if uid_of(node) != self._node_uid:
             self._node_uid = uid_of(node)
-            for key in (_ALL, *self._clients):
+            for key in (_ALL, *self._instances):
                 self._tasks.add(key)
 
     async def register(self, plugin: Plugin) -> None:
@@ -86,7 +97,7 @@ class Drivers:
             raise PluginRejected(f"CSI driver {plugin.name} must support CSI 1.x; its versions are: {versions}")
         client = CsiClient(plugin.endpoint)
         info = await client.node_info()
-        self._clients.setdefault(plugin.name, {})[plugin.socket] = client
+        self._instances.setdefault(plugin.name, {})[plugin.socket] = _Instance(client, info)
         try:
             await self._writer.install(plugin.name, info)
         except PluginRejected:
@@ -101,10 +112,10 @@ class Drivers:
         self._registered()
 
     async def deregister(self, plugin: Plugin) -> None:
-        instances = self._clients[plugin.name]
+        instances = self._instances[plugin.name]
         del instances[plugin.socket]
         if not instances:
-            del self._clients[plugin.name]
+            del self._instances[plugin.name]
             if self.is_starting:
                 self._removed.add(plugin.name)
             self._tasks.add(_ALL)
@@ -112,19 +123,23 @@ class Drivers:
     async def update(self, driver: str) -> None:
         """Ask the driver for its current volume limit, and publish it. Raises like `NodeInfoWriter.install`, and
         CallFailed."""
-        if driver in self._clients:
-            info = await self.client(driver).node_info()
-            if driver in self._clients:
-                await self._writer.install(driver, info)
+        if driver in self._instances:
+            instance = self._newest(driver)
+            instance.info = await instance.client.node_info()
+            await self._install(driver)
+
+    async def _install(self, driver: str) -> None:
+        if driver in self._instances:
+            await self._writer.install(driver, self._newest(driver).info)
 
     async def _publish(self, driver: str) -> float | None:
         if driver == _ALL:
             listed = await self._writer.retain(
-                lambda name: name in self._clients or (self.is_starting and name not in self._removed)
+                lambda name: name in self._instances or (self.is_starting and name not in self._removed)
             )
-            return STARTUP_GRACE_S if any(name not in self._clients for name in listed) else None
-        if driver not in self._clients:
+            return STARTUP_GRACE_S if any(name not in self._instances for name in listed) else None
+        if driver not in self._instances:
             return None
-        await self.update(driver)
         period_s: float | None = ((await self.object(driver) or {}).get("spec") or {}).get(UPDATE_PERIOD)
+        await (self.update(driver) if period_s else self._install(driver))
         return period_s
