@@ -129,7 +129,10 @@ class SchedulingCore(SchedulerState):
                 attempt.searched = less_important_on(decision.preemptible, pod, cluster)
                 lap("PostFilter")
         except Exception as error:  # a bug in a plugin must not block the other pods
-            logger.exception("failed to schedule pod %s/%s", pod.namespace, pod.name)
+            if isinstance(error, PluginError) and not error.is_defect:
+                logger.info("failed to schedule pod %s/%s: %s", pod.namespace, pod.name, error)
+            else:
+                logger.exception("failed to schedule pod %s/%s", pod.namespace, pod.name)
             attempt.decision, attempt.remedy = Decision(), Remedy()
             attempt.error = str(error) if isinstance(error, PluginError) else f"running scheduler plugins: {error!r}"
         return attempt

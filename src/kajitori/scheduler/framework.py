@@ -49,6 +49,10 @@ class Unschedulable(Exception):
     """The pod is rejected for all nodes; the message says why, in upstream's words."""
 
 
+class AttemptFailed(Exception):
+    """The attempt fails and is retried, for a reason in the user's objects rather than a defect of the plugin."""
+
+
 class Plugin:
     """The base of all kinds of plugin."""
 
@@ -61,7 +65,8 @@ class PluginError(ValueError):
     """A plugin raised an exception or returned an invalid result. The message names the plugin."""
 
     def __init__(self, point: str, plugin: Plugin, error: Exception) -> None:
-        super().__init__(f'running {point} plugin "{plugin.name}": {error!r}')
+        self.is_defect = not isinstance(error, AttemptFailed)
+        super().__init__(f'running {point} plugin "{plugin.name}": {repr(error) if self.is_defect else error}')
 
 
 class errors_logged:

@@ -85,13 +85,18 @@ async def test_the_node_with_the_preferred_subrequest_wins():
         assert await cluster.node_of("p") == "c"
 
 
-@scenario
-async def test_a_faulty_selector_fails_only_its_own_pod():
+def test_a_faulty_selector_fails_only_its_own_pod(caplog):
     claims = resource_claim("bad", request(selector=attribute("missing"))), resource_claim("good")
     pods = pod("bad", **uses("bad")), pod("good", **uses("good"))
-    async with running(node("a"), device_class(), resource_slice("a", "x"), *claims, *pods) as cluster:
-        assert await cluster.placed() == {"bad": "", "good": "a"}
-        assert "CEL runtime error: no such key: missing" in await message_of(cluster, "bad")
+
+    async def main():
+        async with running(node("a"), device_class(), resource_slice("a", "x"), *claims, *pods) as cluster:
+            assert await cluster.placed() == {"bad": "", "good": "a"}
+            return await message_of(cluster, "bad")
+
+    why = "claim default/bad: selector #0: CEL runtime error: no such key: missing"
+    assert asyncio.run(main()) == f'running Filter plugin "DynamicResources": {why}'
+    assert "Traceback" not in caplog.text
 
 
 @scenario

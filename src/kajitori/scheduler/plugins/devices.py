@@ -6,11 +6,12 @@ import numpy as np
 
 from kajitori.api.meta import key_of
 from kajitori.api.resource_claims import ClaimProblem, consumers_of
-from kajitori.scheduler.devices.allocator import NO_FIT
+from kajitori.scheduler.devices.allocator import NO_FIT, AllocationError
 from kajitori.scheduler.devices.claim_writes import ClaimWriter
 from kajitori.scheduler.devices.inventory import DeviceInventory
 from kajitori.scheduler.devices.pod_claims import PodClaims, claim_keys, find_claims
 from kajitori.scheduler.framework import (
+    AttemptFailed,
     Change,
     Cluster,
     Decision,
@@ -71,7 +72,10 @@ class DynamicResources(PreEnqueue, NodeFilter, PostFilter, Score, Reserve, PreBi
 
     def filter_node(self, pod: PodView, row: int, cluster: Cluster) -> str:
         claims: PodClaims = pod.state[self.name]
-        return claims.try_node(row)
+        try:
+            return claims.try_node(row)
+        except AllocationError as error:
+            raise AttemptFailed(str(error)) from None
 
     def helped_by(self, pod: PodView, event: Event, cluster: Cluster) -> bool:
         if event.claim is None:
