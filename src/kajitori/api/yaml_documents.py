@@ -306,5 +306,20 @@ def _is_plain(text: str) -> bool:
         return False
 
 
+class _BlockDumper(_Dumper):
+    def represent_lines(self, text: str) -> Any:
+        if "\n" in text and text[0] not in " \n" and text.replace("\n", "").isprintable():
+            return self.represent_scalar(f"{_TAG}str", text, style="|")
+        return self.represent_text(text)
+
+
+_BlockDumper.add_representer(str, _BlockDumper.represent_lines)
+
+
+def editable_yaml(document: Any) -> str:
+    """Like `dump_yaml`, but text with several lines is a literal block, and no line is folded."""
+    return yaml.dump(document, Dumper=_BlockDumper, default_flow_style=False, allow_unicode=True, width=1 << 30)
+
+
 def dump_yaml(document: Any) -> bytes:
     return yaml.dump(document, Dumper=_Dumper, default_flow_style=False, allow_unicode=True).encode()
