@@ -5,7 +5,7 @@ from __future__ import annotations
 import gc
 import os
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -205,6 +205,13 @@ class Kajitori:
         from kajitori.app.commands.lab import save_snapshot
 
         return save_snapshot(access, out)
+
+    def dashboard(
+        self, access: WhyOptions, port: int, show_url: Callable[[str], None], *, browser: bool, read_only: bool
+    ) -> None:
+        from kajitori.app.commands.dashboard import serve_dashboard
+
+        serve_dashboard(access, port, show_url, browser=browser, read_only=read_only)
 
     def why(self, options: WhyOptions, kind: str, name: str) -> Explanation:
         from kajitori.app.commands.why import why

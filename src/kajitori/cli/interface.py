@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
@@ -224,6 +224,11 @@ class Application(Protocol):
 
     def lab_snapshot(self, access: WhyOptions, out: Path) -> Mapping[str, int]:
         """Returns the number of saved objects by kind."""
+
+    def dashboard(
+        self, access: WhyOptions, port: int, show_url: Callable[[str], None], *, browser: bool, read_only: bool
+    ) -> None:
+        """Serves until it is stopped. `show_url` gets each sign-in URL."""
 
     def why(self, options: WhyOptions, kind: str, name: str) -> Explanation: ...
 

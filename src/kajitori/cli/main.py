@@ -23,6 +23,7 @@ SECTIONS = {
         "kubectl": "kubectl",
         "kubeconfig": "kubeconfig",
         "image": "image",
+        "dashboard": "dashboard",
     },
     "Troubleshooting": {
         "status": "status",

@@ -1,0 +1,90 @@
+"""Runs `kajitori dashboard` with the user's kubeconfig."""
+
+import asyncio
+import os
+import signal
+import socket
+import threading
+import webbrowser
+from collections.abc import Callable
+from dataclasses import replace
+
+import uvloop
+
+from kajitori.api.errors import StatusError
+from kajitori.app.commands.why import kubeconfig_files
+from kajitori.app.host.kubectl import kubectl_path
+from kajitori.cli.console import progress, warn
+from kajitori.cli.interface import CommandError, WhyOptions
+from kajitori.client.interface import Disconnected
+from kajitori.client.kubeconfig import (
+    ClusterAccess,
+    Impersonation,
+    KubeconfigError,
+    current_context,
+    read_user_kubeconfig,
+)
+from kajitori.dashboard.cluster import Cluster
+from kajitori.dashboard.components import ping
+from kajitori.dashboard.params import Params
+from kajitori.dashboard.server import Dashboard, Settings
+from kajitori.kit.clock import SystemClock
+
+_ADDRESS = "127.0.0.1"
+_DESKTOP = ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER")
+"""Without one of these variables, Python would start a text browser in the terminal."""
+
+
+def serve_dashboard(
+    options: WhyOptions, port: int, show_url: Callable[[str], None], *, browser: bool, read_only: bool
+) -> None:
+    """Returns after SIGINT or SIGTERM. Raises CommandError."""
+    files = kubeconfig_files(options)
+
+    def read_access() -> ClusterAccess:
+        access = read_user_kubeconfig(files, context)
+        return replace(access, impersonated=Impersonation(options.user)) if options.user else access
+
+    try:
+        context = options.context or current_context(files)
+        cluster = Cluster(read_access(), read_access, SystemClock())
+    except (KubeconfigError, ValueError) as error:
+        raise CommandError(str(error)) from error
+    settings = Settings(context=context, kubectl=kubectl_path(), read_only=read_only)
+    with _listen(port) as listener:
+        uvloop.run(_serve(cluster, settings, listener, show_url, browser and any(map(os.environ.get, _DESKTOP))))
+
+
+def _listen(port: int) -> socket.socket:
+    try:
+        return socket.create_server((_ADDRESS, port))
+    except OSError as error:
+        reason = os.strerror(error.errno or 0)
+        raise CommandError(f"cannot listen on {_ADDRESS}:{port}: {reason}; choose another --port") from error
+
+
+async def _serve(
+    cluster: Cluster, settings: Settings, listener: socket.socket, show_url: Callable[[str], None], browser: bool
+) -> None:
+    is_first = True
+
+    def announce(url: str) -> None:
+        nonlocal is_first
+        if is_first:
+            progress(f"The dashboard for {settings.context} runs until Ctrl-C. This URL signs in one browser:")
+        else:
+            progress("A browser has signed in. This URL signs in another one:")
+        show_url(url)
+        if is_first and browser:
+            threading.Thread(target=webbrowser.open, args=(url,), daemon=True).start()
+        is_first = False
+
+    stopped = asyncio.Event()
+    for number in (signal.SIGINT, signal.SIGTERM):
+        asyncio.get_running_loop().add_signal_handler(number, stopped.set)
+    async with Dashboard(cluster, settings).serving(listener, announce):
+        try:
+            await ping(cluster, Params({}))
+        except (Disconnected, StatusError) as error:
+            warn(f"{error}: the page keeps trying; check the cluster with `kajitori status`")
+        await stopped.wait()

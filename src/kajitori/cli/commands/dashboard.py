@@ -1,0 +1,47 @@
+"""`kajitori dashboard`."""
+
+from pathlib import Path
+
+import click
+from click.core import ParameterSource
+
+from kajitori.cli.help import Command
+from kajitori.cli.interface import Application, WhyOptions
+from kajitori.cli.options.shared import data_dir_option, user_kubeconfig_options
+
+_EXAMPLES = (
+    "kajitori dashboard                                   # open the dashboard in a browser",
+    "kajitori dashboard --context production --read-only  # look, but change nothing",
+    "kajitori test --nodes 3 -- kajitori dashboard        # a temporary cluster for the lessons (no root)",
+)
+
+
+@click.command(cls=Command, examples=_EXAMPLES)
+@click.option(
+    "--port", type=click.IntRange(0, 65535), default=0, metavar="PORT", help="Port on 127.0.0.1. [default: a free one]"
+)
+@click.option("--no-browser", is_flag=True, help="Only print the URL.")
+@click.option("--read-only", is_flag=True, help="Reject all changes and terminals, whatever the user may do.")
+@user_kubeconfig_options
+@data_dir_option
+@click.pass_context
+def dashboard(
+    context: click.Context,
+    *,
+    port: int,
+    no_browser: bool,
+    read_only: bool,
+    kubeconfig: Path | None,
+    context_name: str,
+    user: str,
+    data_dir: Path,
+) -> None:
+    """Serve the web dashboard on loopback, until Ctrl-C.
+
+    Every request runs as the user of the kubeconfig, which may be that of any cluster. The printed URL signs in one
+    browser; after that, a new URL is printed.
+    """
+    application: Application = context.obj
+    is_explicit = context.get_parameter_source("data_dir") is ParameterSource.COMMANDLINE
+    access = WhyOptions(data_dir, is_explicit, kubeconfig, context_name, user, "")
+    application.dashboard(access, port, click.echo, browser=not no_browser, read_only=read_only)

@@ -1,0 +1,54 @@
+"""The queries and changes that a page can send as `POST /call/NAME`; `web/src/api/types.ts` has their types."""
+
+from collections.abc import Awaitable, Callable, Mapping
+
+from kajitori.api.meta import Object
+from kajitori.dashboard import components, editing, objects, past
+from kajitori.dashboard.cluster import Cluster
+from kajitori.dashboard.params import Params
+from kajitori.why.connections import explain_connection
+from kajitori.why.objects import explain
+from kajitori.why.urls import explain_url
+
+Call = Callable[[Cluster, Params], Awaitable[object]]
+
+
+async def _why(cluster: Cluster, params: Params) -> Object:
+    name, namespace = params.segment("name", required=True), params.segment("namespace", required=True)
+    return (await explain(cluster.client, params.text("kind"), name, namespace)).document()
+
+
+async def _why_url(cluster: Cluster, params: Params) -> Object:
+    return (await explain_url(cluster.client, params.text("url"), params.segment("namespace"))).document()
+
+
+async def _why_connection(cluster: Cluster, params: Params) -> Object:
+    def pod(side: str) -> tuple[str, str]:
+        namespace, _, name = params.text(side).rpartition("/")
+        named = Params({"namespace": namespace or params.text("namespace"), "pod": name})
+        return named.segment("namespace", required=True), named.segment("pod", required=True)
+
+    port, protocol = params.text("port"), params.text("protocol")
+    return (await explain_connection(cluster.client, pod("from"), pod("to"), port, protocol)).document()
+
+
+READS: Mapping[str, Call] = {
+    "ping": components.ping,
+    "components": components.components,
+    "kinds": objects.kinds,
+    "description": objects.description,
+    "object": objects.read,
+    "revisions": objects.revisions,
+    "yaml": editing.read,
+    "why": _why,
+    "whyUrl": _why_url,
+    "whyConnection": _why_connection,
+    "changes": past.changes,
+    "states": past.states,
+    "journey": past.journey,
+    "moment": past.moment,
+    "pastObject": past.past_object,
+    "configMapUses": past.config_map_uses,
+}
+WRITES: Mapping[str, Call] = {"preview": editing.preview, "save": editing.save}
+"""`--read-only` rejects these."""

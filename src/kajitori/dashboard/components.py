@@ -1,0 +1,63 @@
+"""Reads the health of the control plane from whatever the user may read. None stands for unknown."""
+
+from contextlib import suppress
+
+import orjson
+
+from kajitori.api.errors import Forbidden, NotFound, StatusError
+from kajitori.api.meta import Object, name_of
+from kajitori.client.interface import Disconnected
+from kajitori.client.servers import has_expired
+from kajitori.dashboard.cluster import Cluster
+from kajitori.dashboard.params import Params, Target
+from kajitori.kit.clock import within
+
+PING_S = 5.0
+_NAMES = {"scheduler": "scheduler", "controllers": "controller-manager"}
+
+
+async def ping(cluster: Cluster, _: Params) -> Object:
+    try:
+        return {"version": (await within(cluster.clock, PING_S, cluster.json("/version"))).get("gitVersion", "")}
+    except TimeoutError:
+        raise Disconnected(f"{cluster.address}: no response within {PING_S:g} s") from None
+
+
+async def identity(cluster: Cluster) -> Object:
+    """The user's name, and whether they may list pods in all namespaces."""
+
+    async def review(group: str, kind: str, content: Object) -> Object:
+        body = orjson.dumps({"apiVersion": f"{group}.k8s.io/v1", "kind": kind, **content})
+        try:
+            found = await cluster.json(f"/apis/{group}.k8s.io/v1/{kind.lower()}s", method="POST", body=body)
+        except (Forbidden, NotFound):
+            return {}
+        return found.get("status") or {}
+
+    user = await review("authentication", "SelfSubjectReview", {})
+    wanted = {"spec": {"resourceAttributes": {"verb": "list", "resource": "pods"}}}
+    access = await review("authorization", "SelfSubjectAccessReview", wanted)
+    return {"user": user.get("userInfo", {}).get("username", ""), "clusterWide": access.get("allowed", False)}
+
+
+async def components(cluster: Cluster, _: Params) -> dict[str, bool | None]:
+    ready = await cluster.request("GET", "/readyz?verbose", b"", {"Accept": "*/*"})
+    found = {
+        "apiserver": ready.status < 500,
+        "store": True if b"[+]etcd " in ready.body else False if b"[-]etcd " in ready.body else None,
+    }
+    statuses: dict[str, bool] = {}
+    with suppress(StatusError):
+        for each in (await cluster.json("/api/v1/componentstatuses"))["items"] or ():
+            statuses[name_of(each)] = all(condition["status"] == "True" for condition in each["conditions"])
+    for component, name in _NAMES.items():
+        found[component] = statuses.get(name) or await _leads(cluster, f"kube-{name}") or statuses.get(name)
+    return found
+
+
+async def _leads(cluster: Cluster, name: str) -> bool:
+    """Where a component runs on another machine than the API server, only its lease shows it."""
+    with suppress(StatusError):
+        lease = await cluster.json(Target("coordination.k8s.io/v1", "leases", "kube-system", name).path())
+        return not has_expired(lease, cluster.clock.now())
+    return False

@@ -1,0 +1,134 @@
+"""Reads the logs of one pod, or of all pods that match a selector. Pods and restarts that come later join in."""
+
+import asyncio
+from collections import deque
+from collections.abc import AsyncIterator, Callable, Iterator
+from typing import NamedTuple
+
+from kajitori.api.errors import StatusError
+from kajitori.api.meta import Object, name_of, uid_of
+from kajitori.client.interface import Disconnected
+from kajitori.dashboard.cluster import Cluster
+from kajitori.dashboard.feed import Feed
+from kajitori.dashboard.params import Params, Target
+
+LINES_MAX = 5000
+"""Lines held for a slow tab. Beyond that the oldest are dropped, and the tab is told how many."""
+LINE_BYTES_MAX = 8192
+"""Longer lines are cut."""
+PODS_MAX = 20
+TAIL_LINES = 500
+LOOK_S = 2.0
+_STATUSES = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
+
+
+class Run(NamedTuple):
+    """One start of a container."""
+
+    uid: str
+    pod: str
+    container: str
+    restarts: int
+
+
+class LogFeed(Feed):
+    """An update has `lines`, each with time, pod, container and text; `notes` explain the logs that are missing."""
+
+    def __init__(self, cluster: Cluster, changed: Callable[[], None], params: Params) -> None:
+        super().__init__(cluster, changed)
+        self._pods = Target("v1", "pods", params.segment("namespace", required=True), params.segment("pod"))
+        self._labels, self._container = params.text("labels"), params.text("container")
+        self._previous = params.flag("previous")
+        self._follows = params.flag("follow") and not self._previous
+        self._lines: deque[tuple[str, str, str, str]] = deque(maxlen=LINES_MAX)
+        self._readers: dict[Run, asyncio.Task[None]] = {}
+        self._read_until: dict[Run, str] = {}
+        self._notes: dict[Run, str] = {}
+
+    def take(self) -> Object:
+        news = super().take()
+        if self._lines:
+            news["lines"] = list(self._lines)
+            self._lines.clear()
+        return news
+
+    async def run(self) -> None:
+        try:
+            await super().run()
+            await asyncio.gather(*self._readers.values())
+            self._report(ended=True)
+        finally:
+            for reader in self._readers.values():
+                reader.cancel()
+
+    async def _follow(self) -> None:
+        while True:
+            found = await self._cluster.json(self._pods.path(labelSelector=self._labels, limit=PODS_MAX))
+            pods = [found] if self._pods.name else found.get("items") or []
+            runs = {run for pod in pods for run in self._runs(pod)}
+            for run in self._readers.keys() - runs:
+                self._readers.pop(run).cancel()
+                self._read_until.pop(run, None)
+                self._notes.pop(run, None)
+            for run in runs - self._readers.keys():
+                self._readers[run] = asyncio.create_task(self._read(run))
+            self._succeeded()
+            self._report(sources=len(runs), partial=bool(found["metadata"].get("continue")))
+            if not self._follows:
+                return
+            await self._cluster.clock.sleep(LOOK_S)
+
+    def _runs(self, pod: Object) -> Iterator[Run]:
+        for field in _STATUSES:
+            for status in (pod.get("status") or {}).get(field) or ():
+                state, has_ended_before = status.get("state") or {}, "terminated" in (status.get("lastState") or {})
+                has_log = has_ended_before or (not self._previous and ("running" in state or "terminated" in state))
+                if has_log and self._container in ("", status["name"]):
+                    yield Run(uid_of(pod), name_of(pod), status["name"], status.get("restartCount", 0))
+
+    async def _read(self, run: Run) -> None:
+        path = Target("v1", "pods", self._pods.namespace, run.pod).path(
+            "log",
+            container=run.container,
+            timestamps="true",
+            tailLines=TAIL_LINES,
+            follow=self._follows and "true",
+            previous=self._previous and "true",
+        )
+        seen = self._read_until.get(run, "")
+        try:
+            async with self._cluster.stream(path, "*/*") as (_, pieces):
+                async for line in bounded_lines(pieces):
+                    time, _space, text = line.decode(errors="replace").partition(" ")
+                    if time > seen:
+                        self._add(run, time, text)
+        except Disconnected as error:
+            if self._follows:
+                self._readers.pop(run, None)  # the next look starts it again
+            else:
+                self._note(run, str(error))
+        except StatusError as error:
+            self._note(run, error.message)
+
+    def _note(self, run: Run, message: str) -> None:
+        self._notes[run] = f"{run.pod}/{run.container}: {message}"
+        self._report(notes=sorted(self._notes.values()))
+
+    def _add(self, run: Run, time: str, text: str) -> None:
+        if len(self._lines) == LINES_MAX:
+            self._report(dropped=self._news.get("dropped", 0) + 1)
+        self._lines.append((time, run.pod, run.container, text))
+        self._read_until[run] = time
+        self._changed()
+
+
+async def bounded_lines(pieces: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+    """Unlike the lines of a watch, those of a log may be endless, and the last one may lack its newline."""
+    rest = b""
+    async for piece in pieces:
+        *whole, rest = (rest + piece).split(b"\n")
+        rest = rest[:LINE_BYTES_MAX]
+        for line in whole:
+            yield line[:LINE_BYTES_MAX]
+    if rest:
+        yield rest

@@ -1,0 +1,100 @@
+"""The calls that read the journal. They raise NoJournal where there is none."""
+
+from kajitori.api import core
+from kajitori.api.columns.pods import pod_status
+from kajitori.api.errors import NotFound
+from kajitori.api.meta import Object, name_of
+from kajitori.api.pod_references import targets_of_pod
+from kajitori.api.pods import node_name
+from kajitori.dashboard.cluster import Cluster
+from kajitori.dashboard.editing import yaml_of
+from kajitori.dashboard.params import Params
+from kajitori.dashboard.rows import row_of
+from kajitori.history import reading
+from kajitori.history.config_maps import config_map_users
+from kajitori.history.journey import journey as journey_of
+from kajitori.why.objects import CHILDREN
+from kajitori.why.reader import Reader
+
+CONFIG_MAPS_MAX = 25
+"""Each one costs a list of the namespace's pods."""
+_ORDER = ("stale", "unknown", "current", "updates")
+_WITH_REPLICAS = {(each.api_version, each.kind) for each in CHILDREN if each.scale}
+
+
+async def changes(cluster: Cluster, params: Params) -> Object:
+    return await reading.changes(
+        cluster.client,
+        *_selection(params),
+        before=params.number("before"),
+        limit=params.number("limit"),
+        detail="none" if params.text("detail") == "none" else "changes",
+        actor=params.text("actor"),
+    )
+
+
+async def states(cluster: Cluster, params: Params) -> Object:
+    """An object before and after one write, as YAML."""
+    revision = params.number("revision")
+    found = await reading.changes(
+        cluster.client, *_selection(params), after=max(revision - 1, 0), before=revision + 1, detail="states"
+    )
+    if not found["items"]:
+        raise NotFound(f"revision {revision} is no longer in the journal")
+    return {side: yaml_of(found["items"][0][side]) for side in ("before", "after")}
+
+
+async def journey(cluster: Cluster, params: Params) -> Object:
+    try:
+        return await journey_of(cluster.client, params.segment("namespace"), params.number("revision"))
+    except LookupError as error:
+        raise NotFound(str(error)) from error
+
+
+async def moment(cluster: Cluster, params: Params) -> Object:
+    """A namespace at a revision, as rows."""
+    namespace = params.segment("namespace", required=True)
+    found = await reading.snapshot(cluster.client, namespace, revision=params.number("revision"))
+    items = [{"apiVersion": o["apiVersion"], "kind": o["kind"], "row": row_of(o, _cells(o))} for o in found["items"]]
+    return found | {"items": items}
+
+
+async def past_object(cluster: Cluster, params: Params) -> Object:
+    (namespace, resource, name), revision = _selection(params), params.number("revision")
+    found = await reading.snapshot(cluster.client, namespace, revision=revision, resource=resource)
+    for obj in found["items"]:
+        if name_of(obj) == name:
+            return {"text": yaml_of(obj)}
+    raise NotFound(f"the journal does not have {resource} {name!r} at revision {revision}")
+
+
+async def config_map_uses(cluster: Cluster, params: Params) -> Object:
+    """The uses of one ConfigMap, or of all that the namespace's pods name; those with old values first."""
+    namespace, names = params.segment("namespace", required=True), [params.segment("name")]
+    notes: list[str] = []
+    if not names[0]:
+        pods = await Reader(cluster.client, notes).all(core.POD, namespace)
+        named = {name for pod in pods for plural, _, name in targets_of_pod(pod) if plural == core.CONFIG_MAP.plural}
+        names = sorted(named - {"", "kube-root-ca.crt"})
+    if len(names) > CONFIG_MAPS_MAX:
+        notes.append(f"only {CONFIG_MAPS_MAX} of {len(names)} ConfigMaps were checked: open the others one by one")
+    items: list[Object] = []
+    for name in names[:CONFIG_MAPS_MAX]:
+        found = await config_map_users(cluster.client, namespace, name)
+        items += [use | {"configMap": name} for use in found["items"]]
+        notes += found["notes"]
+    return {"items": sorted(items, key=lambda use: _ORDER.index(use["state"])), "notes": notes}
+
+
+def _selection(params: Params) -> tuple[str, str, str]:
+    return params.segment("namespace"), params.text("resource"), params.text("name")
+
+
+def _cells(obj: Object) -> list[str]:
+    kind = obj["apiVersion"], obj["kind"]
+    if kind == ("v1", "Pod"):
+        return list(filter(None, (pod_status(obj), node_name(obj))))
+    if kind in _WITH_REPLICAS:
+        ready = f"{(obj.get('status') or {}).get('readyReplicas', 0)}/{obj['spec'].get('replicas', 1)}"
+        return [ready, *(container.get("image", "") for container in obj["spec"]["template"]["spec"]["containers"])]
+    return []

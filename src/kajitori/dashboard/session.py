@@ -1,0 +1,113 @@
+"""The WebSocket of one tab, which carries all of its feeds.
+
+The tab sends `{"op": "open", "id", "feed", "params"}`, `{"op": "close", "id"}` and `{"op": "next"}`. It gets
+`{ID: UPDATE, ...}`, and nothing more until it sends `next`: a browser reads a socket even while its page is busy or
+hidden, so TCP alone would let a queue grow there.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+
+import orjson
+
+from kajitori.api.errors import BadRequest, InternalError, StatusError, TooManyRequests
+from kajitori.api.meta import Object
+from kajitori.dashboard.cluster import Cluster, problem_of
+from kajitori.dashboard.feed import Feed
+from kajitori.dashboard.log_feed import LogFeed
+from kajitori.dashboard.params import Params
+from kajitori.dashboard.row_feed import RowFeed
+from kajitori.kit.websocket import PROTOCOL_ERROR, WebSocket, WebSocketError
+
+FEEDS_MAX = 64
+PAUSE_S = 0.05
+"""The shortest time between two updates."""
+_FEEDS: Mapping[str, Callable[[Cluster, Callable[[], None], Params], Feed]] = {"rows": RowFeed, "logs": LogFeed}
+
+log = logging.getLogger(__name__)
+
+
+class Session:
+    def __init__(self, cluster: Cluster, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self._cluster, self._reader, self._writer = cluster, reader, writer
+        self._feeds: dict[str, tuple[Feed, asyncio.Task[None]]] = {}
+        self._failed: dict[str, Object] = {}
+        self._changed, self._wanted = asyncio.Event(), asyncio.Event()
+        self._wanted.set()
+
+    async def run(self) -> None:
+        """Returns when the tab is gone. All of its watches end with it."""
+        sender = asyncio.create_task(self._send())
+        try:
+            await self._receive()
+        except WebSocketError as error:
+            self._writer.write(WebSocket.close(error.code, str(error)))
+        finally:
+            tasks = [sender, *(task for _, task in self._feeds.values())]
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def _receive(self) -> None:
+        socket = WebSocket()
+        while not socket.closed and (data := await self._reader.read(1 << 16)):
+            for message in socket.receive(data):
+                try:
+                    self._obey(Params(orjson.loads(message)))
+                except (orjson.JSONDecodeError, BadRequest) as error:
+                    raise WebSocketError(PROTOCOL_ERROR, str(error)) from None
+            if socket.replies:
+                self._writer.write(bytes(socket.replies))
+                socket.replies.clear()
+                await self._writer.drain()
+
+    def _obey(self, message: Params) -> None:
+        operation, key = message.text("op"), str(message.number("id"))
+        if operation == "next":
+            self._wanted.set()
+            return
+        if operation not in ("open", "close") or len(self._failed) > FEEDS_MAX:
+            raise BadRequest(f"unexpected operation {operation!r}")
+        self._failed.pop(key, None)
+        if old := self._feeds.pop(key, None):
+            old[1].cancel()
+        if operation == "open":
+            try:
+                self._open(key, message.text("feed"), Params(message.document("params")))
+            except StatusError as error:
+                self._fail(key, error)
+
+    def _open(self, key: str, name: str, params: Params) -> None:
+        if name not in _FEEDS:
+            raise BadRequest(f"there is no feed {name!r}")
+        if len(self._feeds) >= FEEDS_MAX:
+            raise TooManyRequests(f"a tab can show at most {FEEDS_MAX} live lists at once")
+        feed = _FEEDS[name](self._cluster, self._changed.set, params)
+        self._feeds[key] = feed, asyncio.create_task(self._run_feed(key, feed))
+
+    async def _run_feed(self, key: str, feed: Feed) -> None:
+        try:
+            await feed.run()
+        except Exception as error:  # one odd response must not end the tab's other feeds
+            log.exception("a feed failed")
+            self._fail(key, InternalError(f"the dashboard cannot read the server's response: {error!r}"))
+
+    def _fail(self, key: str, error: StatusError) -> None:
+        self._failed[key] = {"error": problem_of(error)}
+        self._changed.set()
+
+    async def _send(self) -> None:
+        with suppress(OSError):
+            while True:
+                await self._wanted.wait()
+                await self._changed.wait()
+                self._changed.clear()
+                updates = {key: news for key, (feed, _) in self._feeds.items() if (news := feed.take())} | self._failed
+                self._failed = {}
+                if updates:
+                    self._wanted.clear()
+                    self._writer.write(WebSocket.text(orjson.dumps(updates)))
+                    await self._writer.drain()
+                    await self._cluster.clock.sleep(PAUSE_S)

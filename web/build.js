@@ -1,0 +1,54 @@
+// Builds the page into the Python package. With --check, fails if the committed files differ from the build.
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { build } from "esbuild";
+
+const TARGET = "../src/kajitori/dashboard/static";
+
+const { outputFiles, metafile } = await build({
+  entryPoints: { app: "src/main.tsx" },
+  outdir: TARGET,
+  chunkNames: "[name]-[hash]",
+  bundle: true,
+  splitting: true,
+  minify: true,
+  format: "esm",
+  target: ["chrome123", "firefox128", "safari17.5"],
+  charset: "utf8",
+  legalComments: "none",
+  metafile: true,
+  write: false,
+});
+
+/** The licence of every package that has code in the bundle. */
+function licences() {
+  const folders = Object.keys(metafile.inputs).flatMap(
+    (path) => path.match(/^.*node_modules\/(@[^/]+\/)?[^/]+/)?.[0] ?? [],
+  );
+  const texts = [...new Set(folders)].sort().map((folder) => {
+    const { name, version } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+    const file = readdirSync(folder).find((each) => /^licen[cs]e/i.test(each));
+    if (!file) throw new Error(`${name} has no licence file, so it cannot be bundled`);
+    return `${name} ${version}\n\n${readFileSync(join(folder, file), "utf8").trim()}\n`;
+  });
+  return ["The dashboard contains these libraries.\n", ...texts].join(`\n${"-".repeat(80)}\n`);
+}
+
+const files = new Map([
+  ...outputFiles.map((file) => [basename(file.path), Buffer.from(file.contents)]),
+  ...["index.html", "icon.svg"].map((name) => [name, readFileSync(join("src", name))]),
+  ["licenses.txt", Buffer.from(licences())],
+]);
+
+if (process.argv.includes("--check")) {
+  const isSame = (name) => existsSync(join(TARGET, name)) && files.get(name)?.equals(readFileSync(join(TARGET, name)));
+  const stale = [...new Set([...files.keys(), ...readdirSync(TARGET)])].filter((name) => !isSame(name));
+  if (stale.length > 0) {
+    console.error(`The dashboard's built files do not match web/src (${stale.join(", ")}): run ./run web`);
+    process.exit(1);
+  }
+} else {
+  rmSync(TARGET, { recursive: true, force: true });
+  mkdirSync(TARGET);
+  for (const [name, content] of files) writeFileSync(join(TARGET, name), content);
+}

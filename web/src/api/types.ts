@@ -1,0 +1,218 @@
+/** The documents that the dashboard's server sends. */
+
+export type Health = "ok" | "done" | "waiting" | "bad" | "";
+
+export interface Kind {
+  apiVersion: string;
+  group: string;
+  kind: string;
+  plural: string;
+  namespaced: boolean;
+  names: string[];
+  verbs: string[];
+}
+
+export interface Ref {
+  kind: Kind;
+  namespace: string;
+  name: string;
+}
+
+export interface Container {
+  name: string;
+  image?: string;
+}
+
+export interface Condition {
+  type: string;
+  status: string;
+  reason?: string;
+  message?: string;
+}
+
+/** `spec` and `status` have these fields only in built-in kinds. */
+export interface KubeObject {
+  metadata: {
+    uid?: string;
+    creationTimestamp?: string;
+    labels?: Record<string, string>;
+    annotations?: Record<string, string>;
+    ownerReferences?: { apiVersion: string; kind: string; name: string; controller?: boolean }[];
+  };
+  spec?: {
+    replicas?: number;
+    unschedulable?: boolean;
+    nodeName?: string;
+    containers?: Container[];
+    initContainers?: Container[];
+    template?: { spec?: { containers?: Container[]; initContainers?: Container[] } };
+  };
+  status?: { conditions?: unknown };
+}
+
+export interface Detail {
+  object: KubeObject;
+  health: Health;
+  /** The label selector of its pods. */
+  selector: string;
+}
+
+export interface Decision {
+  result: string;
+  node: string;
+  nodes: number;
+  feasible: number;
+  rejections: { plugin: string; nodes: number; reasons: Record<string, number> }[];
+  ranking: { node: string; total: number; scores: Record<string, number> }[];
+  nearMisses?: { node: string; obstacles: { problem: string }[] }[];
+}
+
+export interface Explanation {
+  kind: string;
+  namespace: string;
+  name: string;
+  ok: boolean;
+  summary: string;
+  causes: { category: string; reason: string; message: string; fix: string }[];
+  decision: Decision | null;
+  notes: string[];
+  similar: number;
+  children: Explanation[];
+}
+
+export interface Chain {
+  subject: string;
+  ok: boolean;
+  notes: string[];
+  hops: {
+    kind: string;
+    namespace: string;
+    name: string;
+    state: "ok" | "broken" | "unknown";
+    message: string;
+    fix: string;
+  }[];
+}
+
+export type ActorType = "user" | "controller" | "scheduler" | "kubelet" | "apiserver" | "unknown";
+
+export interface Change {
+  revision: number;
+  time: string;
+  type: "created" | "updated" | "deleted";
+  verb: string;
+  subresource: string;
+  resource: string;
+  namespace: string;
+  name: string;
+  user: string;
+  impersonator: string;
+  userAgent: string;
+  actor: { type: ActorType; name: string };
+  mutatedBy: string[];
+  changes?: { path: string; old?: unknown; new?: unknown }[] | null;
+}
+
+export interface Gap {
+  reason: string;
+  message: string;
+}
+
+export interface Changes {
+  items: Change[];
+  more: boolean;
+  revision: number;
+  gaps: Gap[];
+  store?: string;
+}
+
+export type Stage = "request" | "admission" | "store" | "controller" | "scheduler" | "kubelet" | "endpoints";
+
+export interface Step {
+  stage: Stage;
+  atMs: number;
+  durationMs: number;
+  change: Change;
+}
+
+export interface Journey {
+  steps: Step[];
+  end: "settled" | "running" | "superseded" | "truncated";
+  totalMs: number;
+  gaps: Gap[];
+}
+
+export interface ConfigMapUse {
+  configMap: string;
+  pod: string;
+  container: string;
+  via: string;
+  state: "stale" | "current" | "updates" | "unknown";
+  keys: { key: string; old: string | null; new: string | null }[];
+}
+
+/** See `kajitori/dashboard/rows.py`. */
+export type PackedRow = [string, string, string, string, string, Health, string, string, (string | number)[]];
+
+export interface Moment {
+  items: { apiVersion: string; kind: string; row: PackedRow }[];
+  unknown: unknown[];
+  truncated: boolean;
+  gaps: Gap[];
+}
+
+/** Seconds since the epoch, thousandths of a core, and bytes. */
+export type Sample = [number, number, number];
+
+export interface About {
+  context: string;
+  server: string;
+  namespace: string;
+  user: string;
+  readOnly: boolean;
+  /** Whether the user may list pods in all namespaces. */
+  clusterWide: boolean;
+}
+
+interface Named {
+  apiVersion: string;
+  plural: string;
+  namespace: string;
+  name: string;
+}
+
+export interface ChangeQuery {
+  namespace?: string;
+  resource?: string;
+  name?: string;
+  actor?: string;
+  before?: number;
+  limit: number;
+  detail: "none" | "changes";
+}
+
+type Nothing = Record<string, never>;
+
+/** The parameters and the result of each call in `kajitori/dashboard/calls.py`. */
+export interface Calls {
+  about: [Nothing, About];
+  ping: [Nothing, { version: string }];
+  components: [Nothing, Record<"apiserver" | "store" | "scheduler" | "controllers", boolean | null>];
+  kinds: [Nothing, Kind[]];
+  description: [{ apiVersion: string; plural: string; kind: string }, string];
+  object: [Named, Detail];
+  yaml: [Named & { reveal: boolean }, { text: string; redacted: boolean }];
+  preview: [Named & { original: string; text: string }, { diff: string[] }];
+  save: [Named & { original: string; text: string }, unknown];
+  revisions: [Named, { revision: number; images: string[]; time: string }[]];
+  usage: [{ namespace?: string; name?: string; labels?: string }, Sample[]];
+  why: [{ kind: string; namespace: string; name: string }, Explanation];
+  whyUrl: [{ url: string; namespace: string }, Chain];
+  whyConnection: [{ from: string; to: string; port: string; protocol: string; namespace: string }, Chain];
+  changes: [ChangeQuery, Changes];
+  states: [{ namespace: string; resource: string; name: string; revision: number }, { before: string; after: string }];
+  journey: [{ namespace: string; revision: number }, Journey];
+  moment: [{ namespace: string; revision: number }, Moment];
+  pastObject: [{ namespace: string; revision: number; resource: string; name: string }, { text: string }];
+  configMapUses: [{ namespace: string; name: string }, { items: ConfigMapUse[]; notes: string[] }];
+}

@@ -1,0 +1,12 @@
+import "./styles/index.css";
+import { render } from "preact";
+import { followCluster } from "./api/cluster";
+import { signIn } from "./api/http";
+import { App } from "./app";
+
+// A new sign-in URL for an open tab differs only in its fragment, which loads nothing by itself.
+addEventListener("hashchange", () => location.hash.startsWith("#code=") && location.reload());
+
+await signIn();
+render(<App />, document.body);
+await followCluster();

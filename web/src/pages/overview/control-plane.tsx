@@ -1,0 +1,100 @@
+/** The upper half of the diagram. A wire lights up when its component writes. */
+import { about, outage, version } from "../../api/cluster";
+import type { ActorType, Change, Changes } from "../../api/types";
+import { useCall } from "../../api/use-call";
+import { count, now, t } from "../../lib/text";
+import { describe } from "../../parts/change";
+import { type ComponentName, componentText } from "../../parts/glossary";
+import { HealthMark } from "../../ui/health";
+import { Icon } from "../../ui/icon";
+
+const ACTIVE_MS = 3000;
+
+export function Wire({ name, latest }: { name: string; latest: Change | undefined }) {
+  const isActive = latest !== undefined && now.value - Date.parse(latest.time) < ACTIVE_MS;
+  return (
+    <div
+      class={`wire by-${name} ${isActive ? "active" : ""}`}
+      style={name === "kubelet" ? {} : { gridArea: `to-${name}` }}
+    />
+  );
+}
+
+function Component(props: { name: ComponentName; title: string; healthy?: boolean | null; fact: string | undefined }) {
+  const { name, title, healthy, fact } = props;
+  return (
+    <div class={`component by-${name}`} style={{ gridArea: name }}>
+      <div class="headline">
+        <span class="tile">
+          <Icon name={name} />
+        </span>
+        <h3>{title}</h3>
+        {typeof healthy === "boolean" && <HealthMark health={healthy ? "ok" : "bad"} />}
+      </div>
+      <p>{componentText(name)}</p>
+      <p class="fact" title={fact}>
+        {fact}
+      </p>
+    </div>
+  );
+}
+
+function storeFact(recent: Changes | undefined): string {
+  return recent ? `${t("Revision", "リビジョン")} ${count(recent.revision)}` : "";
+}
+
+function storeTitle(store = "etcd"): string {
+  const titles: Record<string, string> = {
+    sqlite: t("Store (SQLite, in etcd's place)", "ストア（etcdの代わりにSQLite）"),
+    memory: t("Store (memory, in etcd's place)", "ストア（etcdの代わりにメモリ）"),
+    etcd: t("Store (etcd)", "ストア（etcd）"),
+  };
+  return titles[store] ?? t("Store", "ストア");
+}
+
+export function ControlPlane({ recent }: { recent: Changes | undefined }) {
+  const reported = useCall("components", {}, { everyMs: 5000 }).data;
+  const health = outage.value ? undefined : reported;
+  const latest = (type: ActorType) => recent?.items.find((change) => change.actor.type === type);
+  const lastWrite = (type: ActorType) => {
+    const change = latest(type);
+    return change && describe(change);
+  };
+  const isForeign = version.value !== "" && !version.value.includes("kajitori");
+  return (
+    <section class="control-plane">
+      <h2>{t("Control plane", "コントロールプレーン")}</h2>
+      <div class="components">
+        <Component name="user" title={t("You", "ユーザー")} fact={lastWrite("user") ?? about.value?.user} />
+        <Wire name="user" latest={latest("user")} />
+        <Component
+          name="apiserver"
+          title={t("API server", "APIサーバー")}
+          healthy={outage.value ? false : health?.apiserver}
+          fact={version.value}
+        />
+        <Wire name="store" latest={recent?.items[0]} />
+        <Component
+          name="store"
+          title={storeTitle(recent?.store ?? (isForeign ? "etcd" : ""))}
+          healthy={health?.store}
+          fact={storeFact(recent)}
+        />
+        <Wire name="controller" latest={latest("controller")} />
+        <Component
+          name="controller"
+          title={t("Controller manager", "コントローラーマネージャー")}
+          healthy={health?.controllers}
+          fact={lastWrite("controller")}
+        />
+        <Wire name="scheduler" latest={latest("scheduler")} />
+        <Component
+          name="scheduler"
+          title={t("Scheduler", "スケジューラー")}
+          healthy={health?.scheduler}
+          fact={lastWrite("scheduler")}
+        />
+      </div>
+    </section>
+  );
+}

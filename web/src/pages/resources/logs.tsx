@@ -1,0 +1,181 @@
+/** The logs of a pod, or of all pods of a workload merged by time. Colours are parsed, and never become markup. */
+import Anser from "anser";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { isOutage, type Problem } from "../../api/http";
+import { subscribe } from "../../api/live";
+import type { Container, Ref } from "../../api/types";
+import { sortedBy } from "../../lib/collections";
+import { param, setParams } from "../../lib/router";
+import { clockTime, count, several, t } from "../../lib/text";
+import { Checkbox, CommandLine, Search, Select } from "../../ui/controls";
+import { Notes } from "../../ui/layout";
+import { ProblemNote } from "../../ui/status";
+
+const KEPT = 10_000;
+const SHOWN = 1000;
+const AT_END_PX = 40;
+
+interface Line {
+  id: number;
+  time: string;
+  pod: string;
+  container: string;
+  text: string;
+}
+
+interface Log {
+  lines: Line[];
+  dropped: number;
+  /** The number of containers that have a log. */
+  sources?: number;
+  partial?: boolean;
+  notes?: string[];
+  error?: Problem | null;
+}
+
+type Update = Partial<Omit<Log, "lines">> & { lines?: [string, string, string, string][] };
+
+const EMPTY: Log = { lines: [], dropped: 0 };
+let lastId = 0;
+
+function useLog(params: object): Log {
+  const [log, setLog] = useState(EMPTY);
+  const key = JSON.stringify(params);
+  useEffect(() => {
+    setLog(EMPTY);
+    return subscribe<Update>("logs", JSON.parse(key), ({ lines = [], dropped = 0, ...rest }, isFirst) => {
+      const added = lines.map(([time, pod, container, text]) => ({ id: ++lastId, time, pod, container, text }));
+      setLog((before) => {
+        const old = isFirst ? EMPTY : before;
+        const merged = sortedBy([...old.lines, ...added], (line) => line.time).slice(-KEPT);
+        return { ...old, ...rest, lines: merged, dropped: old.dropped + dropped };
+      });
+    });
+  }, [key]);
+  return log;
+}
+
+export default function Logs({
+  target,
+  selector,
+  containers,
+}: {
+  target: Ref;
+  selector: string;
+  containers: Container[];
+}) {
+  const { namespace, name } = target;
+  const [container, previous, follow] = [param("container"), param("previous") !== "", param("paused") === ""];
+  const log = useLog({ namespace, pod: selector ? "" : name, labels: selector, container, previous, follow });
+  const search = param("q").toLowerCase();
+  const matching = search
+    ? log.lines.filter((line) => `${line.pod} ${line.text}`.toLowerCase().includes(search))
+    : log.lines;
+  const box = useRef<HTMLDivElement>(null);
+  const isAtEnd = useRef(true);
+  useLayoutEffect(() => {
+    if (box.current && isAtEnd.current) box.current.scrollTop = box.current.scrollHeight;
+  });
+  const words = [
+    ...["kubectl", "logs", selector ? `--selector=${selector}` : name, `--namespace=${namespace}`],
+    container ? `--container=${container}` : "--all-containers",
+    ...(previous ? ["--previous"] : follow ? ["--follow"] : []),
+  ];
+  const options = containers.map((each): [string, string] => [each.name, each.name]);
+  const source = (line: Line) =>
+    [selector && line.pod, !container && containers.length !== 1 && line.container].filter(Boolean).join("/");
+  return (
+    <div class="card fill">
+      <div class="toolbar">
+        <Select
+          label={t("Container", "コンテナ")}
+          value={container}
+          options={[["", t("All", "すべて")], ...options]}
+          onChange={(chosen) => setParams({ container: chosen })}
+        />
+        <Checkbox label={t("Follow", "追従")} checked={follow} onChange={(on) => setParams({ paused: Number(!on) })} />
+        <Checkbox
+          label={t("Previous run", "再起動前のログ")}
+          checked={previous}
+          onChange={(on) => setParams({ previous: Number(on) })}
+        />
+        <Search
+          shortcut
+          label={t("Filter lines", "行を絞り込む")}
+          value={param("q")}
+          onChange={(q) => setParams({ q })}
+        />
+      </div>
+      {log.error && !isOutage(log.error) && <ProblemNote problem={log.error} />}
+      <div
+        class="log console"
+        role="log"
+        aria-live="off"
+        aria-label={t("Logs", "ログ")}
+        // biome-ignore lint/a11y/noNoninteractiveTabindex: only a focusable box scrolls by keyboard
+        tabIndex={0}
+        ref={box}
+        onScroll={({ currentTarget: { scrollHeight, scrollTop, clientHeight } }) => {
+          isAtEnd.current = scrollHeight - scrollTop - clientHeight < AT_END_PX;
+        }}
+      >
+        {matching.slice(-SHOWN).map((line) => (
+          <div key={line.id}>
+            <time dateTime={line.time}>{clockTime(line.time)}</time>
+            {source(line) && <span class={`source ${colourOf(line.pod)}`}>{source(line)}</span>}
+            <Coloured text={line.text} />
+          </div>
+        ))}
+        {log.sources === 0 &&
+          (previous
+            ? t("No container has been restarted.", "再起動したコンテナはありません。")
+            : t("No container has started.", "起動したコンテナはありません。"))}
+      </div>
+      <Limits log={log} matching={matching.length} />
+      <CommandLine words={words} />
+    </div>
+  );
+}
+
+function Limits({ log, matching }: { log: Log; matching: number }) {
+  const texts = [
+    matching > SHOWN &&
+      t(
+        `The last ${count(SHOWN)} of ${count(matching)} lines are shown.`,
+        `${count(matching)}行のうち、最後の${count(SHOWN)}行を表示しています。`,
+      ),
+    log.dropped > 0 &&
+      t(
+        `The page was too slow for ${several(log.dropped, "line")}.`,
+        `表示が追いつかず、${count(log.dropped)}行を省略しました。`,
+      ),
+    log.partial && t("Only the first 20 pods are read.", "最初の20個のPodのみ読み込んでいます。"),
+  ].filter(Boolean);
+  return (
+    <>
+      {texts.length > 0 && <p class="muted">{texts.join(" ")}</p>}
+      <Notes notes={log.notes ?? []} />
+    </>
+  );
+}
+
+function colourOf(pod: string): string {
+  const sum = [...pod].reduce((total, letter) => total + letter.charCodeAt(0), 0);
+  return `ansi-${["cyan", "magenta", "green", "yellow", "blue"][sum % 5]}`;
+}
+
+function Coloured({ text }: { text: string }) {
+  if (!text.includes("\x1b")) return <span>{text}</span>;
+  return (
+    <span>
+      {Anser.ansiToJson(text, { use_classes: true, remove_empty: true }).map((piece, place) => (
+        <span
+          key={place}
+          class={`${piece.fg?.replace("bright-", "") ?? ""} ${piece.decorations.includes("bold") ? "bold" : ""}`}
+        >
+          {piece.content}
+        </span>
+      ))}
+    </span>
+  );
+}

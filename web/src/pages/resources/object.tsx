@@ -1,0 +1,92 @@
+/** One object, with a tab for each way to look at it. */
+import type { ComponentChildren } from "preact";
+import { canWrite, EXPLAINED, kindOf, named, objectUrl, resourceOf } from "../../api/cluster";
+import { fieldIs, useRows } from "../../api/rows";
+import type { Container, Detail, Ref } from "../../api/types";
+import { useCall } from "../../api/use-call";
+import { t } from "../../lib/text";
+import { ChangeList } from "../../parts/change-list";
+import { Why } from "../../parts/explanation";
+import { HealthBadge } from "../../ui/health";
+import { PageHeader, Tabs } from "../../ui/layout";
+import { Await, lazy } from "../../ui/status";
+import { Actions } from "./actions";
+import { Summary } from "./summary";
+import { RowTable } from "./table";
+import { YamlView } from "./yaml";
+
+const Logs = lazy(() => import("./logs"));
+const Terminal = lazy(() => import("./terminal"));
+
+function containersOf({ object: { spec } }: Detail): Container[] {
+  const pod = spec?.template?.spec ?? spec;
+  return [...(pod?.containers ?? []), ...(pod?.initContainers ?? [])];
+}
+
+export function ObjectView({ target, tab }: { target: Ref; tab: string }) {
+  const { kind, namespace, name } = target;
+  const resource = resourceOf(kind);
+  const own = useRows({ kind, namespace, fields: fieldIs("metadata.name", name) });
+  const version = own.rows[0]?.version ?? "";
+  const result = useCall("object", named(target), { refresh: version, everyMs: own.error ? 5000 : 0 });
+  const detail = result.data;
+  const isPod = resource === "pods";
+  const withDetail = (view: (found: Detail) => ComponentChildren) => () => <Await result={result}>{view}</Await>;
+
+  const views: [path: string, label: string, applies: boolean, view: () => ComponentChildren][] = [
+    ["", t("Summary", "サマリー"), true, withDetail((found) => <Summary target={target} detail={found} row={own} />)],
+    ["yaml", "YAML", true, () => <YamlView target={target} version={version} />],
+    ["events", t("Events", "イベント"), kind.kind !== "Event", () => <Events target={target} />],
+    [
+      "logs",
+      t("Logs", "ログ"),
+      isPod || !!detail?.selector,
+      withDetail((found) => <Logs target={target} selector={found.selector} containers={containersOf(found)} />),
+    ],
+    [
+      "terminal",
+      t("Terminal", "ターミナル"),
+      isPod && canWrite(),
+      withDetail((found) => <Terminal target={target} containers={containersOf(found)} />),
+    ],
+    ["history", t("History", "変更履歴"), true, () => <ChangeList query={{ namespace, resource, name }} />],
+    [
+      "why",
+      t("Why", "原因の調査"),
+      EXPLAINED.includes(resource),
+      () => (
+        <div class="card">
+          <Why target={target} version={version} />
+        </div>
+      ),
+    ],
+  ];
+  const shown = views.filter(([, , applies]) => applies);
+  const view = shown.find(([path]) => path === tab) ?? shown[0];
+  const lead = (
+    <>
+      <span class="kind">{kind.kind}</span> {namespace} <HealthBadge health={detail?.health ?? ""} />
+    </>
+  );
+  return (
+    <>
+      <PageHeader title={name} lead={lead}>
+        {canWrite() && <Actions target={target} object={detail?.object} />}
+      </PageHeader>
+      <Tabs
+        label={t("Views", "表示")}
+        tabs={shown.map(([path, label]) => ({ label, url: objectUrl(target, path), current: path === view?.[0] }))}
+      />
+      <div class="view" key={view?.[0]}>
+        {view?.[3]()}
+      </div>
+    </>
+  );
+}
+
+function Events({ target }: { target: Ref }) {
+  const kind = kindOf("events");
+  const fields = [fieldIs("involvedObject.kind", target.kind.kind), fieldIs("involvedObject.name", target.name)].join();
+  const list = useRows({ kind, namespace: target.namespace, fields });
+  return kind ? <RowTable list={list} kind={kind} showsNamespace={false} /> : null;
+}

@@ -1,0 +1,80 @@
+import { useEffect } from "preact/hooks";
+import { CLUSTER_SCOPE, kindOf, loadKinds, namespace, resourceOf } from "../../api/cluster";
+import { useRows } from "../../api/rows";
+import type { Kind } from "../../api/types";
+import { useCall } from "../../api/use-call";
+import { param, segments, setParams } from "../../lib/router";
+import { t } from "../../lib/text";
+import { kindText } from "../../parts/glossary";
+import { Checkbox, CommandLine, Search } from "../../ui/controls";
+import { PageHeader } from "../../ui/layout";
+import { KindList } from "./kind-list";
+import { ObjectView } from "./object";
+import { RowTable } from "./table";
+
+export function ResourcesPage() {
+  const [, resource = "pods", scope, name, tab = ""] = segments();
+  const definitions = useRows({ kind: kindOf("customresourcedefinitions.apiextensions.k8s.io") }).rows;
+  const served = definitions.map((row) => row.version).join();
+  // biome-ignore lint/correctness/useExhaustiveDependencies: the kinds change with the CRDs
+  useEffect(() => {
+    // Discovery follows a new CRD with a short delay. An outage is reported by the frame.
+    const timer = setTimeout(() => loadKinds().catch(() => {}), 500);
+    return () => clearTimeout(timer);
+  }, [served]);
+  const kind = kindOf(resource);
+  return (
+    <div class="with-sidebar">
+      <KindList current={resource} />
+      <div class="page">
+        {!kind && (
+          <PageHeader
+            title={resource}
+            lead={t("The cluster does not serve this kind.", "このクラスターには、この種類のリソースがありません。")}
+          />
+        )}
+        {kind && !name && <List key={resource} kind={kind} />}
+        {kind && name && (
+          <ObjectView
+            key={`${resource}/${scope}/${name}`}
+            target={{ kind, namespace: scope === CLUSTER_SCOPE ? "" : (scope ?? ""), name }}
+            tab={tab}
+          />
+        )}
+      </div>
+    </div>
+  );
+}
+
+function List({ kind }: { kind: Kind }) {
+  const list = useRows({ kind, namespace: namespace() });
+  const { apiVersion, plural } = kind;
+  const fromSchema = useCall("description", kindText(kind) ? null : { apiVersion, plural, kind: kind.kind }).data;
+  const isWide = param("wide") !== "";
+  const scope = kind.namespaced ? [namespace() ? `--namespace=${namespace()}` : "--all-namespaces"] : [];
+  return (
+    <>
+      <PageHeader title={kind.kind} lead={kindText(kind) || fromSchema || apiVersion} />
+      <div class="toolbar">
+        <Search
+          shortcut
+          label={t("Search names, labels and cells", "名前、ラベル、値で検索")}
+          value={param("q")}
+          onChange={(q) => setParams({ q })}
+        />
+        <Checkbox
+          label={t("Only unhealthy", "正常でないもののみ")}
+          checked={param("unhealthy") !== ""}
+          onChange={(on) => setParams({ unhealthy: Number(on) })}
+        />
+        <Checkbox
+          label={t("All columns", "すべての列")}
+          checked={isWide}
+          onChange={(on) => setParams({ wide: Number(on) })}
+        />
+        <CommandLine words={["kubectl", "get", resourceOf(kind), ...scope, ...(isWide ? ["--output=wide"] : [])]} />
+      </div>
+      <RowTable list={list} kind={kind} showsNamespace={kind.namespaced && !namespace()} />
+    </>
+  );
+}

@@ -1,0 +1,95 @@
+import { EXPLAINED, resourceOf } from "../../api/cluster";
+import { isUnhealthy, type Rows } from "../../api/rows";
+import type { Condition, Detail, Ref } from "../../api/types";
+import { clockTime, t } from "../../lib/text";
+import { ConfigUses } from "../../parts/config-uses";
+import { Why } from "../../parts/explanation";
+import { UsageCard } from "../../parts/usage";
+import { Card, Table } from "../../ui/layout";
+import { OwnerTree } from "./owners";
+
+const ANNOTATION_MAX = 80;
+
+export function Summary({ target, detail, row }: { target: Ref; detail: Detail; row: Rows }) {
+  const { kind, namespace, name } = target;
+  const resource = resourceOf(kind);
+  const isMeasured = resource === "pods" || resource === "nodes";
+  return (
+    <div class="with-detail">
+      <div class="stack">
+        {isUnhealthy(detail.health) && EXPLAINED.includes(resource) && (
+          <Card title={t("Why it is not ready", "準備ができていない理由")}>
+            <Why target={target} version={row.rows[0]?.version ?? ""} />
+          </Card>
+        )}
+        {resource === "configmaps" && (
+          <Card title={t("Pods that use it", "使用しているPod")}>
+            <ConfigUses namespace={namespace} name={name} />
+          </Card>
+        )}
+        <OwnerTree target={target} detail={detail} />
+        {(isMeasured || detail.selector) && (
+          <UsageCard of={isMeasured ? { namespace, name } : { namespace, labels: detail.selector }} />
+        )}
+        <Conditions conditions={detail.object.status?.conditions} />
+      </div>
+      <Facts detail={detail} row={row} />
+    </div>
+  );
+}
+
+function Facts({ detail, row: { rows, columns } }: { detail: Detail; row: Rows }) {
+  const { labels = {}, annotations = {}, creationTimestamp } = detail.object.metadata;
+  const images = detail.object.spec?.containers;
+  const facts = [
+    ...columns.map((column, place) => [column.name, String(rows[0]?.cells[place] ?? "")]),
+    [t("Images", "イメージ"), Array.isArray(images) ? images.map((container) => container?.image).join(", ") : ""],
+    [t("Created", "作成日時"), creationTimestamp ? clockTime(creationTimestamp) : ""],
+  ];
+  const pairs = (title: string, values: Record<string, string>) =>
+    Object.keys(values).length > 0 && (
+      <>
+        <h3>{title}</h3>
+        <ul class="labels">
+          {Object.entries(values).map(([key, value]) => (
+            <li key={key}>
+              <span class="muted">{key}=</span>
+              {value.length > ANNOTATION_MAX ? `${value.slice(0, ANNOTATION_MAX)}…` : value}
+            </li>
+          ))}
+        </ul>
+      </>
+    );
+  return (
+    <Card title={t("Details", "詳細")}>
+      <dl class="facts">
+        {facts.map(
+          ([name, value]) =>
+            value && (
+              <div key={name}>
+                <dt>{name}</dt>
+                <dd>{value}</dd>
+              </div>
+            ),
+        )}
+      </dl>
+      {pairs(t("Labels", "ラベル"), labels)}
+      {pairs(t("Annotations", "アノテーション"), annotations)}
+    </Card>
+  );
+}
+
+/** The status of a custom resource may have any shape. */
+function Conditions({ conditions }: { conditions: unknown }) {
+  if (!Array.isArray(conditions) || conditions.length === 0) return null;
+  const cells = (each: Condition | null) =>
+    [each?.type, each?.status, each?.reason, each?.message].map((value) => String(value ?? ""));
+  return (
+    <Card title={t("Conditions", "状態（Condition）")}>
+      <Table
+        head={[t("Type", "タイプ"), t("Status", "ステータス"), t("Reason", "理由"), t("Message", "メッセージ")]}
+        rows={conditions.map(cells)}
+      />
+    </Card>
+  );
+}

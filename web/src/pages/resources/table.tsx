@@ -1,0 +1,197 @@
+/** A live table. Only the rows in view exist in the document, so its cost does not grow with the list. */
+import { useMemo, useState } from "preact/hooks";
+import { objectUrl } from "../../api/cluster";
+import { isOutage } from "../../api/http";
+import { isUnhealthy, type Row, type Rows } from "../../api/rows";
+import type { Kind } from "../../api/types";
+import { naturalKey, sortedBy } from "../../lib/collections";
+import { language } from "../../lib/preferences";
+import { param, setParams } from "../../lib/router";
+import { age, count, t } from "../../lib/text";
+import { HealthMark } from "../../ui/health";
+import { Icon } from "../../ui/icon";
+import { Empty } from "../../ui/layout";
+import { Loading, ProblemNote } from "../../ui/status";
+
+/** The same as in `resources.css`. */
+const ROW_PX = 36;
+const OVERSCAN = 10;
+const SAMPLED_ROWS = 300;
+
+const JAPANESE: Record<string, string> = {
+  Name: "名前",
+  Age: "経過時間",
+  Status: "ステータス",
+  Restarts: "再起動",
+  Node: "ノード",
+  Type: "タイプ",
+  Reason: "理由",
+  Message: "メッセージ",
+  Object: "オブジェクト",
+  Data: "データ",
+  "Up-to-date": "最新",
+  Available: "利用可能",
+  Desired: "目標数",
+  Current: "現在数",
+  Version: "バージョン",
+  Roles: "ロール",
+};
+
+interface Field {
+  name: string;
+  value(row: Row): string;
+}
+
+function fieldsOf({ columns }: Rows, kind: Kind, showsNamespace: boolean, isWide: boolean): Field[] {
+  const cells = columns.flatMap(({ name, wide }, place) =>
+    isWide || !wide || name === "Node" ? [{ name, value: (row: Row) => String(row.cells[place] ?? "") }] : [],
+  );
+  const name = { name: "Name", value: (row: Row) => row.name };
+  return [
+    // The name of an event says nothing, so its reason is the link.
+    ...(kind.kind === "Event" && cells[1]?.name === "Reason" ? cells.splice(1, 1) : [name]),
+    ...(showsNamespace ? [{ name: "Namespace", value: (row: Row) => row.namespace }] : []),
+    ...cells,
+    { name: "Age", value: (row) => row.time },
+  ];
+}
+
+/** A row is never changed, only replaced, so a text that is derived from it stays right. */
+function remembered(derive: (row: Row) => string): (row: Row) => string {
+  const known = new WeakMap<Row, string>();
+  return (row) => {
+    const text = known.get(row) ?? derive(row);
+    known.set(row, text);
+    return text;
+  };
+}
+
+const searchText = remembered((row) =>
+  `${row.name} ${row.namespace} ${row.cells.join(" ")} ${row.labels}`.toLowerCase(),
+);
+
+function useShownRows(rows: Row[], field: Field | undefined, isReversed: boolean): Row[] {
+  const [search, onlyUnhealthy] = [param("q"), param("unhealthy") !== ""];
+  const sortKey = useMemo(
+    () => remembered((row) => `${naturalKey(field?.value(row) ?? "")} ${row.name} ${row.namespace}`),
+    [field],
+  );
+  const sorted = useMemo(() => sortedBy(rows, sortKey), [rows, sortKey]);
+  return useMemo(() => {
+    const words = search.toLowerCase().split(/\s+/).filter(Boolean);
+    const found = sorted.filter(
+      (row) => (!onlyUnhealthy || isUnhealthy(row.health)) && words.every((word) => searchText(row).includes(word)),
+    );
+    return isReversed ? found.reverse() : found;
+  }, [sorted, search, onlyUnhealthy, isReversed]);
+}
+
+function moveFocus(event: KeyboardEvent): void {
+  const row = event.target instanceof Element ? event.target.closest("tbody tr") : null;
+  const next = { ArrowDown: row?.nextElementSibling, ArrowUp: row?.previousElementSibling }[event.key];
+  if (!next) return;
+  event.preventDefault();
+  next.querySelector("a")?.focus();
+}
+
+export function RowTable({ list, kind, showsNamespace }: { list: Rows; kind: Kind; showsNamespace: boolean }) {
+  const isWide = param("wide") !== "";
+  // biome-ignore lint/correctness/useExhaustiveDependencies: only the columns of the list matter
+  const fields = useMemo(
+    () => fieldsOf(list, kind, showsNamespace, isWide),
+    [list.columns, kind, showsNamespace, isWide],
+  );
+  const sort = param("sort") || (kind.kind === "Event" ? "Age" : "Name");
+  const isDescending = sort.startsWith("-");
+  const sorting = fields.find((field) => field.name === sort.replace(/^-/, "")) ?? fields[0];
+  const rows = useShownRows(list.rows, sorting, isDescending !== (sorting?.name === "Age"));
+  const [scrolled, setScrolled] = useState(0);
+  const length = Math.ceil(screen.height / ROW_PX) + 2 * OVERSCAN;
+  const first = Math.max(0, Math.min(scrolled - OVERSCAN, rows.length - length));
+  const visible = rows.slice(first, first + length);
+  const sample = list.rows.slice(0, SAMPLED_ROWS);
+  const widths = fields.map((field, place) => {
+    const longest =
+      field.name === "Age" ? 8 : Math.max(field.name.length + 3, ...sample.map((row) => field.value(row).length));
+    return Math.min(longest, 72) * 7.2 + (place ? 28 : 56);
+  });
+  const spacer = (height: number) => height > 0 && <tr style={{ height: `${height * ROW_PX}px` }} />;
+  if (list.error && !isOutage(list.error)) return <ProblemNote problem={list.error} />;
+  return (
+    <div class="rows">
+      <div class="scroller" onScroll={(event) => setScrolled(Math.floor(event.currentTarget.scrollTop / ROW_PX))}>
+        <table aria-label={kind.kind} aria-rowcount={rows.length + 1} onKeyDown={moveFocus}>
+          <thead>
+            <tr aria-rowindex={1}>
+              {fields.map((field, place) => (
+                <th
+                  key={field.name}
+                  scope="col"
+                  style={{ width: `${widths[place]}px` }}
+                  aria-sort={field === sorting ? (isDescending ? "descending" : "ascending") : undefined}
+                >
+                  <button
+                    type="button"
+                    onClick={() =>
+                      setParams({ sort: field === sorting && !isDescending ? `-${field.name}` : field.name })
+                    }
+                  >
+                    {(language.value === "ja" && Object.hasOwn(JAPANESE, field.name) && JAPANESE[field.name]) ||
+                      field.name}
+                    {field === sorting && <Icon name={isDescending ? "down" : "up"} />}
+                  </button>
+                </th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {spacer(first)}
+            {visible.map((row, place) => (
+              <TableRow key={row.id} row={row} fields={fields} index={first + place + 2} />
+            ))}
+            {spacer(rows.length - first - visible.length)}
+          </tbody>
+        </table>
+        {rows.length === 0 &&
+          (list.synced ? (
+            <Empty icon="search" title={t("Nothing to show", "該当するものはありません")} />
+          ) : (
+            <Loading />
+          ))}
+      </div>
+      <p class="total">
+        {t(
+          `${count(rows.length)} of ${count(list.rows.length)}`,
+          `${count(list.rows.length)}件中${count(rows.length)}件`,
+        )}
+        {!list.synced && t(", loading…", "（読み込み中…）")}
+      </p>
+    </div>
+  );
+}
+
+function Age({ time }: { time: string }) {
+  return <time dateTime={time}>{age(time)}</time>;
+}
+
+function TableRow({ row, fields, index }: { row: Row; fields: Field[]; index: number }) {
+  return (
+    <tr aria-rowindex={index}>
+      {fields.map((field, place) => {
+        const value = field.value(row);
+        return (
+          <td key={field.name} title={value} class={field.name === "Status" ? row.health : undefined}>
+            {place === 0 && <HealthMark health={row.health} />}
+            {place === 0 ? (
+              <a href={objectUrl(row)}>{value || row.name}</a>
+            ) : field.name === "Age" ? (
+              <Age time={value} />
+            ) : (
+              value
+            )}
+          </td>
+        );
+      })}
+    </tr>
+  );
+}

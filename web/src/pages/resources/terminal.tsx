@@ -1,0 +1,120 @@
+/** A shell in a container, over the channels of `v4.channel.k8s.io`. */
+import { FitAddon } from "@xterm/addon-fit";
+import { Terminal as Xterm } from "@xterm/xterm";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { openSocket } from "../../api/http";
+import type { Container, Ref } from "../../api/types";
+import { styleNonce } from "../../lib/preferences";
+import { param, setParams } from "../../lib/router";
+import { t } from "../../lib/text";
+import { CommandLine, Select } from "../../ui/controls";
+import { ProblemNote } from "../../ui/status";
+
+const [STDIN, STATUS, RESIZE] = [0, 3, 4];
+
+/** xterm.js creates its style elements when it opens, and has no option for a nonce. */
+function openWithNonce(terminal: Xterm, parent: HTMLElement): void {
+  const create = document.createElement.bind(document);
+  document.createElement = (tag: string) => Object.assign(create(tag), tag === "style" ? { nonce: styleNonce } : {});
+  try {
+    terminal.open(parent);
+  } finally {
+    Reflect.deleteProperty(document, "createElement");
+  }
+}
+
+/** Returns the function that closes the shell. `onEnd` gets the reason if it failed. */
+function openShell(parent: HTMLElement, query: URLSearchParams, onEnd: (failure: string) => void): () => void {
+  const { fontFamily, backgroundColor, color } = getComputedStyle(parent);
+  const theme = { background: backgroundColor, foreground: color };
+  const terminal = new Xterm({
+    screenReaderMode: true,
+    fontFamily,
+    fontSize: 13,
+    theme,
+  });
+  const fit = new FitAddon();
+  terminal.loadAddon(fit);
+  openWithNonce(terminal, parent);
+  // The shell needs Tab, so Shift+Tab leaves the terminal.
+  terminal.attachCustomKeyEventHandler((event) => !(event.key === "Tab" && event.shiftKey));
+  const socket = openSocket(`/terminal?${query}`);
+  socket.binaryType = "arraybuffer";
+  const send = (channel: number, text: string) => {
+    if (socket.readyState === WebSocket.OPEN)
+      socket.send(new TextEncoder().encode(String.fromCharCode(channel) + text));
+  };
+  const resize = () => {
+    fit.fit();
+    send(RESIZE, JSON.stringify({ Width: terminal.cols, Height: terminal.rows }));
+  };
+  const observer = new ResizeObserver(resize);
+  observer.observe(parent);
+  let failure = "";
+  socket.onopen = resize;
+  socket.onmessage = ({ data }: MessageEvent<ArrayBuffer>) => {
+    const bytes = new Uint8Array(data);
+    if (bytes[0] !== STATUS) terminal.write(bytes.subarray(1));
+    else if (bytes.length > 1) failure = JSON.parse(new TextDecoder().decode(bytes.subarray(1))).message ?? "";
+  };
+  socket.onclose = () => onEnd(failure);
+  terminal.onData((text) => send(STDIN, text));
+  terminal.focus();
+  return () => {
+    socket.onclose = null;
+    socket.close();
+    observer.disconnect();
+    terminal.dispose();
+  };
+}
+
+/** The shell starts only on request, because a link must not run anything. */
+export default function Terminal({
+  target: { namespace, name },
+  containers,
+}: {
+  target: Ref;
+  containers: Container[];
+}) {
+  const container = param("container") || (containers[0]?.name ?? "");
+  const parent = useRef<HTMLDivElement>(null);
+  const close = useRef(() => {});
+  const [state, setState] = useState({ isOpen: false, failure: "" });
+  useEffect(() => () => close.current(), []);
+  const start = () => {
+    close.current();
+    if (!parent.current) return;
+    setState({ isOpen: true, failure: "" });
+    const query = new URLSearchParams({ namespace, pod: name, container });
+    close.current = openShell(parent.current, query, (failure) => setState({ isOpen: false, failure }));
+  };
+  const stop = () => {
+    close.current();
+    setState({ isOpen: false, failure: "" });
+  };
+  const choose = (chosen: string) => {
+    stop();
+    setParams({ container: chosen });
+  };
+  return (
+    <div class="card fill">
+      <div class="toolbar">
+        <button type="button" class={state.isOpen ? "" : "primary"} onClick={state.isOpen ? stop : start}>
+          {state.isOpen ? t("Close the shell", "シェルを閉じる") : t("Open a shell", "シェルを開く")}
+        </button>
+        <Select
+          label={t("Container", "コンテナ")}
+          value={container}
+          options={containers.map((each) => [each.name, each.name])}
+          onChange={choose}
+        />
+        <span class="muted">{t("Shift+Tab leaves the terminal.", "Shift+Tabでターミナルから抜けられます。")}</span>
+      </div>
+      {state.failure && <ProblemNote problem={{ code: 500, reason: "", message: state.failure }} />}
+      <div class="console shell" ref={parent} />
+      <CommandLine
+        words={["kubectl", "exec", "-it", name, `--namespace=${namespace}`, `--container=${container}`, "--", "sh"]}
+      />
+    </div>
+  );
+}
