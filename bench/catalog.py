@@ -35,6 +35,7 @@ BENCHMARKS = {
     "drain": Benchmark("controlplane.drain:main", "scheduling throughput through the API, compared with upstream"),
     "devices": Benchmark("controlplane.devices:main", "scheduling throughput for pods with DRA claims"),
     "test-clusters": Benchmark("controlplane.test_clusters:main", "start-up time and memory of test clusters"),
+    "dashboard": Benchmark("dashboard:main", "the dashboard in Chromium, with 10,000 pods"),
     "links": Benchmark("overview:main", "throughput and latency between pods on different machines"),
     "services": Benchmark("network.services:main", "connections through a ClusterIP, and endpoint changes"),
     "policies": Benchmark("network.policies:main", "packet latency and update cost of NetworkPolicies"),

@@ -1,0 +1,389 @@
+"""Every page and action, in Chromium. All tests share one tab, and each fails on any script or policy error."""
+
+import re
+
+import pytest
+from playwright.sync_api import expect
+
+from bench.dashboard import first_page_kb
+from harness.dashboard import signed_in
+from tests.support.dashboard import (
+    MARKUP,
+    accessibility_faults,
+    config_map,
+    deployment,
+    follow,
+    press,
+    shows,
+    visit,
+    watched,
+)
+
+pytestmark = pytest.mark.slow
+WEB = "/resources/deployments.apps/shop/web"
+JAPANESE = re.compile("[ぁ-んァ-ン]")
+
+VIEWS = {
+    "/?namespace=shop": ("API server", "Store (memory", "simulated-3", "db-0", "Waiting for a node", "peak"),
+    "/?lesson=rollout": ("Step 3", "kubectl apply"),
+    "/journey?namespace=shop&step=2": ("Admitted and validated it",),
+    "/resources/pods?namespace=shop": ("ImagePullBackOff",),
+    "/resources/priorityclasses.scheduling.k8s.io": ("system-node-critical", "PriorityClass defines mapping"),
+    "/resources/deployments.apps/shop/payments": ("payments:2.1-typo", "Back-off pulling image", "ReplicaSet"),
+    f"{WEB}/yaml": ("kind: Deployment",),
+    f"{WEB}/events": ("Scaled up replica set",),
+    f"{WEB}/logs": ("GET /products 200 12 ms",),
+    "/resources/pods/shop/db-0/terminal": ("kubectl exec -it db-0",),
+    "/resources/pods/shop/db-0/why": ("(chosen)", "NodeResourcesFit"),
+    "/history?namespace=shop&resource=statefulsets.apps": ("Created StatefulSet db", "status.replicas"),
+    "/history/moment?namespace=shop": ("cart:3.0",),
+    "/history/configmaps?namespace=shop": ("envFrom",),
+    "/why?namespace=shop": ("ImagePullBackOff", "3 Insufficient cpu", "lower the pod's CPU request"),
+    "/why/url?url=http://shop.localhost/pay": ("Does not arrive", "Ingress", "Service", "payments"),
+    "/why/connection?from=shop/db-1&to=shop/db-0&port=5432": ("Does not arrive", "db-from-web"),
+}
+
+
+@pytest.mark.parametrize("url", VIEWS)
+def test_a_view_has_its_content_and_is_accessible_in_both_themes_and_languages(page, url):
+    visit(page, url)
+    shows(page, *VIEWS[url])
+    assert accessibility_faults(page) == []
+    assert not JAPANESE.search(page.locator("main").inner_text())
+    press(page, "Dark theme", "header")
+    press(page, "日本語", "header")
+    try:
+        shows(page, JAPANESE)
+        assert accessibility_faults(page, "color-contrast", "link-in-text-block", "html-lang-valid") == []
+    finally:
+        press(page, "English", "header")
+        press(page, "Light theme", "header")
+
+
+def test_the_first_page_is_small_and_the_code_leaves_the_url(page):
+    page.goto("/")
+    shows(page, "simulated-1", "peak")
+    assert 10 < first_page_kb(page) <= 100
+    assert page.context.cookies() == [] and "code" not in page.url
+
+
+def test_motion_stops_on_request(page):
+    visit(page, "/?namespace=shop")
+    pod = page.locator(".pods li").first
+    page.emulate_media(reduced_motion="no-preference")
+    expect(pod).to_have_css("animation-name", "appear")
+    page.emulate_media(reduced_motion="reduce")
+    expect(pod).to_have_css("animation-name", "none")
+
+
+def test_a_table_is_live_and_works_by_keyboard(page, cluster, space):
+    cluster.apply([config_map(f"map-{number}") for number in range(1, 91)], space)
+    visit(page, f"/resources/configmaps?namespace={space}")
+    names = page.locator("tbody a")
+    shows(page, "91 of 91")
+    assert names.count() < 70
+    page.locator(".rows .scroller").evaluate("box => box.scrollTo(0, box.scrollHeight)")
+    expect(names.last).to_have_text("map-90")
+    page.keyboard.type("/p-9")
+    page.get_by_role("button", name="Name").press("Enter")
+    expect(names).to_have_text(["map-90", "map-9"])
+    cluster.apply(config_map("map-99"), space)
+    cluster.delete("configmap", "map-90", space)
+    expect(names).to_have_text(["map-99", "map-9"])
+    page.reload()
+    expect(names).to_have_text(["map-99", "map-9"])
+    for key in ("Tab", "ArrowDown", "Enter"):
+        page.get_by_role("button", name="Age").press(key) if key == "Tab" else page.keyboard.press(key)
+    expect(page.locator("h1")).to_have_text("map-9")
+    page.go_back()
+    expect(names).to_have_text(["map-99", "map-9"])
+
+
+def act(page, action, command, prepare=lambda: None):
+    press(page, action, ".page-header")
+    prepare()
+    expect(page.locator("dialog code")).to_have_text(f"kubectl {command}")
+    press(page, action, "dialog")
+    expect(page.locator("dialog [role=status]")).to_have_text("Done")
+    page.keyboard.press("Escape")
+    expect(page.locator("dialog")).to_have_count(0)
+
+
+def test_a_workload_is_scaled_restarted_rolled_back_and_deleted(page, cluster, space):
+    cluster.apply(deployment("app"), space)
+    visit(page, f"/resources/deployments.apps/{space}/app")
+    here = f"--namespace={space}"
+
+    def fill():
+        page.get_by_label("Replicas").fill("3")
+        assert accessibility_faults(page) == []
+
+    act(page, "Scale", f"scale deployment/app --replicas=3 {here}", fill)
+    shows(page, "3/3 · app:1")
+    act(page, "Restart", f"rollout restart deployment/app {here}")
+    shows(page, "0/0 · app:1")
+    act(page, "Roll back", f"rollout undo deployment/app --to-revision=1 {here}")
+    assert "annotations" not in cluster.get("deployment", "app", space)["spec"]["template"]["metadata"]
+    act(page, "Delete", f"delete deployment/app --wait=false {here}")
+    shows(page, "Not found")
+    assert cluster.all("deployment", space) == []
+
+
+def test_a_node_is_cordoned_and_drained(page, cluster):
+    def pods():
+        return cluster.all("pod", fieldSelector="spec.nodeName=simulated-3")
+
+    assert pods()
+    visit(page, "/resources/nodes/-/simulated-3")
+    act(page, "Cordon", "cordon node/simulated-3")
+    shows(page, "SchedulingDisabled")
+    act(page, "Drain", "drain node/simulated-3 --ignore-daemonsets --force", page.get_by_label("no controller").check)
+    assert pods() == []
+    act(page, "Uncordon", "uncordon node/simulated-3")
+    assert "unschedulable" not in cluster.get("node", "simulated-3")["spec"]
+
+
+def test_an_edit_is_tried_and_shown_before_it_is_saved(page, cluster, space):
+    cluster.apply(config_map("settings", colour="red"), space)
+    visit(page, f"/resources/configmaps/{space}/settings/yaml")
+    press(page, "Edit")
+    page.get_by_label("YAML editor").get_by_text("colour").click()
+    page.keyboard.press("End")
+    page.keyboard.insert_text("dish\n  not a key: x")
+    press(page, "Review changes")
+    shows(page, "a valid config key must consist of")
+    follow(page, "Summary")
+    follow(page, "YAML")
+    page.get_by_label("YAML editor").get_by_text("not a key").click()
+    page.keyboard.press("Control+Shift+K")
+    press(page, "Review changes")
+    expect(page.locator(".diff .removed, .diff .added")).to_have_text(["- colour: red", "+ colour: reddish"])
+    assert accessibility_faults(page) == []
+    assert cluster.get("configmap", "settings", space)["data"] == {"colour": "red"}
+    press(page, "Save")
+    shows(page, "Saved")
+    assert cluster.get("configmap", "settings", space)["data"] == {"colour": "reddish"}
+
+
+def test_a_secret_is_hidden_until_it_is_revealed(page):
+    visit(page, "/resources/secrets/shop/database/yaml")
+    shows(page, "password: <redacted>")
+    expect(page.get_by_role("button", name="Edit")).to_be_disabled()
+    page.get_by_label("Show secret values").check()
+    shows(page, "password: Y29ycmVjdC1ob3JzZQ==")
+
+
+def test_logs_follow_new_pods_and_show_the_previous_run(page, cluster, space):
+    web = deployment("web", replicas=1)
+    cluster.apply([web, deployment("crash", replicas=1)], space)
+    visit(page, f"/resources/deployments.apps/{space}/web/logs?q=products")
+    expect(page.locator(".log > div")).to_have_count(1)
+    cluster.apply(deployment("web", replicas=2), space)
+    expect(page.locator(".log > div > span > .ansi-green")).to_have_text(["200", "200"])
+    page.get_by_label("Previous run").check()
+    shows(page, "No container has been restarted")
+    cluster.until(
+        "pod", cluster.all("pod", space, labelSelector="app=crash")[0]["metadata"]["name"], _has_restarted, space
+    )
+    visit(page, f"/resources/deployments.apps/{space}/crash/logs?previous=1")
+    shows(page, "panic: no database")
+    cluster.delete("deployment", "crash", space)
+
+
+def _has_restarted(pod):
+    return any("terminated" in each["lastState"] for each in pod["status"].get("containerStatuses", ()))
+
+
+def test_a_journey_is_replayed_from_kubectl_to_the_endpoints(page, cluster, space):
+    spec = {"selector": {"app": "app"}, "ports": [{"port": 80}]}
+    cluster.apply([{"apiVersion": "v1", "kind": "Service", "metadata": {"name": "app"}, "spec": spec}], space)
+    cluster.kubectl("-n", space, "create", "deployment", "app", "--image=app:1")
+    visit(page, f"/journey?namespace={space}")
+    expect(page.locator(".stages .reached")).to_have_count(7)
+    shows(page, "Sent the request with kubectl", "deployment-controller", "Created ReplicaSet app-")
+    press(page, "Replay")
+    expect(page.locator(".stages [aria-current]")).not_to_contain_text("Request")
+    press(page, "Pause")
+    page.get_by_role("button", name=re.compile("Bound Pod")).click()
+    page.reload()
+    shows(page, "Scheduler", within=".stages [aria-current]")
+    shows(page, "spec.nodeName", "simulated-", within=".difference")
+
+
+def test_history_shows_who_changed_an_object_and_the_namespace_before(page, cluster, space):
+    cluster.apply(config_map("settings", colour="red"), space)
+    cluster.apply(config_map("settings", colour="blue"), space)
+    cluster.delete("configmap", "settings", space)
+    visit(page, f"/resources/configmaps/{space}/settings/history")
+    change = page.locator(".timeline > li").nth(1)
+    expect(change).to_contain_text(re.compile("kubernetes-admin.*Changed ConfigMap settings.*data.colourred→blue"))
+    change.get_by_role("button", name="Before and after").click()
+    expect(page.locator("dialog .code")).to_contain_text(["colour: red", "colour: blue"])
+    assert accessibility_faults(page) == []
+    visit(page, f"/history/moment?namespace={space}")
+    shows(page, "Deleted ConfigMap settings")
+    expect(page.locator(".tree").first).not_to_contain_text("settings")
+    for text in ("Changed", "Created"):
+        page.get_by_role("slider").press("ArrowLeft")
+        shows(page, f"{text} ConfigMap settings")
+    press(page, "settings")
+    shows(page, "colour: red", within="dialog")
+
+
+def test_traffic_is_explained_for_the_url_and_the_pods_in_a_form(page, cluster):
+    visit(page, "/why/url")
+    page.get_by_label("URL", exact=True).fill("http://shop.localhost/")
+    page.keyboard.press("Enter")
+    shows(page, "Arrives")
+    expect(page.locator(".hops .kind")).to_contain_text(["Ingress", "Service", "EndpointSlice"])
+    visit(page, "/why/connection?namespace=shop")
+    web = cluster.all("pod", "shop", labelSelector="app=web")[0]["metadata"]["name"]
+    for label, value in {"From pod": web, "To pod": "db-0", "Port": "5432"}.items():
+        page.get_by_label(label, exact=True).fill(value)
+    press(page, "Explain")
+    shows(page, "Arrives", "db-from-web")
+
+
+LESSONS = {
+    "Delete a pod": ["one has a new name"],
+    "Roll out an image": ["All pods run version 2", "Version 1 is back"],
+    "Change a ConfigMap": ["the pods keep the old value", "started with the new value"],
+    "Lose a node": ["replacements run on other nodes", "The node is ready"],
+}
+
+
+@pytest.mark.parametrize("title", LESSONS)
+def test_a_lesson_reaches_each_of_its_outcomes(page, title):
+    visit(page, "/")
+    page.get_by_role("link", name=title).click()
+    for outcome in ("Three pods are running", *LESSONS[title]):
+        press(page, "Run")
+        shows(page, outcome)
+        onward = page.locator(".outcome .primary").get_attribute("href")
+        if "old value" in outcome:
+            follow(page, "See the pods with the old value")
+            shows(page, "Old values are still in use in 3 pods", "GREETINGHello→Hello at")
+        visit(page, onward)
+    press(page, "Clean up")
+    shows(page, "kubectl delete namespace/kajitori-lessons", within="dialog")
+    page.keyboard.press("Escape")
+
+
+def test_a_lost_api_server_is_shown_and_the_page_recovers(page, cluster, space):
+    visit(page, f"/resources/configmaps?namespace={space}")
+    shows(page, "kube-root-ca.crt")
+    cluster.inject_faults({"on": "", "cut": "before"})
+    try:
+        cluster.restart_server(0.1)
+        shows(page, "The API server is not responding", "kube-root-ca.crt")
+        cluster.apply(config_map("meanwhile"), space)
+    finally:
+        cluster.inject_faults()
+    shows(page, "meanwhile")
+    expect(page.locator(".outage")).to_have_count(0)
+
+
+def test_without_a_journal_or_decision_records_the_rest_works(page, cluster):
+    cluster.inject_faults({"on": r"(journal|why)\.kajitori\.io", "answer": 404})
+    try:
+        for url in ("/journey", "/history", "/history/moment", "/?namespace=shop"):
+            visit(page, url)
+            shows(page, "This cluster keeps no journal")
+        shows(page, "db-0")
+        visit(page, "/why?namespace=shop")
+        shows(page, "ImagePullBackOff", "3 Insufficient cpu", "no details from the scheduler")
+    finally:
+        cluster.inject_faults()
+
+
+def test_a_restricted_reader_sees_their_namespace_and_no_actions(browser, viewer):
+    with signed_in(browser, viewer, WEB) as page, watched(page):
+        shows(page, "ada · read-only", within="header")
+        shows(page, "ReplicaSet", "Running")
+        expect(page.locator(".page-header button")).to_have_count(0)
+        page.get_by_label("Namespace", exact=True).fill("shop")
+        page.keyboard.press("Enter")
+        follow(page, "Overview")
+        shows(page, "db-0")
+        visit(page, "/resources/nodes")
+        shows(page, "Not permitted", 'User "ada" cannot list')
+        page.evaluate("localStorage.clear()")
+        shows(page, "Sign in from your terminal")
+        assert accessibility_faults(page) == []
+
+
+def markup_objects():
+    metadata = {"name": "markup", "annotations": {"note": MARKUP}}
+    columns = [{"name": MARKUP, "type": "string", "jsonPath": ".spec.text"}]
+    schema = {
+        "openAPIV3Schema": {"type": "object", "description": MARKUP, "x-kubernetes-preserve-unknown-fields": True}
+    }
+    version = {"name": "v1", "served": True, "storage": True, "schema": schema, "additionalPrinterColumns": columns}
+    names = {"kind": "Poster", "plural": "posters"}
+    definition = {"group": "example.com", "scope": "Namespaced", "names": names, "versions": [version]}
+    condition = dict.fromkeys(("type", "status", "reason", "message"), MARKUP)
+    about = {"kind": "Poster", "name": "markup", "namespace": "markup"}
+    uses = {"envFrom": [{"configMapRef": {"name": "markup"}}]}
+    stuck = deployment("stuck", replicas=1, image=MARKUP)
+    stuck["spec"]["template"]["spec"]["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": MARKUP}}]
+    return [
+        {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata},
+        {
+            "apiVersion": "apiextensions.k8s.io/v1",
+            "kind": "CustomResourceDefinition",
+            "metadata": {"name": "posters.example.com"},
+            "spec": definition,
+        },
+        {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": {"name": MARKUP}},
+        {"apiVersion": "v1", "kind": "Event", "metadata": metadata, "involvedObject": about}
+        | {"reason": MARKUP, "message": MARKUP, "type": "Warning"},
+        config_map("markup", text=MARKUP),
+        deployment("markup", replicas=1, image=MARKUP, **uses),
+        stuck,
+        {"apiVersion": "example.com/v1", "kind": "Poster", "metadata": metadata, "spec": {"text": MARKUP}}
+        | {"status": {"conditions": [condition, None], MARKUP: {MARKUP: 1}}},
+    ]
+
+
+def test_markup_in_every_field_stays_text(page, cluster):
+    visit(page, "/resources/pods")
+    cluster.apply(markup_objects(), "markup")
+    cluster.until("deployment", "markup", "Available", "markup")
+    patch = ("patch", "configmap/markup", '--patch={"data": {"text": "' + MARKUP + '!"}}')
+    cluster.kubectl("-n", "markup", f"--as={MARKUP}", "--as-group=system:masters", *patch)
+    [pod] = cluster.all("pod", "markup", labelSelector="app=markup")
+    poster, pod_url = (
+        "/resources/posters.example.com/markup/markup",
+        f"/resources/pods/markup/{pod['metadata']['name']}",
+    )
+    places = {
+        "/resources/posters.example.com": ("thead", "tbody", ".lead"),
+        poster: (".facts dt", ".facts dd", ".labels", "table.plain"),
+        f"{poster}/yaml": (".code",),
+        f"{poster}/events": ("tbody a", "td:nth-child(4)"),
+        "/resources/roles.rbac.authorization.k8s.io?namespace=markup": ("tbody a",),
+        f"/resources/roles.rbac.authorization.k8s.io/markup/{MARKUP}": ("h1", ".tree"),
+        f"/resources/{MARKUP}": ("h1",),
+        f"/resources/pods/markup/{MARKUP}": (".problem",),
+        pod_url: (".facts", ".tree"),
+        f"{pod_url}/logs": (".log .ansi-red",),
+        "/?namespace=markup": (".component.by-user, .activity",),
+        "/journey?namespace=markup": (".choices", ".waterfall", ".facts", ".difference"),
+        "/history?namespace=markup&actor=user": (".actor", "del", "ins", ".headline strong"),
+        "/history/moment?namespace=markup": (".tree .link", ".tree .muted"),
+        "/history/configmaps?namespace=markup": ("del", "ins"),
+        "/why?namespace=markup": (".cause",),
+        f"/why/connection?from=markup/{MARKUP}&to=x&port=80": (".problem",),
+    }
+    for url, selectors in places.items():
+        visit(page, url)
+        for selector in selectors:
+            expect(page.locator(selector).filter(has_text=MARKUP).first, f"{selector} of {url}").to_be_attached()
+        assert page.locator("[data-markup]").count() == 0
+    visit(page, f"{pod_url}/terminal")
+    press(page, "Open a shell")
+    shows(page, MARKUP, within=".xterm-rows")
+    assert accessibility_faults(page) == []
+    visit(page, f"/resources/roles.rbac.authorization.k8s.io/markup/{MARKUP}")
+    act(page, "Delete", f"delete 'roles.rbac.authorization.k8s.io/{MARKUP}' --wait=false --namespace=markup")
+    assert page.locator("[data-markup]").count() == 0

@@ -1,0 +1,136 @@
+"""Ways to use a running dashboard: its HTTP API, its live feeds, and its page."""
+
+import http.client
+import json
+from contextlib import contextmanager
+from functools import cache
+from pathlib import Path
+
+import websocket
+from playwright.sync_api import expect
+
+from harness.dashboard import WAIT_MS
+
+AXE = Path(__file__).parents[2] / "web" / "node_modules" / "axe-core" / "axe.min.js"
+MARKUP = "<img data-markup src=x onerror=alert(1)>"
+"""It has no slash, so it can also be the name of a Role."""
+MARKUP_RULE = json.dumps(
+    {"labels": {"app": "markup"}, "logs": f"\x1b[31m{MARKUP}\n", "exec": [{"command": "sh", "stdout": MARKUP}]}
+)
+
+
+class Api:
+    """Requests like those of the signed-in page. A header with the value None is left out."""
+
+    def __init__(self, served):
+        self.origin, self.token = served.origin, ""
+        self.host = self.origin.removeprefix("http://")
+        self.token = self.post("/sign-in", {"code": served.sign_in_url().partition("#code=")[2]})[1]["token"]
+
+    def request(self, method, path, body=None, **headers):
+        sent = {"Host": self.host, "Origin": self.origin, "Authorization": f"Bearer {self.token}", **headers}
+        connection = http.client.HTTPConnection(self.host, timeout=WAIT_MS / 1000)
+        try:
+            connection.request(method, path, body, {name: value for name, value in sent.items() if value is not None})
+            response = connection.getresponse()
+            return response.status, response.headers, response.read()
+        finally:
+            connection.close()
+
+    def post(self, path, params, **headers):
+        status, _, body = self.request("POST", path, json.dumps(params), **headers)
+        return status, json.loads(body)
+
+    def call(self, call, /, **params):
+        status, result = self.post(f"/call/{call}", params)
+        assert status == 200, result
+        return result
+
+    @contextmanager
+    def socket(self, path="/live", origin="", token=""):
+        protocols = ["kajitori", f"token.{token or self.token}"]
+        opened = websocket.WebSocket()
+        try:
+            url = f"ws://{self.host}{path}"
+            opened.connect(url, origin=origin or self.origin, subprotocols=protocols, timeout=WAIT_MS / 1000)
+            yield opened
+        finally:
+            opened.shutdown()
+
+
+def deployment(name, replicas=2, **container):
+    labels = {"app": name}
+    spec = {"containers": [{"name": "main", "image": f"{name}:1", **container}]}
+    template = {"metadata": {"labels": labels}, "spec": spec}
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"name": name},
+        "spec": {"replicas": replicas, "selector": {"matchLabels": labels}, "template": template},
+    }
+
+
+def config_map(name, **data):
+    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": data}
+
+
+@contextmanager
+def watched(page):
+    """Fails on a script error, a violated Content-Security-Policy, an alert, or a request to another origin."""
+    faults, origin = [], page.evaluate("location.origin")
+
+    def on_console(message):
+        if message.type == "error" and "Failed to load resource" not in message.text:
+            faults.append(message.text)
+
+    def on_dialog(dialog):
+        faults.append(f"{dialog.type}: {dialog.message}")
+        dialog.accept()
+
+    listeners = {
+        "console": on_console,
+        "dialog": on_dialog,
+        "pageerror": lambda error: faults.append(error.stack),
+        "request": lambda request: request.url.startswith(f"{origin}/") or faults.append(request.url),
+    }
+    for event, listener in listeners.items():
+        page.on(event, listener)
+    try:
+        yield
+    finally:
+        for event, listener in listeners.items():
+            page.remove_listener(event, listener)
+    assert not faults, faults
+
+
+def visit(page, url):
+    """Like the browser's back button; a new document would cost a second of CPU time."""
+    page.evaluate("url => { history.pushState(null, '', url); dispatchEvent(new PopStateEvent('popstate')); }", url)
+
+
+def shows(page, *texts, within="main"):
+    for text in texts:
+        expect(page.locator(within).first).to_contain_text(text)
+
+
+def press(page, name, within="main"):
+    page.locator(within).get_by_role("button", name=name, exact=True).click()
+
+
+def follow(page, name):
+    page.get_by_role("link", name=name, exact=True).first.click()
+
+
+@cache
+def _axe():
+    assert AXE.exists(), "axe-core is missing: run ./run setup"
+    return AXE.read_text()
+
+
+def accessibility_faults(page, *rules):
+    """The findings of axe: all of its default rules, or only the given ones."""
+    if not page.evaluate("'axe' in window"):
+        page.evaluate(_axe())
+    options = {"resultTypes": ["violations"], "preload": False} | ({"runOnly": list(rules)} if rules else {})
+    summary = "({violations}) => violations.flatMap(v => v.nodes.map(n => `${v.id}: ${n.html} ${n.failureSummary}`))"
+    return page.evaluate(f"options => axe.run(options).then({summary})", options)
