@@ -202,7 +202,7 @@ def test_freed_capacity_goes_to_the_oldest_pod_without_trying_all():
 @pytest.mark.parametrize(
     ("base", "result", "expected"),
     [
-        (Filter, [True], 'running Filter plugin "Broken": ValueError(\'filter() returned list'),
+        (Filter, [True], 'running "Broken" filter plugin: ValueError(\'filter() returned list'),
         (Filter, np.ones(1, bool), "filter() returned bool[1]"),
         (Score, np.ones(2), 'running Score plugin "Broken": ValueError(\'score() returned shape (2,)'),
         (Score, np.full(64, np.nan), "invalid score nan"),

@@ -66,7 +66,9 @@ class PluginError(ValueError):
 
     def __init__(self, point: str, plugin: Plugin, error: Exception) -> None:
         self.is_defect = not isinstance(error, AttemptFailed)
-        super().__init__(f'running {point} plugin "{plugin.name}": {repr(error) if self.is_defect else error}')
+        # Upstream's wording differs for filters.
+        which = f'"{plugin.name}" filter plugin' if point == "Filter" else f'{point} plugin "{plugin.name}"'
+        super().__init__(f"running {which}: {repr(error) if self.is_defect else error}")
 
 
 class errors_logged:

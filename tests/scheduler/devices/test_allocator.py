@@ -68,6 +68,12 @@ def test_a_selector_that_fails_is_an_error():
         Devices(resource_slice("a", "x")).take(request(selector=f'{attribute("model")} == "a"'))
 
 
+def test_an_error_names_a_subrequest_as_upstream_does():
+    either = {"name": "gpu", "firstAvailable": [{"name": "all", **request(allocationMode="All")["exactly"]}]}
+    with pytest.raises(AllocationError, match=f"^claim default/c, request all: cannot add device {DRIVER}/a/x because"):
+        Devices(resource_slice("a", "x")).take(either, constraints=[{"matchAttribute": NUMA}])
+
+
 def test_only_the_newest_complete_and_valid_generation_of_a_pool_offers_devices():
     old = resource_slice("a", "x")
     first, second = (resource_slice("a", name, name=name, generation=2, slices=2) for name in "yz")

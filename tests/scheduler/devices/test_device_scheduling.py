@@ -95,7 +95,7 @@ def test_a_faulty_selector_fails_only_its_own_pod(caplog):
             return await message_of(cluster, "bad")
 
     why = "claim default/bad: selector #0: CEL runtime error: no such key: missing"
-    assert asyncio.run(main()) == f'running Filter plugin "DynamicResources": {why}'
+    assert asyncio.run(main()) == f'running "DynamicResources" filter plugin: {why}'
     assert "Traceback" not in caplog.text
 
 

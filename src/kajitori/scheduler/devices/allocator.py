@@ -111,7 +111,7 @@ class _Search:
         for pool in self._reach.pools:
             if pool.is_invalid or not pool.is_complete:
                 state = f"resource pool {pool.id} is currently {'invalid' if pool.is_invalid else 'being updated'}"
-                raise AllocationError(f"claim {claim}, request {option.name}: asks for all devices, but {state}")
+                raise AllocationError(f"claim {claim}, request {option.own_name}: asks for all devices, but {state}")
         selected = (device for device in self._reach.devices if self._is_selected(claim, option, device))
         return [device for device in selected if self._consumption(option, device) is not None]
 
@@ -127,7 +127,7 @@ class _Search:
         elif pick := self._candidate(claim, option, self._all[option][start]):
             if not self._meets_constraints(claim, pick):
                 why = f"cannot add device {pick.device} because a claim constraint would not be satisfied"
-                raise AllocationError(f"claim {claim}, request {option.name}: {why}")
+                raise AllocationError(f"claim {claim}, request {option.own_name}: {why}")
             self._hold(claim, pick)
             yield from self._take_all(claim, option, start + 1)
             self._release(claim, pick)

@@ -19,6 +19,11 @@ class Option:
     """The indexes of the claim's constraints that apply."""
 
     @property
+    def own_name(self) -> str:
+        """Upstream's errors name a subrequest without its request."""
+        return self.name.rpartition("/")[2]
+
+    @property
     def wants_all(self) -> bool:
         return bool(self.spec.get("allocationMode") == "All")
 
