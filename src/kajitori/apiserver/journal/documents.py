@@ -17,7 +17,7 @@ _MESSAGES: Mapping[Reason, str] = {
     "evicted": "changes were evicted to keep the journal within --journal-size",
     "dropped": "changes were dropped because the journal could not be written, or could not keep up",
     "unrecorded": "changes were made while this server's journal was not running",
-    "unattributed": "changes were recovered after a crash, without their users and exact times",
+    "unattributed": "changes were recovered after a crash or a rollback, without their users and exact times",
     "hidden": "changes from before the namespace or object was created need a wider permission to list",
     "excluded": "changes to this resource are not recorded",
 }

@@ -1,4 +1,8 @@
-"""The journal's SQLite file: appends blocks, and keeps them within the size and the age. One thread uses it."""
+"""The journal's SQLite file: appends blocks, and keeps them within the size and the age. One thread uses it.
+
+Every step of a statement releases the interpreter's lock, and must win it back from a busy event loop. So statements
+take and return many rows at once.
+"""
 
 import logging
 import os
@@ -46,11 +50,23 @@ CREATE TRIGGER removed AFTER DELETE ON blocks BEGIN
 END;
 PRAGMA user_version = {FORMAT};
 """
-_ADD_GAP = """INSERT INTO gaps VALUES (?, ?, ?, ?, ?, ?, ?)
+_INCOMING = """
+CREATE TEMP VIEW incoming AS
+    SELECT namespace, kind, name, first, last, first_s, last_s, size, plain, lines, bodies FROM blocks, contents;
+CREATE TEMP TRIGGER take_in INSTEAD OF INSERT ON incoming BEGIN
+    INSERT INTO blocks VALUES (
+        NULL, NEW.namespace, NEW.kind, NEW.name, NEW.first, NEW.last, NEW.first_s, NEW.last_s, NEW.size, NEW.plain);
+    INSERT INTO contents VALUES (last_insert_rowid(), NEW.lines, NEW.bodies);
+END;
+"""
+_ADD_GAPS = """INSERT INTO gaps
+    SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6
+    FROM json_each(?) WHERE true
     ON CONFLICT DO UPDATE SET last = max(last, excluded.last), time_s = max(time_s, excluded.time_s)"""
-_DROP_OLDEST = """DELETE FROM blocks WHERE id = (
-    SELECT id FROM blocks WHERE namespace = ? AND kind = ? AND name = ? ORDER BY last LIMIT 1)
-    RETURNING size, last, last_s"""
+_OLDEST = """SELECT json_group_array(json_array(last, id, size, last_s)) FROM (
+    SELECT * FROM blocks WHERE namespace = ? AND kind = ? AND name = ? AND last > ? ORDER BY last LIMIT 256)"""
+_LANES = "SELECT json_group_array(json_array(namespace, kind, name, size)) FROM lanes"
+_BATCH_BLOCKS, _BATCH_BYTES = 256, 1 << 20
 
 
 class JournalFile:
@@ -93,6 +109,7 @@ class JournalFile:
                     connection.execute(_SCHEMA)
             elif found != FORMAT:
                 raise apsw.NotADBError(f"it has format {found}, and this release reads format {FORMAT}")
+            connection.execute(_INCOMING)
             self._plain_kinds = {kind for (kind,) in connection.execute("SELECT DISTINCT kind FROM blocks WHERE plain")}
         except BaseException:
             connection.close()
@@ -141,50 +158,46 @@ class JournalFile:
             meta = _meta(connection)
             if (position := meta.get("position", 1)) < span[0]:
                 gaps = [Gap("dropped" if meta else "unrecorded", position + 1, span[0], now_s), *gaps]
-            connection.executemany(_ADD_GAP, gaps)
-            for block in blocks:
-                self._insert(connection, block)
-                self._make_room(connection, exists)
+            _add_gaps(connection, gaps)
             self._expire(connection, now_s - self._config.age_s)
-            self._make_room(connection, exists)
+            for batch in _batches(blocks, min(_BATCH_BYTES, self._config.size_bytes // 32)):
+                self._insert(connection, batch)
+                self._make_room(connection, exists)
+            if not blocks:  # the limit may have been lowered
+                self._make_room(connection, exists)
             _merge_gaps(connection)
             values = {"position": span[1], "cluster": cluster, "since_s": meta.get("since_s", now_s)}
             connection.executemany("INSERT OR REPLACE INTO meta VALUES (?, ?)", values.items())
             if connection.pragma("freelist_count") * 4 > connection.pragma("page_count"):
-                connection.execute("PRAGMA incremental_vacuum").fetchall()
+                connection.execute("PRAGMA incremental_vacuum(256)").fetchall()
         self.position = span[1]
 
-    def _insert(self, connection: apsw.Connection, block: Block) -> None:
-        lines, bodies, first, last = orjson.dumps(block.rows), b"".join(block.bodies), block.rows[0], block.rows[-1]
-        size, plain = len(lines) + len(bodies) + _ROW_BYTES, bool(bodies) and not block.is_sealed
-        connection.execute(
-            "INSERT INTO blocks VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?);"
-            "INSERT INTO contents VALUES (last_insert_rowid(), ?, ?)",
-            (*block.lane, first[0], last[0], first[4], last[4], size, plain, lines, bodies),
-        )
-        if plain:
-            self._plain_kinds.add(block.lane.kind)
+    def _insert(self, connection: apsw.Connection, blocks: Sequence[Block]) -> None:
+        values: list[Any] = []
+        for block in blocks:
+            lines, bodies, first, last = orjson.dumps(block.rows), b"".join(block.bodies), block.rows[0], block.rows[-1]
+            size, plain = len(lines) + len(bodies) + _ROW_BYTES, bool(bodies) and not block.is_sealed
+            values += (*block.lane, first[0], last[0], first[4], last[4], size, plain, lines, bodies)
+            if plain:
+                self._plain_kinds.add(block.lane.kind)
+        rows = ", ".join([f"({', '.join('?' * 11)})"] * len(blocks))
+        connection.execute(f"INSERT INTO incoming VALUES {rows}", values, can_cache=len(blocks) <= 8)
 
     def _expire(self, connection: apsw.Connection, before_s: float) -> None:
-        last = 0
-        for (revision,) in connection.execute("DELETE FROM blocks WHERE last_s < ? RETURNING last", (before_s,)):
-            last = max(last, revision)
-        if last:
+        if last := connection.execute("SELECT max(+last) FROM blocks WHERE last_s < ?", (before_s,)).get:
+            connection.execute("DELETE FROM blocks WHERE last_s < ?", (before_s,))
             connection.execute("DELETE FROM gaps WHERE last <= ? AND reason != 'expired'", (last,))
-            connection.execute(_ADD_GAP, Gap("expired", 1, last, before_s))
+            _add_gaps(connection, [Gap("expired", 1, last, before_s)])
 
     def _make_room(self, connection: apsw.Connection, exists: Callable[[str], bool]) -> None:
-        def drop_oldest(lane: Lane) -> int:
-            size, last, last_s = connection.execute(_DROP_OLDEST, lane).get
-            connection.execute(_ADD_GAP, Gap("evicted", 1, last, last_s, *lane))
-            return int(size)
-
         limit = self._config.size_bytes
         while (excess := _used_bytes(connection) - limit) > 0:
-            lanes = [(Lane(*lane), size) for *lane, size in connection.execute("SELECT * FROM lanes")]
+            lanes = [(Lane(*lane), size) for *lane, size in orjson.loads(connection.execute(_LANES).get)]
             if not lanes:
                 return
-            evict(lanes, excess + limit // 50, exists, drop_oldest)
+            victims = _Victims(connection)
+            evict(lanes, excess + limit // 50, exists, victims.add_oldest)
+            victims.delete()
 
     def scrub(self, kinds: Collection[str]) -> None:
         """Removes the unencrypted states of kinds that are encrypted now, also from the file's free pages."""
@@ -205,6 +218,49 @@ class JournalFile:
         return frozenset(self._plain_kinds)
 
 
+class _Victims:
+    """The blocks that one round of eviction deletes."""
+
+    def __init__(self, connection: apsw.Connection) -> None:
+        self._connection = connection
+        self._candidates: dict[Lane, list[tuple[int, int, int, float]]] = {}
+        self._gaps: dict[Lane, Gap] = {}
+        self._blocks: list[int] = []
+
+    def add_oldest(self, lane: Lane) -> int:
+        """Returns the block's size."""
+        if not self._candidates.get(lane):
+            after = self._gaps[lane].last if lane in self._gaps else 0
+            found = orjson.loads(self._connection.execute(_OLDEST, (*lane, after)).get)
+            self._candidates[lane] = sorted(found, reverse=True)
+        last, block, size, last_s = self._candidates[lane].pop()
+        self._blocks.append(block)
+        self._gaps[lane] = Gap("evicted", 1, last, last_s, *lane)
+        return size
+
+    def delete(self) -> None:
+        blocks = orjson.dumps(self._blocks).decode()
+        self._connection.execute("DELETE FROM blocks WHERE id IN (SELECT value FROM json_each(?))", (blocks,))
+        _add_gaps(self._connection, self._gaps.values())
+
+
+def _batches(blocks: Sequence[Block], bytes_max: int) -> Iterator[list[Block]]:
+    batch, size = list[Block](), 0
+    for block in blocks:
+        batch.append(block)
+        size += block.size + len(block.rows) * _ROW_BYTES
+        if size >= bytes_max or len(batch) == _BATCH_BLOCKS:
+            yield batch
+            batch, size = [], 0
+    if batch:
+        yield batch
+
+
+def _add_gaps(connection: apsw.Connection, gaps: Collection[Gap]) -> None:
+    if gaps:
+        connection.execute(_ADD_GAPS, (orjson.dumps([tuple(gap) for gap in gaps]).decode(),))
+
+
 def _meta(connection: apsw.Connection) -> dict[str, Any]:
     return dict(connection.execute("SELECT name, value FROM meta"))
 
@@ -215,8 +271,9 @@ def _used_bytes(connection: apsw.Connection) -> int:
 
 
 def _merge_gaps(connection: apsw.Connection) -> None:
-    if connection.execute("SELECT count(*) FROM gaps").get <= GAPS_MAX:
+    if (excess := connection.execute("SELECT count(*) FROM gaps").get - GAPS_MAX) <= 0:
         return
-    last = connection.execute("SELECT last FROM gaps ORDER BY last LIMIT 1 OFFSET ?", (GAPS_MAX // 10,)).get
-    (time_s,) = max(connection.execute("DELETE FROM gaps WHERE last <= ? RETURNING time_s", (last,)))
-    connection.execute(_ADD_GAP, Gap("evicted", 1, last, time_s))
+    last = connection.execute("SELECT last FROM gaps ORDER BY last LIMIT 1 OFFSET ?", (excess + GAPS_MAX // 10,)).get
+    time_s = connection.execute("SELECT max(time_s) FROM gaps WHERE last <= ?", (last,)).get
+    connection.execute("DELETE FROM gaps WHERE last <= ?", (last,))
+    _add_gaps(connection, [Gap("evicted", 1, last, time_s)])
