@@ -35,6 +35,9 @@ async def test_it_shows_who_changed_what_and_when():
         text = await printed(alice, "deployments.apps", "web", with_status=True, limit=1, before=4)
         assert "updated (patch/status)" in text
         assert "there are earlier changes" in text
+        hidden = {"metadata": {"annotations": {"a": "b"}}, "status": {"replicas": 2}}
+        await alice.patch(apps.DEPLOYMENT, "web", hidden, "default", subresource="status")
+        assert '(revision 5)\n  + metadata.annotations: {"a":"b"}\n\n' in await printed(alice, "deploy", "web")
         assert await printed(alice, "node", "n") == "Node n has no changes in the journal."
         with pytest.raises(LookupError, match="no kind gadget"):
             await printed(alice, "gadget", "web")

@@ -1,5 +1,7 @@
 """The history of one object, as `kajitori history KIND/NAME` shows it."""
 
+import re
+
 import orjson
 
 from kajitori.api.errors import StatusError
@@ -33,7 +35,7 @@ async def object_history(
                 more = True
                 break
             before = change["revision"]
-            if with_status or change["subresource"] != "status":
+            if with_status or not _is_status_update(change):
                 items.append(change)
             else:
                 omitted += 1
@@ -43,6 +45,15 @@ async def object_history(
     floor = before if more or (items and items[-1]["type"] == "created") else 0
     about = {"kind": found.kind, "namespace": namespace, "name": name, "more": more, "omitted": omitted}
     return {**about, "gaps": [gap for gap in gaps or () if gap["toRevision"] >= floor], "items": items[::-1]}
+
+
+def is_of_status(difference: Object) -> bool:
+    return bool(re.match(r"status($|[.\[])", difference["path"]))
+
+
+def _is_status_update(change: Object) -> bool:
+    """A write to the status subresource can also change labels and annotations."""
+    return change["subresource"] == "status" and all(map(is_of_status, change["changes"] or ()))
 
 
 async def _kind(client: Client, word: str) -> Kind:

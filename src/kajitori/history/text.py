@@ -7,6 +7,7 @@ from typing import Any
 import orjson
 
 from kajitori.api.meta import Object
+from kajitori.history.objects import is_of_status
 from kajitori.kit.terminal import printable
 
 _VALUE_MAX, _LINES_MAX = 200, 40
@@ -15,17 +16,17 @@ _IMPLIED = ("metadata.generation", _APPLIED)
 """Fields that only repeat the other differences of a write."""
 
 
-def render(history: Object) -> str:
-    return "\n".join(map(printable, _lines(history)))
+def render(history: Object, *, with_status: bool = False) -> str:
+    return "\n".join(map(printable, _lines(history, with_status)))
 
 
-def _lines(history: Object) -> Iterator[str]:
+def _lines(history: Object, with_status: bool) -> Iterator[str]:
     subject = f"{history['kind']} {history['namespace']}/{history['name']}".replace(" /", " ")
     yield subject if history["items"] else f"{subject} has no changes in the journal."
     for change in history["items"]:
         yield ""
         yield f"{change['time'][:23]}Z  {_action(change)} by {_author(change)}  (revision {change['revision']})"
-        yield from (f"  {line}" for line in _differences(change))
+        yield from (f"  {line}" for line in _differences(change, with_status))
     notes = [f"{gap['message']} (revisions {gap['fromRevision']} to {gap['toRevision']})" for gap in history["gaps"]]
     if history["omitted"]:
         notes.append(f"status updates are not shown ({history['omitted']}): add --status")
@@ -53,13 +54,14 @@ def _author(change: Object) -> str:
     return f"{who} with {agent[:40]}" if agent else who
 
 
-def _differences(change: Object) -> Iterator[str]:
+def _differences(change: Object, with_status: bool) -> Iterator[str]:
     if change["mutatedBy"]:
         yield f"changed in admission by {', '.join(change['mutatedBy'])}"
     if change["changes"] is None:
         yield "the difference is no longer known"
         return
-    for each in [each for each in change["changes"] if each["path"] not in _IMPLIED] or change["changes"]:
+    own = [each for each in change["changes"] if each["path"] not in _IMPLIED]
+    for each in [each for each in own if with_status or not is_of_status(each)] or own or change["changes"]:
         old, new = each.get("old"), each.get("new")
         if "old" not in each:
             yield f"+ {each['path']}: {_value(new)}"

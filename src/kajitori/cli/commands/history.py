@@ -92,7 +92,7 @@ def _print_history(application: Application, options: WhyOptions, query: History
     if output == "json":
         print_json(found)
     else:
-        click.echo(render(found))
+        click.echo(render(found, with_status=query.with_status))
 
 
 def _object(words: tuple[str, ...]) -> tuple[str, str]:
