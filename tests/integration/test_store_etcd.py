@@ -12,6 +12,7 @@ import pytest
 from kajitori.api import core, networking
 from kajitori.api.errors import Conflict, Forbidden, Invalid, StatusError
 from kajitori.client.http import HttpClient
+from kajitori.history.reading import changes
 from tests.support.cluster.etcd_cluster import EtcdCluster
 from tests.support.cluster.store_load import ApiProcess, Ledger, Onlooker, present, write
 
@@ -75,6 +76,21 @@ def test_a_write_through_one_server_is_read_and_watched_through_the_other(two: T
             assert event.object == read
         await a.close()
         await b.close()
+
+    asyncio.run(main())
+
+
+def test_each_server_has_the_writes_of_both_in_its_journal(two: TwoServers):
+    async def main() -> None:
+        clients = await two.clients()
+        await clients[0].create(core.CONFIG_MAP, configmap("journaled", "a"))
+        await clients[1].update(core.CONFIG_MAP, configmap("journaled", "b"))
+        for own, client in enumerate(clients):
+            page = await changes(client, "default", "configmaps", "journaled", oldest_first=True)
+            found = [(each["user"], each["verb"], each["storeMs"] is not None) for each in page["items"]]
+            assert found == [("kubernetes-admin", "create", own == 0), ("kubernetes-admin", "update", own == 1)]
+            assert page["items"][1]["changes"] == [{"path": "data.text", "old": "a", "new": "b"}]
+            await client.close()
 
     asyncio.run(main())
 
