@@ -22,6 +22,7 @@ BENCHMARKS = {
     "api": Benchmark("overview:main", "API server throughput and latency under load"),
     "reads": Benchmark("apiserver.reads:main", "CPU time of a GET, by stage"),
     "writes": Benchmark("apiserver.writes:main", "CPU time of a create, by stage"),
+    "journal": Benchmark("apiserver.journal:main", "write throughput with and without the journal, side by side"),
     "pauses": Benchmark("apiserver.pauses:main", "how long large responses delay other requests"),
     "flat_cost": Benchmark("apiserver.flat_cost:main", "cost of a write as the number of objects grows"),
     "servers": Benchmark("overview:main", "three API servers on one etcd cluster"),

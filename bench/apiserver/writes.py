@@ -68,7 +68,7 @@ _POD: Object = {
 }
 _SINCE = "2027-01-01T00:00:00Z"
 _CONDITIONS = ("Initialized", "Ready", "ContainersReady", "PodScheduled")
-_RUNNING: Object = {
+RUNNING: Object = {
     "phase": "Running",
     "hostIP": "10.89.0.1",
     "podIP": "10.244.0.7",
@@ -225,7 +225,7 @@ async def bound_and_running(server: ApiServer, count: int, base: int) -> tuple[f
 
     binding = {"apiVersion": "v1", "kind": "Binding", "target": {"kind": "Node", "name": "one"}}
     bound_us = await each("POST", "binding", "application/json", binding)
-    return bound_us, await each("PATCH", "status", "application/strategic-merge-patch+json", {"status": _RUNNING})
+    return bound_us, await each("PATCH", "status", "application/strategic-merge-patch+json", {"status": RUNNING})
 
 
 async def _cpu_us(worker: Callable[[], Coroutine[Any, Any, None]], count: int) -> float:

@@ -1,0 +1,121 @@
+"""Measures the cost of the journal: two API servers, one without it, get the same writes in turns.
+
+    ./run bench journal [--count N] [--rounds N]
+
+The journal is small, so that it evicts during the measurement. Each turn ends with a query of the journal, which makes
+the server write all entries; that time counts. The loss is the median over the pairs of turns.
+"""
+
+import argparse
+import statistics
+import time
+from collections import defaultdict
+from collections.abc import Iterator
+from contextlib import ExitStack
+from dataclasses import dataclass, field
+
+import orjson
+import uvloop
+
+from bench.apiserver.load import NAMESPACE, configmap, fetch, pod
+from bench.apiserver.writes import RUNNING
+from bench.lib.cluster import cpu_s, resident_mb, running
+from bench.lib.connection import Clients, Target
+from harness.ports import free_port
+
+CONNECTIONS = 32
+GOAL_PERCENT = 5.0
+_MAPS, _PODS = f"{NAMESPACE}/configmaps", f"{NAMESPACE}/pods"
+_LEASES = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
+_LEASE: dict[str, object] = {"spec": {"holderIdentity": "one", "renewTime": "2027-01-01T00:00:00.000000Z"}}
+_QUERY = "/apis/journal.kajitori.io/v1/namespaces/none/changes?detail=none"
+
+
+@dataclass(slots=True)
+class Side:
+    """One server, and the seconds of each of its turns, by kind of write."""
+
+    target: Target
+    pid: int
+    wall_s: defaultdict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
+    cpu_s: defaultdict[str, float] = field(default_factory=lambda: defaultdict(float))
+
+    async def turn(self, name: str, requests: list[bytes]) -> None:
+        clients, left = Clients(self.target, CONNECTIONS), iter(requests)
+        began_s, used_s = time.perf_counter(), cpu_s(self.pid)
+        await clients.run(lambda: next(left, None))
+        await fetch(self.target, "GET", _QUERY)
+        self.wall_s[name].append(time.perf_counter() - began_s)
+        self.cpu_s[name] += cpu_s(self.pid) - used_s
+        if set(clients.statuses) - {200, 201}:
+            raise SystemExit(f"bench: {name}: answered with {clients.statuses} (status: how often)")
+
+
+def writes(target: Target, names: list[str]) -> Iterator[tuple[str, list[bytes]]]:
+    def named(document: dict[str, object], name: str) -> bytes:
+        return orjson.dumps({**document, "metadata": {"name": name}})
+
+    def patches(root: str, subresource: str, patch: object) -> list[bytes]:
+        requests = (target.request("PATCH", f"{root}/{name}{subresource}", orjson.dumps(patch)) for name in names)
+        return [each.replace(b"Type: application/json", b"Type: application/merge-patch+json") for each in requests]
+
+    changed = {**configmap(0), "data": {"k": "y" * 200}}
+    yield "create ConfigMaps", [target.request("POST", _MAPS, named(configmap(0), name)) for name in names]
+    yield "update ConfigMaps", [target.request("PUT", f"{_MAPS}/{name}", named(changed, name)) for name in names]
+    yield "create Pods", [target.request("POST", _PODS, named(pod(0), name)) for name in names]
+    yield "patch the status of Pods", patches(_PODS, "/status", {"status": RUNNING})
+    yield "delete Pods", [target.request("DELETE", f"{_PODS}/{name}") for name in names]
+    yield "create Leases", [target.request("POST", _LEASES, named(_LEASE, name)) for name in names]
+    yield "renew Leases", patches(_LEASES, "", {"spec": {"renewTime": "2027-01-01T00:00:10.000000Z"}})
+
+
+async def measure(without: Side, with_journal: Side, count: int, rounds: int) -> None:
+    for number in range(rounds):
+        sides = (without, with_journal) if number % 2 else (with_journal, without)
+        names = [f"n-{number}-{index}" for index in range(count)]
+        for turns in zip(*(writes(side.target, names) for side in sides), strict=True):
+            for side, (name, requests) in zip(sides, turns, strict=True):
+                await side.turn(name, requests)
+
+
+def report(without: Side, with_journal: Side, count: int) -> None:
+    print(f"{'':26}{'without the journal':>22}{'with it':>22}{'loss':>9}{'more CPU':>10}")
+    for name in without.wall_s:
+        columns = "".join(
+            f"{count / statistics.median(side.wall_s[name]):10,.0f}/s"
+            f"{side.cpu_s[name] / count / len(side.wall_s[name]) * 1e6:7.0f} us"
+            for side in (without, with_journal)
+        )
+        cpu = 100 * (with_journal.cpu_s[name] / without.cpu_s[name] - 1)
+        print(f"{name:26}{columns}{_loss(without.wall_s[name], with_journal.wall_s[name]):7.1f} %{cpu:8.1f} %")
+    every = ([each_s for turns in side.wall_s.values() for each_s in turns] for side in (without, with_journal))
+    loss, cpu = _loss(*every), 100 * (sum(with_journal.cpu_s.values()) / sum(without.cpu_s.values()) - 1)
+    verdict = f"goal {GOAL_PERCENT:g} %: {'met' if loss <= GOAL_PERCENT else 'missed'}"
+    print(f"{'all writes':70}{loss:7.1f} %{cpu:8.1f} %  {verdict}")
+
+
+def _loss(without_s: list[float], with_s: list[float]) -> float:
+    return statistics.median(100 * (1 - before / after) for before, after in zip(without_s, with_s, strict=True))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--count", type=int, default=2000, help="writes in a turn")
+    parser.add_argument("--rounds", type=int, default=4)
+    options = parser.parse_args()
+    with ExitStack() as stack:
+        sides = []
+        for size in (0, 16):
+            flags = ("--nodes=0", "--disable=scheduler,controllers", f"--port={free_port()}", f"--journal-size={size}")
+            cluster, _ = stack.enter_context(running(flags))
+            cluster.kubectl("create", "serviceaccount", "default")
+            sides.append(Side(cluster.target(), cluster.pid_of("apiserver")))
+        idle_mb = [resident_mb(side.pid) for side in sides]
+        uvloop.run(measure(sides[0], sides[1], options.count, options.rounds))
+        report(sides[0], sides[1], options.count)
+        for when, values in (("idle", idle_mb), ("after the load", [resident_mb(side.pid) for side in sides])):
+            print(f"{f'memory, {when}':26}{values[0]:19.1f} MB{values[1]:19.1f} MB")
+
+
+if __name__ == "__main__":
+    main()
