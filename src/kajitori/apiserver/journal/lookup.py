@@ -16,7 +16,8 @@ from kajitori.apiserver.requests.origin import read_note
 NEWEST = 1 << 62
 _GAPS = """SELECT json_group_array(json_array(reason, first, last, time_s, namespace, kind, name))
     FROM gaps WHERE last > ? AND first < ?"""
-_LINES = """SELECT CAST(group_concat('[' || json_array(id, namespace, kind, first, last) || ',' || lines || ']') AS BLOB)
+_LINES = """SELECT
+    CAST(group_concat('[' || json_array(id, namespace, kind, first, last) || ',' || lines || ']') AS BLOB)
     FROM blocks JOIN contents USING (id) WHERE id IN (SELECT value FROM json_each(?)) AND instr(lines, ?)"""
 _BATCH_BLOCKS, _BATCH_LINES = 128, 4000
 """One statement reads this much (see `file`)."""
@@ -166,7 +167,7 @@ def _chosen(connection: apsw.Connection, conditions: dict[str, Any], key: str) -
 
 def _batches(blocks: Iterator[list[int]]) -> Iterator[list[int]]:
     """Groups of ids. A block has no more lines than its range has revisions."""
-    batch, lines = [], 0
+    batch, lines = list[int](), 0
     for _, block, span in blocks:
         batch.append(block)
         lines += span + 1
