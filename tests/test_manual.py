@@ -7,8 +7,8 @@ import re
 from pathlib import Path
 
 import pytest
-from expiry import NamespaceExpiry
 
+from examples.controller.expiry import NamespaceExpiry
 from kajitori.api.apps import DEPLOYMENT
 from kajitori.api.coordination import LEASE
 from kajitori.api.discovery import ENDPOINT_SLICE
