@@ -22,6 +22,8 @@ from kajitori.api.meta import Object
 GOAL_PER_S = 200
 DEVICES = 8
 DRIVER = "gpu.example.com"
+_CONTROLLERS = "*,-node-lifecycle-controller,-node-ipam-controller"
+"""The nodes have no kubelet, and would become unreachable during the measurement."""
 _API, _PODS = "/apis/resource.k8s.io/v1", "/api/v1/namespaces/default/pods"
 
 
@@ -47,7 +49,7 @@ def claim(name: str) -> Object:
 
 
 def pod(name: str) -> Object:
-    """It tolerates all taints, because the nodes have no kubelet and become unreachable."""
+    """It tolerates all taints, because nothing removes that of a new node."""
     container = {"name": "main", "image": "app:1", "resources": {"claims": [{"name": "gpu"}]}}
     claims = [{"name": "gpu", "resourceClaimName": name}]
     spec = {"containers": [container], "resourceClaims": claims, "tolerations": [{"operator": "Exists"}]}
@@ -90,11 +92,11 @@ def main() -> None:
     arguments = parser.parse_args()
     if not 0 < arguments.pods <= arguments.nodes * DEVICES:
         parser.error(f"--pods must be from 1 to {DEVICES} times --nodes")
-    with control_planes.own(schedules=True) as plane:
+    with control_planes.own(schedules=True, controllers=_CONTROLLERS) as plane:
         ours = uvloop.run(measure(plane, arguments.nodes, arguments.pods))
     print(f"Kajitori: {ours}{'' if ours.rate >= GOAL_PER_S else f' (goal {GOAL_PER_S}/s: missed)'}", flush=True)
     if arguments.upstream:
-        with control_planes.upstream(arguments.upstream, schedules=True) as plane:
+        with control_planes.upstream(arguments.upstream, schedules=True, controllers=_CONTROLLERS) as plane:
             print(f"upstream: {uvloop.run(measure(plane, arguments.nodes, arguments.pods))}")
 
 

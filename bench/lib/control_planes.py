@@ -38,9 +38,9 @@ class ControlPlane:
 
 
 @contextmanager
-def own(*, schedules: bool) -> Iterator[ControlPlane]:
+def own(*, schedules: bool, controllers: str = "*") -> Iterator[ControlPlane]:
     options = ("--nodes=0", f"--port={free_port()}", *(() if schedules else ("--disable", "scheduler")))
-    with running(options) as (cluster, _):
+    with running((*options, f"--controllers={controllers}")) as (cluster, _):
         pids = {part: cluster.pid_of(part) for part in ("apiserver", "controllers")}
         yield ControlPlane(cluster.target(), cluster.data_dir / "kubeconfig", pids)
 
@@ -75,7 +75,9 @@ def server_options(folder: Path) -> dict[str, object]:
 
 
 @contextmanager
-def upstream(programs: Path, *, schedules: bool, controls: bool = True) -> Iterator[ControlPlane]:
+def upstream(
+    programs: Path, *, schedules: bool, controls: bool = True, controllers: str = "*"
+) -> Iterator[ControlPlane]:
     """`programs` is the folder of PROGRAMS. Client rate limits are lifted. `controls` starts the controllers."""
     with tempfile.TemporaryDirectory(prefix="kajitori-upstream-") as temporary, ExitStack() as ends:
         folder, port = Path(temporary), free_port()
@@ -110,7 +112,10 @@ def upstream(programs: Path, *, schedules: bool, controls: bool = True) -> Itera
         wait_for("/readyz", lambda answer: answer == b"ok")
         workers = {f"concurrent-{loop}-syncs": _WORKERS for loop in _LOOPS}
         if controls:
-            start("kube-controller-manager", {"kubeconfig": kubeconfig, **_UNLIMITED, **workers})
+            start(
+                "kube-controller-manager",
+                {"kubeconfig": kubeconfig, "controllers": controllers, **_UNLIMITED, **workers},
+            )
         if schedules:
             start("kube-scheduler", {"kubeconfig": kubeconfig, **_UNLIMITED})
         wait_for(
