@@ -322,6 +322,10 @@ class PreBind(Plugin):
         """Whether there is anything to prepare."""
         return True
 
+    def may_wait(self, pod: PodView, node: str, cluster: Cluster) -> bool:
+        """Whether the preparation depends on other components. The pod's nominated node is then written first."""
+        return self.concerns(pod, node, cluster)
+
     async def pre_bind(self, pod: PodView, node: str, handle: Handle) -> None:
         """Any exception means failure: the pod is tried again, and the message becomes an event."""
         raise NotImplementedError

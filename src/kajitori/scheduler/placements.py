@@ -46,7 +46,7 @@ class Attempt:
     error: str = ""
     """Set if a plugin or an extender failed. The pod is retried after its backoff."""
     waits: bool = False
-    """Whether a Permit or PreBind plugin concerns the pod, so that binding may take minutes."""
+    """Whether a Permit or PreBind plugin may make the pod wait, so that binding may take minutes."""
     binder: str = ""
     """The plugin that writes the binding, set when it begins. From then on the pod may be bound on the server."""
     searched: int = 0
@@ -90,7 +90,7 @@ class Placements:
             for plugin in profile.of(Permit):
                 attempt.waits = attempt.waits or plugin.concerns(pod, node, cluster)
             for plugin in profile.of(PreBind):
-                attempt.waits = attempt.waits or plugin.concerns(pod, node, cluster)
+                attempt.waits = attempt.waits or plugin.may_wait(pod, node, cluster)
         except Unschedulable as why:
             self.undo(attempt)
             attempt.decision = Decision(

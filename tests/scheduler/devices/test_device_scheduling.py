@@ -121,6 +121,7 @@ def test_binding_waits_for_the_conditions_and_starts_over_after_a_failure_or_tim
             await cluster.clock.advance(60)
             assert await cluster.node_of("p") == ""
             assert await cluster.events("BindingConditionsPending")
+            assert (await cluster.get("p"))["status"]["nominatedNodeName"] == "a"
             if outcome:
                 condition = {"type": outcome, "status": "True", "reason": "R", "message": ""}
                 conditions = [condition | {"lastTransitionTime": "2030-01-01T00:00:00Z"}]

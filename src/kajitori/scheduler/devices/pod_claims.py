@@ -135,6 +135,12 @@ class PodClaims:
     def has_alternatives(self) -> bool:
         return any(len(options) > 1 for claim in self._pending for options in claim.requests)
 
+    @property
+    def has_binding_conditions(self) -> bool:
+        """Valid once a node is chosen."""
+        allocations = (*self.allocations.values(), *map(allocation_of, self._allocated))
+        return any(result.get("bindingConditions") for each in allocations for result in allocated_devices(each))
+
     def preference(self, row: int) -> int:
         """Higher for a node that satisfies earlier entries of `firstAvailable`."""
         demand, solution = self._solutions[row]

@@ -124,6 +124,9 @@ class DynamicResources(PreEnqueue, NodeFilter, PostFilter, Score, Reserve, PreBi
     def concerns(self, pod: PodView, node: str, cluster: Cluster) -> bool:
         return self.name in pod.state
 
+    def may_wait(self, pod: PodView, node: str, cluster: Cluster) -> bool:
+        return self.name in pod.state and bool(pod.state[self.name].has_binding_conditions)
+
     async def pre_bind(self, pod: PodView, node: str, handle: Handle) -> None:
         writer = ClaimWriter(pod, handle)
         try:
