@@ -8,6 +8,7 @@ upstream's best, the FailedScheduling message, the nominated node and the victim
 """
 
 import argparse
+import re
 import sys
 import tempfile
 import time
@@ -29,6 +30,8 @@ _UPSTREAM_FLAGS = (
 )
 """Log the scores, delete victims before the condition is written, and reuse no ranking of an earlier pod."""
 _SHOWN_MAX = 3
+_FAILING_DEVICE = re.compile(r"(?<=cannot add device )\S+")
+"""Upstream filters nodes in parallel, and reports the error of whichever node fails first."""
 
 
 class Comparison:
@@ -122,7 +125,8 @@ class Comparison:
         elif not theirs.feasible:
             self.tally["preempting" if theirs.nominated else "unschedulable"] += 1
             victims = [sorted(side.victims) for side in self._sides]
-            pairs = {"message": (theirs.message, ours.message), "nominated node": (theirs.nominated, ours.nominated)}
+            one_text, other_text = (_FAILING_DEVICE.sub("DEVICE", each.message) for each in (theirs, ours))
+            pairs = {"message": (one_text, other_text), "nominated node": (theirs.nominated, ours.nominated)}
             yield from ((what, *pair) for what, pair in pairs.items() if pair[0] != pair[1])
             yield from [("victims", victims[0], victims[1])] if victims[0] != victims[1] else []
 
