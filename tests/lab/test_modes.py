@@ -142,3 +142,9 @@ def test_the_fast_mode_rejects_what_needs_controllers(tmp_path):
     with pytest.raises(lab.BadConfiguration, match=r"agent.yaml:3: kind: .*set `mode: full`"):
         lab.load(experiment)
     assert simulated(experiment, mode="full").metrics["scheduled"] == 3
+
+
+def test_an_event_at_the_very_end_does_not_shorten_the_run():
+    events = [{"at": "1h", "fail": "node-2", "for": "1h"}]
+    run = simulated({"nodes": [{"count": 2}], "workload": [{"cpu": 1}], "events": events}, duration="2h", tieBreak="first")
+    assert run.metrics["duration_s"] == 7200

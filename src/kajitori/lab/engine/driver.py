@@ -50,8 +50,9 @@ class Driver:
             now_s = min(planned_s, clock.next_due_s() - START_S)
             if duration_s < math.inf and now_s > duration_s:
                 return duration_s
-            if planned_s == duration_s and now_s > max(ledger.changed_s, ledger.busy_until_s, event_s) + QUIET_S:
-                return ledger.changed_s  # both are infinite: nothing is planned, and the run has no set end
+            is_quiet = now_s > max(ledger.changed_s, ledger.busy_until_s, event_s) + QUIET_S
+            if is_quiet and planned_s == duration_s == math.inf:
+                return ledger.changed_s
             await backend.jump_to(START_S + now_s)
             while agenda and agenda[-1][0] <= now_s:
                 event_s, change, node = agenda.pop()
