@@ -11,7 +11,7 @@ from kajitori.api.pods import pod_requests
 from kajitori.configuration.section import Section
 from kajitori.lab.demand import request_of
 from kajitori.lab.inputs import values
-from kajitori.lab.inputs.arrivals import PODS_MAX, SYSTEM_PRIORITIES, Arrival, Workload, duration_text, on_tick
+from kajitori.lab.inputs.arrivals import PODS_MAX, SYSTEM_PRIORITIES, Arrival, Handling, Workload, duration_text, on_tick
 from kajitori.lab.inputs.objects import Complain, Manifest, checked, read_manifests, resource_of
 from kajitori.lab.inputs.pods import handling_of
 from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER
@@ -116,7 +116,7 @@ class ManifestSource:
             if obj["kind"] != "Pod":
                 workload.arrivals.append(Arrival(self._start_s, partial(list, [_owner(obj)])))
             for first, *others in lanes:
-                handling = self._handling._replace(successors=others)
+                handling = self._handling if obj["kind"] == "Pod" else Handling(successors=others)
                 workload.arrivals.append(Arrival(self._start_s, partial(list, [first]), handling))
 
 
