@@ -154,3 +154,13 @@ def test_patience_does_not_drop_the_pods_of_a_controller(tmp_path):
     (tmp_path / "web.yaml").write_text(DEPLOYMENT)
     workload = [{"manifests": str(tmp_path / "web.yaml"), "patience": "1m"}]
     assert simulated({"nodes": [{"cpu": 3}], "workload": workload}).pods["outcome"].tolist() == [*["running"] * 3, "pending"]
+
+
+@pytest.mark.parametrize("mode", ["fast", "full"])
+def test_a_preempted_member_of_a_gang_runs_after_the_others_have_finished(mode):
+    workload = [
+        {"name": "gang", "gang": 2, "cpu": 2, "duration": "10m"},
+        {"name": "urgent", "cpu": 2, "priority": 1, "start": "5m", "duration": "10m"},
+    ]
+    run = simulated({"nodes": [{"cpu": 4}], "workload": workload}, mode=mode)
+    assert run.pods["scheduled_s"].tolist() == [0, 0, 300, 600]

@@ -5,7 +5,8 @@ import math
 from collections import Counter
 from collections.abc import Callable, Sequence
 
-from kajitori.api.meta import Object, key_of, name_of, namespace_of
+from kajitori.api.meta import Object, ObjectKey, key_of, name_of, namespace_of
+from kajitori.api.pod_groups import min_count, pod_group_of
 from kajitori.kit.clock import VirtualClock
 from kajitori.lab.engine.backend import START_S, Backend
 from kajitori.lab.engine.ledger import EVICTED, PENDING, PREEMPTED, SUCCEEDED, Ledger, Record
@@ -30,7 +31,8 @@ class Driver:
         self._follow_ups: list[tuple[Object, Handling, int]] = []
         self._deadlines: list[tuple[float, int, str]] = []
         self._failures: Counter[str] = Counter()
-        self._submitted = 0
+        self._gangs: dict[ObjectKey, Object] = {}
+        self._submitted = self._regrouped = 0
         self.arrived = 0
         self.last_arrival_s = 0.0
 
@@ -59,8 +61,9 @@ class Driver:
                 await self._change_node(node, change)
             # The order in which pods end within one instant differs between the modes.
             follow_ups, self._follow_ups = sorted(self._follow_ups, key=lambda each: key_of(each[0])), []
+            groups = await self._regroup([pod for pod, _, restarts in follow_ups if restarts])
             for pod, handling, restarts in follow_ups:
-                await self._submit(pod, handling, restarts, now_s)
+                await self._submit(pod, handling, restarts, now_s, groups.get(pod_group_of(pod), ""))
             while self.arrived < len(arrivals) and arrivals[self.arrived].time_s <= now_s:
                 for obj in arrivals[self.arrived].objects():
                     await self._submit(obj, arrivals[self.arrived].handling, 0, now_s)
@@ -79,11 +82,25 @@ class Driver:
         if (self._failures[node] > 0) != had_failed:
             await self._backend.set_failed(node, not had_failed)
 
-    async def _submit(self, obj: Object, handling: Handling, restarts: int, now_s: float) -> None:
+    async def _regroup(self, restarted: Sequence[Object]) -> dict[ObjectKey | None, str]:
+        """The names of new PodGroups for the restarted members of each gang, whose other members may finish first."""
+        names: dict[ObjectKey | None, str] = {}
+        for key, count in Counter(map(pod_group_of, restarted)).items():
+            if key and (group := self._gangs.get(key)):
+                self._regrouped += 1
+                names[key] = f"{key.name[:230]}.restart-{self._regrouped}"
+                spec = {"schedulingPolicy": {"gang": {"minCount": min(count, min_count(group))}}}
+                metadata = {"name": names[key], "namespace": key.namespace}
+                await self._backend.create(group | {"metadata": metadata, "spec": spec})
+        return names
+
+    async def _submit(self, obj: Object, handling: Handling, restarts: int, now_s: float, group: str = "") -> None:
         if obj["kind"] != "Pod":
+            if obj["kind"] == "PodGroup" and min_count(obj):
+                self._gangs[key_of(obj)] = obj
             await self._backend.create(obj)
             return
-        pod = _restarted(obj, restarts) if restarts else obj
+        pod = _restarted(obj, restarts, group) if restarts else obj
         self._owned[namespace_of(pod), name_of(pod)] = obj, handling, restarts
         uid = await self._backend.create(pod)
         if handling.patience_s < math.inf:
@@ -109,6 +126,7 @@ class Driver:
             self._follow_ups.append((handling.successors[0], handling._replace(successors=handling.successors[1:]), 0))
 
 
-def _restarted(pod: Object, restarts: int) -> Object:
+def _restarted(pod: Object, restarts: int, group: str) -> Object:
     spec = {name: given for name, given in pod["spec"].items() if name != "nodeName"}
+    spec |= {"schedulingGroup": {"podGroupName": group}} if group else {}
     return pod | {"metadata": pod["metadata"] | {"name": f"{name_of(pod)[:230]}.restart-{restarts}"}, "spec": spec}
