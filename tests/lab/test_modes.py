@@ -164,3 +164,12 @@ def test_a_preempted_member_of_a_gang_runs_after_the_others_have_finished(mode):
     ]
     run = simulated({"nodes": [{"cpu": 4}], "workload": workload}, mode=mode)
     assert run.pods["scheduled_s"].tolist() == [0, 0, 300, 600]
+
+
+@pytest.mark.parametrize(("mode", "restart", "ends"), [("fast", True, 101), ("full", False, 1)])
+def test_a_pod_is_evicted_when_its_toleration_expires(mode, restart, ends):
+    tolerations = [{"key": "spot", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 60}]
+    workload = [{"duration": "10m", "restart": restart, "spec": {"tolerations": tolerations}}]
+    run = simulated({"nodes": [{"taints": ["spot:NoExecute"]}], "workload": workload}, mode=mode)
+    assert run.pods["ended_s"].tolist() == [60 * number for number in range(1, ends + 1)]
+    assert run.metrics["evictions"] == ends

@@ -15,6 +15,8 @@ from kajitori.lab.inputs.arrivals import Handling, Workload
 QUIET_S = 900.0
 """A run without a `duration` ends when nothing is due and no pod has changed for this long. It is longer than the
 default toleration of a failed node and a Job's longest backoff."""
+RESTARTS_MAX = 100
+"""Without a limit, a pod that is always evicted before it finishes would keep a run from ending."""
 
 NodeEvent = tuple[float, int, str]
 """The time, 1 for a failure or -1 for its end, and the node."""
@@ -120,7 +122,7 @@ class Driver:
         if (owned := self._owned.pop((record.namespace, record.name), None)) is None:
             return
         pod, handling, restarts = owned
-        if record.outcome in (PREEMPTED, EVICTED) and handling.restarts:
+        if record.outcome in (PREEMPTED, EVICTED) and handling.restarts and restarts < RESTARTS_MAX:
             self._follow_ups.append((pod, handling, restarts + 1))
         elif record.outcome == SUCCEEDED and handling.successors:
             self._follow_ups.append((handling.successors[0], handling._replace(successors=handling.successors[1:]), 0))

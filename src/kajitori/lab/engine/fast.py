@@ -11,7 +11,7 @@ from kajitori.controllers.nodes.health import is_evicting
 from kajitori.kit.clock import Timer, VirtualClock
 from kajitori.lab.engine.backend import devices_of
 from kajitori.lab.engine.ledger import DROPPED, EVICTED, PREEMPTED, SUCCEEDED, Ledger
-from kajitori.lab.engine.outages import Outages, eviction_delay_s
+from kajitori.lab.engine.outages import Outages, eviction_delay_s, toleration_s
 from kajitori.lab.inputs.arrivals import SYSTEM_PRIORITIES
 from kajitori.lab.inputs.objects import resource_of
 from kajitori.scheduler.core import SchedulingCore
@@ -110,6 +110,11 @@ class FastBackend:
         runs_s = self._ledger.bound(uid, view.document, node, devices_of(uid, cluster))
         if runs_s < math.inf:
             self._ends[uid] = self._clock.call_later(runs_s, partial(self._leave, uid, node))
+        if document := self._outages.nodes.get(node):
+            if (delay_s := toleration_s(view.document, document)) is not None:
+                self._clock.call_later(delay_s, partial(self._delete, uid, EVICTED))
+            if (delay_s := eviction_delay_s(view.document, document)) is not None:
+                self._evictions[node].append(self._clock.call_later(delay_s, partial(self._delete, uid, EVICTED)))
 
     def _delete(self, uid: str, outcome: str) -> None:
         self._ledger.ended(uid, outcome)

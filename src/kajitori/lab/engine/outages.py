@@ -24,6 +24,12 @@ def eviction_delay_s(pod: Object, node: Object) -> float | None:
     return patience_s(tolerating, [taint for taint in node["spec"]["taints"] if taint["effect"] == "NoExecute"])
 
 
+def toleration_s(pod: Object, node: Object) -> float | None:
+    """The same for the taints that the node has whether or not it fails."""
+    taints = [each for each in node["spec"].get("taints") or () if each["effect"] == "NoExecute"]
+    return patience_s(pod, [each for each in taints if each["key"] != UNREACHABLE]) if taints else None
+
+
 class Outages:
     """`on_change(node, old)` is called when the taints of a node have changed."""
 
