@@ -1,5 +1,6 @@
 """Mistakes in an experiment file are found before anything runs."""
 
+import json
 from pathlib import Path
 
 import pytest
@@ -83,3 +84,32 @@ def test_the_second_policy_of_an_example_uses_fewer_nodes(name):
     path = EXAMPLES / f"{name}.yaml"
     first, second = (simulated(path, policies=[each.name], duration="20m") for each in lab.load(path).policies)
     assert second.metrics["nodes_used"] < 0.8 * first.metrics["nodes_used"]
+
+
+@pytest.mark.parametrize("more", [{"use": "dotprod"}, {"plugins": {"score": {"enabled": [{"name": "dotprod"}]}}}])
+def test_score_replaces_only_the_default_scores(more):
+    experiment = lab.load({"nodes": [{}], "workload": [{}], "policies": [{"name": "a", "score": "bestfit", **more}]})
+    assert {plugin.name for plugin in experiment.policies[0].profile().scores} == {"bestfit", "dotprod"}
+
+
+def test_gangs_count_with_all_their_gpus_towards_the_target(tmp_path):
+    (tmp_path / "t.csv").write_text("gpus\n1\n")
+    entry = {"trace": str(tmp_path / "t.csv"), "columns": {"gpus": "gpus"}, "gang": 4, "every": "1s"}
+    run = simulated({"nodes": [{"gpus": 8}], "workload": [entry | {"fillGpusTo": "150%"}]})
+    assert run.pods["gpus"].sum() == 12
+
+
+def test_the_limits_hold_for_sums_and_products(tmp_path):
+    (tmp_path / "n.csv").write_text("cpu\n1\n")
+    template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
+    spec = {"replicas": 2_000_000_000, "selector": {"matchLabels": {"a": "b"}}, "template": template}
+    huge = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "a"}, "spec": spec}
+    (tmp_path / "m.json").write_text(json.dumps(huge))
+    node_list = {"file": str(tmp_path / "n.csv"), "columns": {"cpu": "cpu"}}
+    for fields, message in (
+        ({"workload": [{"gpus": 64_000, "gpusPerPod": 1, "gang": 10_000}]}, "640,000,000 pods"),
+        ({"workload": [{"manifests": str(tmp_path / "m.json")}], "mode": "full"}, "at most 5000000 pods"),
+        ({"nodes": [{"name": "a", "count": 50_000}, node_list]}, "50,001 nodes"),
+    ):
+        with pytest.raises(lab.BadConfiguration, match=message):
+            lab.load({"nodes": [{}], "workload": [{}]} | fields)

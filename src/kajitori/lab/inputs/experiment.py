@@ -23,7 +23,7 @@ from kajitori.lab.inputs.policies import DEFAULT, Policy, entry_of
 from kajitori.lab.inputs.snapshot import Snapshot
 from kajitori.scheduler.framework import Bind, Permit, PreBind
 from kajitori.scheduler.tie_break import Rule
-from kajitori.sim.groups import NodeShape, read_groups
+from kajitori.sim.groups import NODES_MAX, NodeShape, read_groups
 
 FAST, FULL = MODES = ("fast", "full")
 SEEDS_MAX = 10_000
@@ -164,6 +164,8 @@ class _Reader:
                 nodes += read_node_file(entry, self._path(entry, "file"))
         if not nodes:
             raise self._document.error("nodes", "required: node groups, such as [{name: small, count: 3, cpu: 8}]")
+        if len(nodes) > NODES_MAX:
+            raise self._document.error("nodes", f"these are {len(nodes):,} nodes in all: use at most {NODES_MAX:,}")
         names: set[str] = set()
         for node in nodes:
             if node.name in names:

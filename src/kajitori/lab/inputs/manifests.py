@@ -86,6 +86,8 @@ class ManifestSource:
             raise error(f"{path}metadata.annotations.{RUNS_FOR}", "must be a duration such as 90s or 2h")
         if self._duration_s is not None and spec.get("restartPolicy", "Always") != "Always":
             metadata["annotations"] = {RUNS_FOR: duration_text(self._duration_s), **annotations_of(pod)}
+        if max(obj["spec"].get(name) or 0 for name in ("replicas", "completions", "parallelism")) > PODS_MAX:
+            raise error("spec", f"must have at most {PODS_MAX} pods")
         if self._full:
             return
         for name in ("activeDeadlineSeconds", "resourceClaims"):
@@ -96,8 +98,6 @@ class ManifestSource:
         for name in ("activeDeadlineSeconds", "volumeClaimTemplates", "suspend", "paused") if path else ():
             if obj["spec"].get(name):
                 raise error(f"spec.{name}", _FULL)
-        if max(obj["spec"].get(name) or 0 for name in ("replicas", "completions", "parallelism")) > PODS_MAX:
-            raise error("spec", f"must have at most {PODS_MAX} pods")
 
     def add_to(self, workload: Workload, seed: int) -> None:
         for (given, _), obj in zip(self.manifests, self._defaulted, strict=True):

@@ -2,7 +2,7 @@
 
 import math
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from functools import lru_cache, partial
 from pathlib import Path
 from typing import NamedTuple
@@ -88,6 +88,19 @@ class PodSource:
         self._extra = entry.section("spec").only(*SPEC_FIELDS).document()
         self._specs: dict[tuple[Request, int, bool], Object] = {}
         self._check_template(entry)
+        self._entry = entry
+        self._columns(0, ("gpus", "gang"))
+
+    def _columns(self, seed: int, names: Collection[str] = _DRAWN) -> Columns:
+        """Raises BadConfiguration if the gangs have too many pods."""
+        columns = {name: np.full(self._count, _DRAWN[name][2]) for name in names} | self._trace
+        drawn = (name for name in names if name in self._draws)
+        columns |= {name: self._draws[name](generator(seed, self._name, name), self._count) for name in drawn}
+        pods = int((np.ceil(columns["gpus"] / self._gpu_milli_per_pod).clip(1) * columns["gang"]).sum())
+        if pods > PODS_MAX:
+            why = f"with its gangs the entry has {pods:,} pods, and the limit is {PODS_MAX:,}: lower count, gang or gpus"
+            raise self._entry.error("count", why)
+        return columns
 
     def _keep_first_rows(self, entry: Section) -> None:
         if not self._trace:
@@ -113,12 +126,11 @@ class PodSource:
         self._specs.clear()
 
     def add_to(self, workload: Workload, seed: int) -> None:
-        columns = {name: np.full(self._count, default) for name, (_, _, default) in _DRAWN.items()} | self._trace
-        columns |= {name: draw(generator(seed, self._name, name), self._count) for name, draw in self._draws.items()}
+        columns = self._columns(seed)
         tasks = self._tasks(columns, workload)
         workload.mix.update(request for task in tasks for request in task.requests)
         workload.need_namespace(self._namespace)
-        rows = self._rows(columns["gpus"], seed)
+        rows = self._rows(columns["gpus"] * columns["gang"], seed)
         taken: dict[str, int] = {}
         for row, time_s in zip(rows, self._times_s(len(rows), seed).tolist(), strict=True):
             task = tasks[row]

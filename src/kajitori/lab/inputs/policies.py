@@ -25,7 +25,7 @@ _FACTORIES = sys.modules.setdefault(f"{__name__}.factories", ModuleType("factori
 
 
 class Policy:
-    """`score` names the only plugins that score; `use` adds plugins to the default ones; `args` are for a single one.
+    """`score` replaces the default Score plugins; `use` adds plugins to the others; `args` are for a single one.
     `plugins` and `pluginConfig` are those of a KubeSchedulerConfiguration's profile. Raises BadConfiguration."""
 
     def __init__(self, entry: Section, directory: Path, files: dict[Path, ModuleType]) -> None:
@@ -53,7 +53,10 @@ class Policy:
         if not entry.has("score"):
             return profile
         names = {self._plugin_name(alias): alias for alias in self._scoring}
-        scores = [plugin for plugin in profile.scores if plugin.name in names]
+        points = self._document["plugins"]
+        enabled = [each["name"] for point in ("multiPoint", "score") for each in points.get(point, {}).get("enabled", ())]
+        named = set(map(self._plugin_name, enabled))
+        scores = [plugin for plugin in profile.scores if plugin.name in named]
         for name in names.keys() - {plugin.name for plugin in scores}:
             raise entry.error("score", f"{name} is not a Score plugin: derive it from Score, or name it under `use`")
         return profile.only(profile.filters, scores)
