@@ -52,6 +52,8 @@ def test_a_new_run_replaces_the_old_results_and_nothing_else(tmp_path):
     (tmp_path / "pods" / "notes.csv").write_text("mine")
     lab.run(SMALL, seeds=[2], out=tmp_path, progress=False)
     assert sorted(path.name for path in (tmp_path / "pods").iterdir()) == ["default-2.csv", "notes.csv"]
+    lab.run(SMALL, policies=[type("Empty", (lab.Score,), {})], out=tmp_path, progress=False)
+    assert [read(tmp_path / name)[0]["policy"] for name in ("summary.csv", "failures.csv")] == ["default", "Empty"]
 
 
 def test_a_failing_plugin_is_named_and_the_other_policies_finish(tmp_path):

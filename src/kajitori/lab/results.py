@@ -67,12 +67,15 @@ class Results:
         rows = self.summary
         _write(directory / SUMMARY, csv_bytes(rows[0], (row.values() for row in rows)))
 
+    def save_failures(self, directory: Path) -> None:
+        if self.failures:
+            _write(directory / FAILURES, csv_bytes(RunFailure._fields, self.failures))
+
     def save_report(self, directory: Path) -> None:
         drawn = self.figures()
         for figure in drawn:
             _write(directory / "figures" / f"{figure.name}.svg", figure.svg.encode())
-        if self.failures:
-            _write(directory / FAILURES, csv_bytes(RunFailure._fields, self.failures))
+        self.save_failures(directory)
         _write(directory / REPORT, report_html(self.experiment, self._by_policy(), self.failures, drawn).encode())
 
 

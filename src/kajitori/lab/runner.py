@@ -57,4 +57,6 @@ def run(
         shown.close()
     if directory and results.runs:
         results.save_report(directory)
+    elif directory:
+        results.save_failures(directory)
     return results
