@@ -55,3 +55,9 @@ def test_a_snapshot_of_a_live_cluster_is_the_starting_state(tmp_path):
         assert sorted(kept.pods["node"]) == ["", *["simulated-a-1"] * 2, *["simulated-a-2"] * 2]
     repacked = simulated(experiment, snapshot={"file": str(path), "reschedule": True})
     assert (repacked.metrics["scheduled"], repacked.metrics["unscheduled"]) == (5, 0)
+
+
+def test_the_text_of_a_trace_cannot_control_the_terminal(tmp_path, capsys):
+    (tmp_path / "n.csv").write_text("name\x9b2J,other\x07\n1,2\n")
+    assert kajitori("lab", "run", PAPER, "--nodes-file", tmp_path / "n.csv") == 1
+    assert "it has name 2J, other :" in capsys.readouterr().err

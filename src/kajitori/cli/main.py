@@ -12,6 +12,7 @@ from kajitori import __version__
 from kajitori.cli.help import Group
 from kajitori.cli.interface import Application, CommandError
 from kajitori.cli.options.repeated import warn_of_repeated_options
+from kajitori.kit.terminal import printable
 
 SECTIONS = {
     "Cluster lifecycle": {
@@ -137,7 +138,7 @@ def run(application: Application) -> int:
     try:
         build_cli(application).main(prog_name="kajitori", standalone_mode=False)
     except CommandError as error:
-        click.echo(f"kajitori: {error}", err=True)
+        click.echo("\n".join(map(printable, f"kajitori: {error}".split("\n"))), err=True)
         return error.exit_code
     except click.UsageError as error:
         error.show()

@@ -3,6 +3,7 @@
 import sys
 import time
 
+from kajitori.kit.terminal import printable
 from kajitori.lab.output.run_result import RunFailure, RunResult
 
 LOG_EVERY_S = 10.0
@@ -37,5 +38,5 @@ class Progress:
     def _show(self, line: str, *, keep: bool) -> None:
         self._shown_s = time.monotonic()
         if self._enabled:
-            sys.stderr.write(("\r\x1b[K" if self._is_terminal else "") + line + ("\n" if keep else ""))
+            sys.stderr.write(("\r\x1b[K" if self._is_terminal else "") + printable(line) + ("\n" if keep else ""))
             sys.stderr.flush()

@@ -15,6 +15,7 @@ from kajitori.api.meta import Object, condition_is, controller_of, is_deleting, 
 from kajitori.api.pods import is_terminal, node_name, pod_requests
 from kajitori.api.quantity import value
 from kajitori.configuration.section import BadConfiguration
+from kajitori.kit.terminal import printable
 from kajitori.lab.demand import TENANT, request_of
 from kajitori.lab.inputs.arrivals import Arrival, Handling, Workload
 from kajitori.lab.inputs.objects import checked, read_manifests, resource_of
@@ -121,7 +122,7 @@ class Snapshot:
                     ignored.add("the resource claims of pods")
                 self._objects[obj["kind"]].append(checked(resource, kept, error) | _pick(kept, "status"))
         if ignored:
-            logger.warning("%s: ignored in a snapshot: %s", path, ", ".join(sorted(ignored)))
+            logger.warning("%s: ignored in a snapshot: %s", path, printable(", ".join(sorted(ignored))))
         self.nodes = [_shape(node) for node in self._objects.pop("Node")]
         if not self.nodes:
             raise BadConfiguration(f"{path}:1: the snapshot has no nodes: take it with `kajitori lab snapshot`")
