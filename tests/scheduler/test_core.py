@@ -256,3 +256,29 @@ def test_a_victim_that_leaves_requeues_only_its_own_preemptor():
     core.put_pod(victim.document | {"status": {"conditions": [condition]}}, victim.document)
     core.remove_pod(victim.uid)
     assert [(each.pod.name, each.node) for each in drain(core)] == [("x", first.remedy.node)]
+
+
+@pytest.mark.parametrize(("rule", "expected"), [("first", "a"), ("random", "abcd")])
+def test_preemption_follows_the_rule_for_ties(rule, expected):
+    def chosen(seed):
+        core = core_with(nodes="abcd", profile=Profile().with_tie_break(TieBreak(rule, seed)))
+        drain(core, *(make_pod(f"on-{node}", cpu="4", nodeName=node) for node in "abcd"))
+        return drain(core, make_pod("high", cpu="4", priority=1))[0].remedy.node
+
+    assert set(map(chosen, range(20))) == set(expected)
+
+
+def test_an_undone_attempt_wakes_no_pod():
+    class Wakes(Reserve):
+        def reserve(self, pod, node, cluster):
+            pass
+
+        def unreserve(self, pod, node, cluster):
+            cluster.wake(Event(Change.POD_LEFT))
+
+    core = core_with(Wakes(), nodes="a")
+    drain(core, make_pod("large", cpu="5"))
+    core.placements.undo(core.try_pod(PodView(make_pod())))
+    assert not drain(core)
+    core.cluster.wake(Event(Change.POD_LEFT))
+    assert len(drain(core)) == 1

@@ -38,6 +38,7 @@ from kajitori.scheduler.node_table import Mask
 from kajitori.scheduler.nominations import Nomination as Nomination
 from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.records import Ranking, Rejection
+from kajitori.scheduler.tie_break import TieBreak
 
 logger = logging.getLogger("kajitori.scheduler")
 
@@ -244,6 +245,9 @@ class Filtering(Protocol):
 
     @property
     def filters(self) -> Sequence[Filter]: ...
+
+    @property
+    def tie_break(self) -> TieBreak: ...
 
     def fits(self, pod: PodView, row: int, cluster: Cluster) -> bool:
         """Whether one node is feasible, without regard to nominated pods."""

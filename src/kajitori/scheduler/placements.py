@@ -103,12 +103,16 @@ class Placements:
             raise PluginError("Reserve", plugin, error) from error
 
     def undo(self, attempt: Attempt) -> None:
-        """Take back an assumption that no other decision has seen."""
-        uid = attempt.pod.uid
-        self._unreserve(uid)
-        self.assumed.pop(uid, None)
-        self._cluster.nodes.remove_pod(uid)
-        self._cluster.pod_released(uid)
+        """Take back an assumption that no other decision has seen, and whose end therefore helps no waiting pod."""
+        uid, cluster = attempt.pod.uid, self._cluster
+        wake, cluster.wake = cluster.wake, lambda _: None
+        try:
+            self._unreserve(uid)
+            self.assumed.pop(uid, None)
+            cluster.nodes.remove_pod(uid)
+            cluster.pod_released(uid)
+        finally:
+            cluster.wake = wake
 
     def finish(self, uid: str) -> None:
         """The binding was written: the reservations are final, and the PostBind plugins run."""

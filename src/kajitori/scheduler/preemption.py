@@ -282,7 +282,8 @@ def _candidates(search: _Search, maybe: Sequence[int], wanted: Enough, rng: rand
     rows = _with_less_important(maybe, search.pod, search.cluster)
     search.reasons[NO_VICTIMS] = len(maybe) - len(rows)
     search.reasons[NOT_HELPFUL] = len(nodes) - len(maybe)
-    offset = rng.randrange(len(rows)) if len(rows) else 0
+    # The start is drawn from all nodes, so that it does not depend on the pods of other nodes.
+    offset = int(rows.searchsorted(search.profile.tie_break.choose(len(nodes), rng))) if len(rows) else 0
     found: list[_Candidate] = []
     harmless = False
     for candidate in search.candidates(np.concatenate((rows[offset:], rows[:offset]))):

@@ -31,6 +31,8 @@ class DeviceInventory(Tracker):
         """The allocations in `usage`, assumed ones included, by claim UID."""
         self._assumed: dict[str, str] = {}
         """The UID of the pod for which a claim's allocation is assumed, by claim UID."""
+        self._assumed_for: dict[str, list[str]] = {}
+        """The claims that were assumed for each pod on a node; some may have been written since."""
         self._written: dict[ObjectKey, Object] = {}
         """Claims that the scheduler wrote, until the watch has caught up."""
         self._awaited: set[ObjectKey] = set()
@@ -58,12 +60,14 @@ class DeviceInventory(Tracker):
 
     def assume(self, pod_uid: str, claim_uid: str, allocation: Object) -> None:
         self._assumed[claim_uid] = pod_uid
+        self._assumed_for.setdefault(pod_uid, []).append(claim_uid)
         self._hold(claim_uid, allocation)
 
     def rename_assumed(self, placeholder: str, claim_uid: str) -> None:
         """Move an assumption to the claim that was created for it."""
         if placeholder in self._assumed:
             self._assumed[claim_uid] = self._assumed.pop(placeholder)
+            self._assumed_for[self._assumed[claim_uid]].append(claim_uid)
             self._held[claim_uid] = self._held.pop(placeholder)
 
     def wrote(self, claim: Object) -> None:
@@ -76,7 +80,7 @@ class DeviceInventory(Tracker):
                 self.cluster.wake(_FREED)
 
     def pod_released(self, uid: str) -> None:
-        undone = [claim for claim, pod in self._assumed.items() if pod == uid]
+        undone = [claim for claim in dict.fromkeys(self._assumed_for.pop(uid, ())) if self._assumed.get(claim) == uid]
         for claim in undone:
             del self._assumed[claim]
             self._hold(claim, None)
