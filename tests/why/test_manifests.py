@@ -40,6 +40,8 @@ async def test_quota_and_limit_ranges_apply(cluster):
     )
     assert (first.ok, second.fit["fitting"], second.causes[0].category) == (True, 1, "quota")
     assert (large.summary, large.causes[0].category) == ("would be rejected", "admission")
+    _, agent = await would(cluster, workload("Deployment", "a", 2), workload("DaemonSet", "agent"))
+    assert (agent.ok, agent.summary, agent.causes[0].category) == (False, "would fit in part: 1 of 2 pods", "quota")
 
 
 @in_cluster
@@ -47,7 +49,7 @@ async def test_objects_of_the_same_manifest_need_not_exist(cluster):
     def other(kind, name, **fields):
         return {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, **fields}
 
-    database = workload("StatefulSet", "db", 2, serviceAccountName="db", priorityClassName="high")
+    database = workload("StatefulSet", "db", 2, serviceAccountName="db", serviceAccount="db", priorityClassName="high")
     database["metadata"]["namespace"] = "new"
     database["spec"]["template"]["spec"]["containers"][0]["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}

@@ -2,7 +2,7 @@
 scheduler, so nothing is created."""
 
 import copy
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from kajitori.api import apps, batch, core
@@ -34,6 +34,13 @@ class _Workload:
     admitted: int | None = None
     """The replicas that the quotas allow."""
 
+    def charge(self, budgets: Mapping[str, QuotaBudget], replicas: int) -> int:
+        """Returns the number of pods that the quotas admit."""
+        assert self.pod is not None
+        admitted, cause = budgets[self.explanation.namespace].charge(self.pod, replicas)
+        self.explanation.causes += [cause] if cause else []
+        return admitted
+
 
 async def explain_manifests(client: Client, objects: Sequence[Object], namespace: str) -> list[Explanation]:
     """One explanation per workload. `namespace` is for objects without one. Raises WhyError and StatusError."""
@@ -49,15 +56,13 @@ async def explain_manifests(client: Client, objects: Sequence[Object], namespace
         result = Explanation(resource.kind, obj["metadata"].get("namespace") or namespace, name_of(obj))
         reader = Reader(client, result.notes)
         workloads.append(workload := await _admit(resource, obj, bundled, reader, result))
+        if workload.pod and result.namespace not in budgets:
+            budgets[result.namespace] = QuotaBudget(await reader.all(core.RESOURCE_QUOTA, result.namespace))
         if workload.pod and workload.replicas is not None:
-            if result.namespace not in budgets:
-                budgets[result.namespace] = QuotaBudget(await reader.all(core.RESOURCE_QUOTA, result.namespace))
-            workload.admitted, cause = budgets[result.namespace].charge(workload.pod, workload.replicas)
-            result.causes += [cause] if cause else []
+            workload.admitted = workload.charge(budgets, workload.replicas)
     for scheduler in dict.fromkeys(each.pod["spec"].get("schedulerName") for each in workloads if each.pod):
-        await _place(
-            client, [each for each in workloads if each.pod and each.pod["spec"].get("schedulerName") == scheduler]
-        )
+        own = [each for each in workloads if each.pod and each.pod["spec"].get("schedulerName") == scheduler]
+        await _place(client, own, budgets)
     return [workload.explanation for workload in workloads]
 
 
@@ -140,8 +145,9 @@ def _without_missing(resource: Resource, obj: Object, pod: Object, bundled: Bund
             reader.note(f"volumes whose claims would be created later were not checked: {', '.join(new)}")
             spec["volumes"] = [each for each in volumes if each["name"] not in new]
             spec["volumes"] += [{"name": name, "emptyDir": {}} for name in dict.fromkeys(new)]
-        if ("ServiceAccount", spec.get("serviceAccountName")) in bundled:
-            del spec["serviceAccountName"]
+        if ("ServiceAccount", spec.get("serviceAccountName") or spec.get("serviceAccount")) in bundled:
+            spec.pop("serviceAccountName", None)
+            spec.pop("serviceAccount", None)
         if priority_class := bundled.get(("PriorityClass", spec.get("priorityClassName", ""))):
             del spec["priorityClassName"]
             return {
@@ -157,7 +163,7 @@ def _claim_key(volume: Object) -> tuple[str, str]:
     return "PersistentVolumeClaim", (volume.get("persistentVolumeClaim") or {}).get("claimName", "")
 
 
-async def _place(client: Client, workloads: Sequence[_Workload]) -> None:
+async def _place(client: Client, workloads: Sequence[_Workload], budgets: Mapping[str, QuotaBudget]) -> None:
     asked = [{"pod": _for_trial(each), "replicas": each.admitted} for each in workloads]
     try:
         answer = await Reader(client, []).ask_scheduler(workloads[0].explanation.namespace, {"workloads": asked})
@@ -168,6 +174,8 @@ async def _place(client: Client, workloads: Sequence[_Workload]) -> None:
     for workload, placed in zip(workloads, answer["workloads"], strict=True):
         result, fitting = workload.explanation, placed["fitting"]
         wanted = placed["replicas"] if workload.replicas is None else workload.replicas
+        if workload.replicas is None:  # only the trial knows a DaemonSet's number of pods
+            fitting = min(fitting, workload.charge(budgets, wanted))
         result.fit = {
             "replicas": wanted,
             "fitting": fitting,
