@@ -146,14 +146,19 @@ def test_the_fast_mode_rejects_what_needs_controllers(tmp_path):
 
 def test_an_event_at_the_very_end_does_not_shorten_the_run():
     events = [{"at": "1h", "fail": "node-2", "for": "1h"}]
-    run = simulated({"nodes": [{"count": 2}], "workload": [{"cpu": 1}], "events": events}, duration="2h", tieBreak="first")
+    run = simulated(
+        {"nodes": [{"count": 2}], "workload": [{"cpu": 1}], "events": events}, duration="2h", tieBreak="first"
+    )
     assert run.metrics["duration_s"] == 7200
 
 
 def test_patience_does_not_drop_the_pods_of_a_controller(tmp_path):
     (tmp_path / "web.yaml").write_text(DEPLOYMENT)
     workload = [{"manifests": str(tmp_path / "web.yaml"), "patience": "1m"}]
-    assert simulated({"nodes": [{"cpu": 3}], "workload": workload}).pods["outcome"].tolist() == [*["running"] * 3, "pending"]
+    assert simulated({"nodes": [{"cpu": 3}], "workload": workload}).pods["outcome"].tolist() == [
+        *["running"] * 3,
+        "pending",
+    ]
 
 
 @pytest.mark.parametrize("mode", ["fast", "full"])

@@ -11,7 +11,15 @@ from kajitori.api.pods import pod_requests
 from kajitori.configuration.section import Section
 from kajitori.lab.demand import request_of
 from kajitori.lab.inputs import values
-from kajitori.lab.inputs.arrivals import PODS_MAX, SYSTEM_PRIORITIES, Arrival, Handling, Workload, duration_text, on_tick
+from kajitori.lab.inputs.arrivals import (
+    PODS_MAX,
+    SYSTEM_PRIORITIES,
+    Arrival,
+    Handling,
+    Workload,
+    duration_text,
+    on_tick,
+)
 from kajitori.lab.inputs.objects import Complain, Manifest, checked, read_manifests, resource_of
 from kajitori.lab.inputs.pods import handling_of
 from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER

@@ -98,7 +98,9 @@ class PodSource:
         columns |= {name: self._draws[name](generator(seed, self._name, name), self._count) for name in drawn}
         pods = int((np.ceil(columns["gpus"] / self._gpu_milli_per_pod).clip(1) * columns["gang"]).sum())
         if pods > PODS_MAX:
-            why = f"with its gangs the entry has {pods:,} pods, and the limit is {PODS_MAX:,}: lower count, gang or gpus"
+            why = (
+                f"with its gangs the entry has {pods:,} pods, and the limit is {PODS_MAX:,}: lower count, gang or gpus"
+            )
             raise self._entry.error("count", why)
         return columns
 

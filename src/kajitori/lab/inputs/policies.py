@@ -54,7 +54,9 @@ class Policy:
             return profile
         names = {self._plugin_name(alias): alias for alias in self._scoring}
         points = self._document["plugins"]
-        enabled = [each["name"] for point in ("multiPoint", "score") for each in points.get(point, {}).get("enabled", ())]
+        enabled = [
+            each["name"] for point in ("multiPoint", "score") for each in points.get(point, {}).get("enabled", ())
+        ]
         named = set(map(self._plugin_name, enabled))
         scores = [plugin for plugin in profile.scores if plugin.name in named]
         for name in names.keys() - {plugin.name for plugin in scores}:
