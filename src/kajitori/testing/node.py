@@ -19,6 +19,7 @@ from kajitori.api.errors import NotFound
 from kajitori.api.meta import Object
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client
+from kajitori.kit import threads
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.images.puller import Copy
 from kajitori.kubelet.kubelet import Kubelet
@@ -135,6 +136,7 @@ async def fake_node(
     kind: Callable[[ControlPlane, Path], FakeNode] = FakeNode, seed: int = 0
 ) -> AsyncGenerator[FakeNode]:
     asyncio.get_running_loop().set_default_executor(InlineExecutor())
+    threads.EXECUTOR.set(InlineExecutor())
     with tempfile.TemporaryDirectory() as directory:
         async with ControlPlane(seed=seed) as plane:
             node = kind(plane, Path(directory))

@@ -8,7 +8,9 @@ from pathlib import Path
 import pytest
 
 from kajitori.kit.clock import VirtualClock
+from kajitori.kit.mounts import remove_tree
 from kajitori.kubelet.object_source import Token
+from kajitori.kubelet.volumes import ownership
 from kajitori.kubelet.volumes.atomic_writer import write_payload
 from kajitori.kubelet.volumes.content import Contents, Downward, rotation_due_s
 from kajitori.kubelet.volumes.empty_dir import make_empty_dir, memory_size
@@ -181,6 +183,31 @@ def test_fs_group_owns_what_a_link_leads_to(tmp_path):
     own_by_group(tmp_path / "link", 4242)
     assert (tmp_path / "disk").stat().st_gid == 4242
     assert (tmp_path / "link").lstat().st_gid != 4242
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="changing owners needs root")
+def test_fs_group_reaches_any_depth_but_not_through_a_directory_that_becomes_a_link(tmp_path, monkeypatch):
+    volume, outside = tmp_path / "volume", tmp_path / "outside"
+    (volume / "swapped").mkdir(parents=True)
+    outside.mkdir()
+    (outside / "file").touch()
+    deep = volume
+    for _ in range(1100):
+        (deep := deep / "d").mkdir()
+    own_entries = ownership._own_entries
+
+    def list_and_swap(*arguments):
+        names = own_entries(*arguments)
+        if "swapped" in names:
+            (volume / "swapped").rmdir()
+            (volume / "swapped").symlink_to(outside)
+        return names
+
+    monkeypatch.setattr(ownership, "_own_entries", list_and_swap)
+    own_by_group(volume, 4242)
+    groups = deep.stat().st_gid, (outside / "file").stat().st_gid
+    remove_tree(volume)
+    assert groups == (4242, os.getegid())
 
 
 def empty_dir(path, group=None, **source):

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from kajitori.api.meta import Object
+from kajitori.kit.threads import in_own_thread
 from kajitori.kubelet.pods.environment import ConfigProblem
 from kajitori.kubelet.runtime.interface import Device, Mount
 from kajitori.kubelet.volumes.pod_volumes import PodVolumes
@@ -25,10 +26,10 @@ class ContainerMounts:
         self._pod_dir = pod_dir
         self._recursive_read_only = recursive_read_only
 
-    def mounts(self, container: Object, environment: Mapping[str, str]) -> list[Mount]:
+    async def mounts(self, container: Object, environment: Mapping[str, str]) -> list[Mount]:
         """Raises ConfigProblem or WrongSubPath."""
         wanted = enumerate(container.get("volumeMounts") or ())
-        return [self._mount(container["name"], index, mount, environment) for index, mount in wanted]
+        return [await self._mount(container["name"], index, mount, environment) for index, mount in wanted]
 
     def devices(self, container: Object) -> tuple[Device, ...]:
         """Raises ConfigProblem."""
@@ -43,13 +44,13 @@ class ContainerMounts:
             found.append(Device(device["devicePath"], str(path), permissions))
         return tuple(found)
 
-    def _mount(self, container: str, index: int, mount: Object, environment: Mapping[str, str]) -> Mount:
+    async def _mount(self, container: str, index: int, mount: Object, environment: Mapping[str, str]) -> Mount:
         name, target = mount["name"], mount["mountPath"]
         path = self._volumes.paths.get(name)
         if path is None:
             raise ConfigProblem(f'cannot find volume "{name}" to mount into container "{container}"')
         if relative := sub_path_of(mount, environment):
-            path = self._sub_path(container, index, name, relative)
+            path = await in_own_thread(lambda: self._sub_path(container, index, name, relative))
         return Mount(
             target if target.startswith("/") else "/" + target,
             str(path),

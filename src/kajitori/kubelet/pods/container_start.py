@@ -153,7 +153,7 @@ class ContainerStarter:
             attempt=action.attempt,
             kind=action.kind,
             environment=environment,
-            mounts=self._with_files(pod, container, mounts.mounts(container, environment), message_file),
+            mounts=self._with_files(pod, container, await mounts.mounts(container, environment), message_file),
             devices=mounts.devices(container),
             resources=devices.pinned(pod, action.name, container_resources(pod, container, self._context.cgroups)),
             security=container_security(

@@ -3,12 +3,14 @@
 import logging
 import os
 import stat
+from contextlib import suppress
 from pathlib import Path
 
 logger = logging.getLogger(__name__)
 
 READ, READ_WRITE, SET_GID, EXECUTE = 0o440, 0o660, 0o2000, 0o110
 GROUP_DIRECTORY = READ_WRITE | SET_GID | EXECUTE
+_DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
 def own_by_group(root: Path, group: int, *, on_mismatch_only: bool = False, read_only: bool = False) -> None:
@@ -22,24 +24,59 @@ def own_by_group(root: Path, group: int, *, on_mismatch_only: bool = False, read
     if on_mismatch_only and top.st_gid == group and top.st_mode & GROUP_DIRECTORY == GROUP_DIRECTORY:
         return
     file_bits = READ if read_only else READ_WRITE
-    for directory, subdirectories, files in os.walk(root, topdown=False):
-        for name in files:
-            _own(f"{directory}/{name}", group, file_bits)
-        for name in subdirectories:
-            _own(f"{directory}/{name}", group, file_bits)
-    _own(str(root), group, file_bits)
+    _own_below(root, group, file_bits)
+    _own(None, str(root), group, file_bits)
 
 
-def _own(path: str, group: int, file_bits: int) -> None:
+def _own_below(root: Path, group: int, file_bits: int) -> None:
+    """Walks by descriptors, at any depth, because a container may replace or move directories meanwhile."""
+    here = os.open(root, _DIRECTORY)
+    try:
+        inside = [(os.fstat(here), _own_entries(here, group, file_bits))]
+        while inside:
+            names = inside[-1][1]
+            if not names and len(inside) == 1:
+                return
+            is_down = bool(names)
+            try:
+                there = os.open(names.pop() if is_down else "..", _DIRECTORY, dir_fd=here)
+            except OSError:
+                if is_down:
+                    continue
+                raise
+            os.close(here)
+            here = there
+            if is_down:
+                inside.append((os.fstat(here), _own_entries(here, group, file_bits)))
+                continue
+            inside.pop()
+            if not os.path.samestat(os.fstat(here), inside[-1][0]):
+                raise OSError("a directory was moved while fsGroup was being applied")
+    finally:
+        os.close(here)
+
+
+def _own_entries(directory: int, group: int, file_bits: int) -> list[str]:
+    """Returns the names of the subdirectories."""
+    found = []
+    with suppress(OSError), os.scandir(directory) as entries:
+        for entry in entries:
+            _own(directory, entry.name, group, file_bits)
+            if entry.is_dir(follow_symlinks=False):
+                found.append(entry.name)
+    return found
+
+
+def _own(directory: int | None, path: str, group: int, file_bits: int) -> None:
     """Changes the mode through a descriptor, because a container that shares the volume may replace the file by a link
     meanwhile."""
     try:
-        descriptor = os.open(path, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC)
+        descriptor = os.open(path, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=directory)
     except OSError as error:
         logger.debug("fsGroup: %s", error)
         return
     try:
-        os.chown(path, -1, group, follow_symlinks=False)
+        os.chown(path, -1, group, dir_fd=directory, follow_symlinks=False)
         mode = os.fstat(descriptor).st_mode
         if not stat.S_ISLNK(mode):
             extra = file_bits | SET_GID | EXECUTE if stat.S_ISDIR(mode) else file_bits

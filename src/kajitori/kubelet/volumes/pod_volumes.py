@@ -13,6 +13,7 @@ from kajitori.api.pod_claims import CLAIMS, used_volumes
 from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import Clock
 from kajitori.kit.mounts import remove_tree, unmount_under
+from kajitori.kit.threads import in_own_thread
 from kajitori.kubelet.object_source import ObjectSource
 from kajitori.kubelet.volumes import in_tree
 from kajitori.kubelet.volumes.content import Contents, Downward
@@ -166,7 +167,8 @@ class PodVolumes:
         if use.fs_group is None or use.read_only or (self._directory / "containers").exists():
             return
         policy = use.pod["spec"]["securityContext"].get("fsGroupChangePolicy")
-        await asyncio.to_thread(own_by_group, path, use.fs_group, on_mismatch_only=policy == "OnRootMismatch")
+        group, on_mismatch_only = use.fs_group, policy == "OnRootMismatch"
+        await in_own_thread(lambda: own_by_group(path, group, on_mismatch_only=on_mismatch_only))
 
     async def refresh(self, pod: Object, downward: Downward) -> None:
         """Update the content of all volumes. One that fails stays as it was; the first VolumeProblem is raised last."""
