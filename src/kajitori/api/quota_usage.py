@@ -6,7 +6,7 @@ Source: the "Resource Quotas" page: compute, storage and object count quotas, an
 from collections.abc import Callable, Iterable, Mapping
 
 from kajitori.api import quantity
-from kajitori.api.meta import Object, name_of
+from kajitori.api.meta import Object, condition_of, name_of
 from kajitori.api.pods import is_sidecar, is_terminal, qos_class
 from kajitori.api.quantity import Quantity
 from kajitori.api.resource_claims import CLASS_RESOURCE_PREFIX
@@ -106,25 +106,40 @@ def growth(new: Usage, old: Usage) -> Usage:
 
 def _pod(pod: Object) -> Usage:
     usage: Usage = {"pods": ONE}
-    for name, amount in _needs(pod["spec"], "requests").items():
+    for name, amount in _needs(pod, "requests").items():
         usage[f"requests.{name}"] = amount
         if name in _STANDARD or name.startswith("hugepages-"):
             usage[name] = amount
-    for name, amount in _needs(pod["spec"], "limits").items():
+    for name, amount in _needs(pod, "limits").items():
         usage[f"limits.{name}"] = amount
     return usage
 
 
-def _needs(spec: Object, side: str) -> Usage:
+def _needs(pod: Object, side: str) -> Usage:
     """The most that a pod needs at a time: all containers with the sidecars, or an init container with the sidecars
     before it. Resources of the pod itself take precedence (KEP-2837)."""
+    spec, status = pod["spec"], pod.get("status") or {}
+    reports = (*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ()))
+    statuses = {each["name"]: each for each in reports}
+    is_infeasible = (condition_of(pod, "PodResizePending") or {}).get("reason") == "Infeasible"
+
+    def in_force(container: Object) -> Usage:
+        """During a resize, a container holds the larger of what it wants and what it has."""
+        report = statuses.get(container["name"]) or {}
+        if report.get("resources") is None:
+            return _side(container, side)
+        amounts = {} if is_infeasible else _side(container, side)
+        _raise(amounts, _side(report, side))
+        _raise(amounts, _side({"resources": {"requests": report.get("allocatedResources")}}, side))
+        return amounts
+
     running: Usage = {}
     for container in spec.get("containers") or ():
-        _add(running, _side(container, side))
+        _add(running, in_force(container))
     sidecars: Usage = {}
     peak: Usage = {}
     for container in spec.get("initContainers") or ():
-        amounts = _side(container, side)
+        amounts = in_force(container) if is_sidecar(container) else _side(container, side)
         if is_sidecar(container):
             _add(running, amounts)
             _add(sidecars, amounts)
@@ -162,13 +177,16 @@ def _service(spec: Object) -> Usage:
         return {"services.nodeports": ports}
     if spec.get("type") != "LoadBalancer":
         return {}
-    usage = {"services.loadbalancers": ONE}
-    return usage if spec.get("allocateLoadBalancerNodePorts") is False else {**usage, "services.nodeports": ports}
+    if spec.get("allocateLoadBalancerNodePorts") is False:
+        ports = quantity.parse(sum(bool(port.get("nodePort")) for port in spec.get("ports") or ()))
+    return {"services.loadbalancers": ONE, "services.nodeports": ports}
 
 
 def _claim(claim: Object) -> Usage:
     text = ((claim["spec"].get("resources") or {}).get("requests") or {}).get("storage")
     usage = {"requests.storage": quantity.parse(text)} if text else {}
+    if allocated := ((claim.get("status") or {}).get("allocatedResources") or {}).get("storage"):
+        _raise(usage, {"requests.storage": quantity.parse(allocated)})
     named = (claim["metadata"].get("annotations") or {}).get(_OLD_STORAGE_CLASS)
     if storage_class := named or claim["spec"].get("storageClassName"):
         head = f"{storage_class}.storageclass.storage.k8s.io/"

@@ -7,6 +7,7 @@ import pytest
 from kajitori.api import core
 from kajitori.api.dynamic_resources import DEVICE_CLASS, RESOURCE_CLAIM
 from kajitori.api.errors import Forbidden
+from kajitori.api.quota_usage import usage_of
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
 from kajitori.api.resource_claims import EXTENDED_CLAIM_ANNOTATION
@@ -347,3 +348,14 @@ def test_the_status_follows_the_extended_resource_name_of_a_class():
         return seen
 
     assert asyncio.run(used_after_each_change()) == ["0", "2", "0"]
+
+
+def test_resources_count_while_they_are_held_even_if_the_spec_asks_for_less():
+    lowered = claim("c") | {"status": {"allocatedResources": {"storage": "5Gi"}}}
+    assert str(usage_of(("", "persistentvolumeclaims"), lowered)["requests.storage"]) == "5Gi"
+    shrinking = pod("p", "1") | {
+        "status": {"containerStatuses": [{"name": "c", "resources": {"requests": {"cpu": "3"}}}]}
+    }
+    assert str(usage_of(("", "pods"), shrinking)["requests.cpu"]) == "3"
+    spec = {"type": "LoadBalancer", "allocateLoadBalancerNodePorts": False, "ports": [{"nodePort": 30001}, {"port": 2}]}
+    assert str(usage_of(("", "services"), {"spec": spec})["services.nodeports"]) == "1"
