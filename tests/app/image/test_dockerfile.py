@@ -90,3 +90,18 @@ def test_an_export_with_cached_layers_equals_one_without(tmp_path, monkeypatch):
     assert blobs("two") == incremental
     assert destinations == ["dir", "oci", "dir"]
     assert all(name.endswith(digest) for name, digest in incremental.items() if name.startswith("blobs/"))
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(os.geteuid() != 0 or shutil.which("buildah") is None, reason="needs root and buildah")
+def test_a_stage_may_be_named_like_its_image_and_an_argument_may_come_from_the_environment(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setenv("FILE", "second")
+    (context := tmp_path / "context").mkdir()
+    for name in ("first", "second"):
+        (context / name).touch()
+    staged = "FROM base AS base\nARG FILE=absent\nCOPY $FILE /\nFROM scratch\nCOPY --from=base /second /\n"
+    for tag, text in (("base", "FROM scratch\nCOPY first /\n"), ("web", staged)):
+        (context / "Dockerfile").write_text(text)
+        options = DockerfileOptions((tag,), build_args=("FILE",))
+        assert build(tmp_path / "none", context, options, None, load=False).exists()

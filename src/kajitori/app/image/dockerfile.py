@@ -21,6 +21,7 @@ class Dockerfile:
     """The images of `FROM`, `COPY --from` and `RUN --mount=from`, as written but with variables expanded."""
     heredoc_line: int
     """The line of the first heredoc; 0 if there is none."""
+    stages: frozenset[str] = frozenset()
 
 
 def read_dockerfile(text: str, build_args: Mapping[str, str]) -> Dockerfile:
@@ -44,7 +45,7 @@ def read_dockerfile(text: str, build_args: Mapping[str, str]) -> Dockerfile:
                 images.append(image)
         if instruction == "FROM" and len(words) == 3:
             stages.add(words[2].lower())
-    return Dockerfile(tuple(dict.fromkeys(images)), heredoc_line)
+    return Dockerfile(tuple(dict.fromkeys(images)), heredoc_line, frozenset(stages))
 
 
 def _instructions(text: str) -> Iterator[tuple[int, str, str, bool]]:

@@ -40,6 +40,8 @@ def build_dockerfile(context: Path, options: DockerfileOptions, node: NodeImages
         buildah.trim()
         if node is not None:
             _import_bases(buildah, node, dockerfile)
+        for image in dockerfile.stages.intersection(dockerfile.images):  # a build context would hide the stage
+            buildah.run("pull", "--quiet", "--policy=missing", canonical_name(image))
         id_file = directory / "built"
         buildah.build(context, [f"--file={path.absolute()}", f"--iidfile={id_file}", *_flags(options, dockerfile)])
         export(buildah, id_file.read_text().strip().removeprefix("sha256:"), options.tags, archive)
@@ -77,10 +79,11 @@ def _build_args(given: Sequence[str]) -> dict[str, str]:
 
 def _flags(options: DockerfileOptions, dockerfile: Dockerfile) -> list[str]:
     flags = [f"--tag={canonical_name(tag)}" for tag in options.tags]
-    flags += (f"--build-arg={name}={value}" for name, value in _build_args(options.build_args).items())
+    flags += (f"--build-arg={each}" for each in options.build_args if "=" in each or each in os.environ)
     flags += (f"--secret={secret}" for secret in options.secrets)
     # A short name means Docker Hub, as it does for Docker and in a pod. buildah would reject most of them.
-    flags += (f"--build-context={image}=container-image://{canonical_name(image)}" for image in dockerfile.images)
+    images = (image for image in dockerfile.images if image not in dockerfile.stages)
+    flags += (f"--build-context={image}=container-image://{canonical_name(image)}" for image in images)
     switches = {f"--target={options.target}": options.target, "--no-cache": options.no_cache}
     return [*flags, *(flag for flag, is_set in switches.items() if is_set)]
 
