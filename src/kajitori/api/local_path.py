@@ -110,3 +110,10 @@ def awaits_cleanup(volume: Object, node_name: str) -> bool:
 def removes_data(volume: Object) -> bool:
     """With reclaim policy Retain the directory outlives its volume."""
     return bool(volume["spec"].get("persistentVolumeReclaimPolicy") == "Delete")
+
+
+def being_cloned(volume: Object) -> list[str]:
+    """The directory that is still to be copied into this volume, as the values of an index."""
+    notes = annotations_of(volume)
+    is_pending = SOURCE_ANNOTATION in notes and NEW_ANNOTATION in notes
+    return [notes[SOURCE_ANNOTATION]] if is_pending else []

@@ -267,6 +267,42 @@ async def test_crds_and_the_writes_of_another_controller_cause_no_conflict(world
     assert (await world.status("again"))["readyToUse"]
 
 
+@scenario
+async def test_a_source_stays_until_its_snapshot_has_started_and_is_copied(world):
+    source = await world.file("data")
+    await world.snapshot_class("odd", speed="high")
+    await world.snapshot("nightly", volumeSnapshotClassName="odd")
+    await world.delete(PERSISTENT_VOLUME_CLAIM, "data")
+    await world.work()
+    await world.client.patch(SNAPSHOT_CLASS, "odd", {"parameters": None})
+    await world.clock.advance(1)
+    await world.delete(PERSISTENT_VOLUME, source.parent.name)
+    volumes = (await world.client.list(PERSISTENT_VOLUME)).items
+    cleanup = LocalPathCleanup(world.node, "n1", lambda path: any(path in local_path.being_cloned(v) for v in volumes))
+    assert await cleanup.look(volumes[0])
+    assert source.read_text() == "first"
+
+
+@scenario
+async def test_an_expansion_follows_a_lowered_request_only_after_the_node_has_given_up(world):
+    name = (await world.file("data")).parent.name
+    await world.client.patch(
+        PERSISTENT_VOLUME, name, {"metadata": {"annotations": {local_path.SIZED_ANNOTATION: "true"}}}
+    )
+
+    async def sizes_after(patch, subresource=None):
+        await world.client.patch(PERSISTENT_VOLUME_CLAIM, "data", patch, "default", subresource=subresource)
+        await world.clock.advance(1)
+        status = (await world.get(PERSISTENT_VOLUME_CLAIM, "data"))["status"]
+        assert status["allocatedResourceStatuses"] == {"storage": "NodeResizePending"}
+        return status["allocatedResources"], (await world.get(PERSISTENT_VOLUME, name))["spec"]["capacity"]
+
+    for size in ("20Ti", "2Gi"):
+        assert await sizes_after({"spec": {"resources": {"requests": {"storage": size}}}}) == ({"storage": "20Ti"},) * 2
+    failed = {"status": {"allocatedResourceStatuses": {"storage": "NodeResizeInfeasible"}}}
+    assert await sizes_after(failed, "status") == ({"storage": "2Gi"},) * 2
+
+
 @pytest.mark.parametrize("kind", [SNAPSHOT_CONTENT, PERSISTENT_VOLUME], ids=["binder", "contents"])
 def test_a_rejected_write_is_retried_with_backoff(tmp_path, kind):
     tries = []

@@ -3,6 +3,8 @@
 import asyncio
 import errno
 import os
+import resource
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -14,9 +16,11 @@ from kajitori.api.core import PERSISTENT_VOLUME
 from kajitori.api.meta import ObjectKey
 from kajitori.client.events import EventRecorder
 from kajitori.controllers.volumes.local_path_volume import make_volume, snapshot_volume
+from kajitori.kubelet.command import run
 from kajitori.kubelet.node.local_path_creation import LocalPathCreation
-from kajitori.kubelet.volumes.disk_image import mount_image, unmount_image
-from kajitori.kubelet.volumes.tree_copy import frozen, require_space
+from kajitori.kubelet.volumes.disk_image import grow_mounted_image, locked, mount_image, unmount_image
+from kajitori.kubelet.volumes.problems import ExpansionInfeasible
+from kajitori.kubelet.volumes.tree_copy import CopySpace, frozen
 from kajitori.testing.cluster import ControlPlane
 from kajitori.testing.node import NODE_NAME, FakeNode
 
@@ -68,12 +72,27 @@ async def scenario(top: Path) -> None:
         (one / "late").unlink()
         assert sorted(path.name for path in (top / "snapshot-1").iterdir()) == ["file", "late"]
         (top / "large").mkdir()
-        (top / "large/file").write_bytes(b"x" * 16 * MIB)
-        with pytest.raises(OSError, match="no space left on the node for a copy of 17Mi"):
-            await require_space(top / "large", one)
+        (top / "large/file").write_bytes(b"x" * 6 * MIB)
+        space = CopySpace()
+        async with space.reserved(top / "large", one):
+            with pytest.raises(OSError, match="no space left on the node for a copy of 7Mi"):
+                await space.reserved(top / "large", one).__aenter__()
 
         await unmount_image(one)
         await unmount_image(other)
+        async with locked(directory) as lock:
+            child = asyncio.create_task(run("cat", str(top / "pipe"), pass_fds=(lock,)))
+            os.mkfifo(top / "pipe")
+            pipe = await asyncio.to_thread((top / "pipe").open, "w")
+        assert (await run("flock", "--nonblock", str(directory), "true"))[0] == 1
+        pipe.close()
+        await child
+        signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+        resource.setrlimit(resource.RLIMIT_FSIZE, (1024 * MIB, 1024 * MIB))
+        await mount_image(directory, one, 2048 * MIB)
+        with pytest.raises(ExpansionInfeasible, match="request less"):
+            await grow_mounted_image(directory, 2048 * MIB)
+        await unmount_image(one)
         await mount_image(directory, one, 64 * MIB)
         (one / "big").write_bytes(b"x" * 20 * MIB)
         assert (one / "file").read_text() == "kept"

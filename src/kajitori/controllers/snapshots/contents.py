@@ -10,7 +10,7 @@ from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Source, mapped
 from kajitori.controllers.snapshots.base import FINALIZER, Problem, SnapshotLoop
 from kajitori.controllers.volumes.local_path_volume import snapshot_volume
-from kajitori.controllers.volumes.snapshot_catalog import Index, being_cloned, data_name, restored_by
+from kajitori.controllers.volumes.snapshot_catalog import Index, data_name, restored_by
 
 REQUIRE_CONSISTENCY = "requireConsistency"
 """The only parameter of a VolumeSnapshotClass."""
@@ -33,7 +33,8 @@ class SnapshotContents(SnapshotLoop):
 
     def _of_volume(self, volume: Object) -> list[ObjectKey]:
         """A volume's directory is named like the volume."""
-        return self._find(_by_volume, [name_of(volume), *(path.rpartition("/")[2] for path in being_cloned(volume))])
+        sources = (path.rpartition("/")[2] for path in local_path.being_cloned(volume))
+        return self._find(_by_volume, [name_of(volume), *sources])
 
     def _of_snapshots(self, keys: Iterable[ObjectKey]) -> list[ObjectKey]:
         return self._find(_by_snapshot, map(str, keys))

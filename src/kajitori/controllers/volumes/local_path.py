@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from kajitori.api import local_path, snapshots
-from kajitori.api.claim_resize import grown, with_resize_pending
+from kajitori.api.claim_resize import grown, stage_of, with_resize_pending, with_stage
 from kajitori.api.core import NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
 from kajitori.api.machines import SIMULATED
 from kajitori.api.meta import (
@@ -23,7 +23,7 @@ from kajitori.controllers.volumes.claims import BY_CLASS, REMINDED_S, looking_in
 from kajitori.controllers.volumes.local_path_fields import ignored, source_of, unfit_source, unsupported
 from kajitori.controllers.volumes.local_path_volume import make_volume, share_machine
 from kajitori.controllers.volumes.matching import class_of, requested, selected_node, waits_for_consumer
-from kajitori.controllers.volumes.snapshot_catalog import SnapshotCatalog, being_cloned
+from kajitori.controllers.volumes.snapshot_catalog import SnapshotCatalog
 
 # The keys of this loop: a claim has its own key, a volume one in a namespace that no claim can have.
 VOLUMES = "//volumes"
@@ -52,6 +52,8 @@ class LocalPathProvisioner(Controller):
         key = snapshots.snapshot_key(obj) if kind == snapshots.SNAPSHOT_CONTENT.kind else key_of(obj)
         for claim in self.catalog.restoring(key):
             self.queue.add(key_of(claim))
+        if kind == snapshots.SNAPSHOT_CONTENT.kind and (source := obj["spec"]["source"].get("volumeHandle")):
+            self.queue.add(ObjectKey(VOLUMES, source))
 
     def sources(self) -> Iterable[Source]:
         return (
@@ -101,14 +103,26 @@ class LocalPathProvisioner(Controller):
     async def _expand(self, claim: Object, volume: Object) -> None:
         """A plain directory only needs the new number. An image is grown by a node whose pods use it."""
         size = requested(claim)
+        if local_path.is_sized(volume):
+            size = await self._allocate(claim)
+            if compare(volume["spec"]["capacity"]["storage"], size) != 0:
+                await self.writes.patch(PERSISTENT_VOLUME, volume, {"spec": {"capacity": {"storage": size}}})
+            return
         if compare(volume["spec"]["capacity"]["storage"], size) < 0:
             await self.writes.patch(PERSISTENT_VOLUME, volume, {"spec": {"capacity": {"storage": size}}})
-        if local_path.is_sized(volume):
-            pending = with_resize_pending(claim, self.clock.now())
-            await self.writes.update_status(PERSISTENT_VOLUME_CLAIM, claim, pending["status"])
-        else:
-            await self.writes.update_status(PERSISTENT_VOLUME_CLAIM, claim, grown(claim, size)["status"])
-            self.events.event(claim, "Normal", "VolumeResizeSuccessful", f"Resized volume {name_of(volume)} to {size}")
+        await self.writes.update_status(PERSISTENT_VOLUME_CLAIM, claim, grown(claim, size)["status"])
+        self.events.event(claim, "Normal", "VolumeResizeSuccessful", f"Resized volume {name_of(volume)} to {size}")
+
+    async def _allocate(self, claim: Object) -> str:
+        """The size to expand to. Quotas count it, so it follows a lowered request only after the node has given up."""
+        size, allocated = requested(claim), (claim["status"].get("allocatedResources") or {}).get("storage") or "0"
+        order = compare(size, allocated)
+        if stage_of(claim) and (order == 0 or (order < 0 and stage_of(claim) != "NodeResizeInfeasible")):
+            return allocated
+        pending = with_stage(with_resize_pending(claim, self.clock.now()), "NodeResizePending")
+        status = pending["status"] | {"allocatedResources": {"storage": size}}
+        await self.writes.update_status(PERSISTENT_VOLUME_CLAIM, claim, status)
+        return size
 
     async def _provision(self, claim: Object) -> float | None:
         storage_class = self.classes.get(ObjectKey("", class_of(claim)))
@@ -161,7 +175,7 @@ class LocalPathProvisioner(Controller):
             return
         released = (volume.get("status") or {}).get("phase") == "Released"
         if released and not is_deleting(volume) and local_path.removes_data(volume):
-            if not self.catalog.is_being_copied(volume):
+            if not self.catalog.is_being_copied(volume) and not self.catalog.awaits_snapshot(volume):
                 await self.writes.delete(PERSISTENT_VOLUME, volume)
         elif local_path.awaits_cleanup(volume, local_path.node_of(volume)) and not self._has_agent(volume):
             meta = {"finalizers": None, "resourceVersion": volume["metadata"]["resourceVersion"]}
@@ -195,5 +209,5 @@ def _host_of(volume: Object) -> list[str]:
 
 def _volume_key(volume: Object) -> list[ObjectKey]:
     """The volume itself, and the one that it is being cloned from, which is named like its directory."""
-    names = [name_of(volume), *(path.rpartition("/")[2] for path in being_cloned(volume))]
+    names = [name_of(volume), *(path.rpartition("/")[2] for path in local_path.being_cloned(volume))]
     return [ObjectKey(VOLUMES, name) for name in names] if local_path.is_local_path(volume) else []

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from kajitori.api import local_path, snapshots
 from kajitori.api.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
-from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, name_of, namespace_of, uid_of
+from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.api.snapshots import SNAPSHOT, SNAPSHOT_CONTENT
 from kajitori.client.informer import Informer
@@ -24,7 +24,7 @@ class SnapshotCatalog:
         self.claims = context.informer(PERSISTENT_VOLUME_CLAIM)
         self.volumes = context.informer(PERSISTENT_VOLUME)
         self.claims.add_index(_BY_SNAPSHOT, _restored_values)
-        self.volumes.add_index(BY_SOURCE, being_cloned)
+        self.volumes.add_index(BY_SOURCE, local_path.being_cloned)
 
     def subscribe(self, changed: Callable[[str, Object], None]) -> None:
         """Call `changed` with the kind's name and the object, whenever a snapshot, content or class changes."""
@@ -79,6 +79,9 @@ class SnapshotCatalog:
     def is_being_copied(self, volume: Object) -> bool:
         return bool(self.volumes.by_index(BY_SOURCE, local_path.path_of(volume)))
 
+    def awaits_snapshot(self, volume: Object) -> bool:
+        return bool(self.find(SNAPSHOT_CONTENT, _unfinished_source, name_of(volume)))
+
     def data_for(self, claim: Object) -> tuple[Object | None, str]:
         """The volume that holds the data of the snapshot that a claim restores, or why there is none."""
         snapshot = self.get(SNAPSHOT, source_of(claim)["name"], namespace_of(claim))
@@ -105,11 +108,10 @@ def restored_by(claim: Object) -> list[ObjectKey]:
     return [ObjectKey(namespace_of(claim), source["name"])] if is_waiting and snapshots.names_snapshot(source) else []
 
 
+def _unfinished_source(content: Object) -> list[str]:
+    source = content["spec"]["source"].get("volumeHandle")
+    return [source] if source and not snapshots.is_ready(content) else []
+
+
 def _restored_values(claim: Object) -> list[str]:
     return [str(key) for key in restored_by(claim)]
-
-
-def being_cloned(volume: Object) -> list[str]:
-    notes = annotations_of(volume)
-    is_pending = local_path.SOURCE_ANNOTATION in notes and local_path.NEW_ANNOTATION in notes
-    return [notes[local_path.SOURCE_ANNOTATION]] if is_pending else []

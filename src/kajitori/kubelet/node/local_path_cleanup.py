@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+from collections.abc import Callable
 from pathlib import Path
 
 from kajitori.api import local_path
@@ -14,17 +15,25 @@ from kajitori.kubelet.volumes.local_directory import draft_of
 
 logger = logging.getLogger(__name__)
 
+COPIED_POLL_S = 5.0
+
 
 class LocalPathCleanup:
-    def __init__(self, client: Client, node_name: str) -> None:
+    def __init__(
+        self, client: Client, node_name: str, is_being_copied: Callable[[str], bool] = lambda _: False
+    ) -> None:
+        """`is_being_copied` is asked about a directory."""
+        self._is_being_copied = is_being_copied
         self._client = client
         self._node_name = node_name
 
     def concerns(self, volume: Object) -> bool:
         return local_path.awaits_cleanup(volume, self._node_name)
 
-    async def look(self, volume: Object) -> None:
+    async def look(self, volume: Object) -> float | None:
         path, name = local_path.path_of(volume), name_of(volume)
+        if self._is_being_copied(path):
+            return COPIED_POLL_S
         if local_path.removes_data(volume) and is_removable(path, name):
             await asyncio.to_thread(remove_tree, Path(path))
             await asyncio.to_thread(remove_tree, draft_of(volume))
@@ -35,8 +44,9 @@ class LocalPathCleanup:
         try:
             await self._client.patch(PERSISTENT_VOLUME, name, patch)
         except NotFound:
-            return
+            return None
         logger.info("volume %s: its directory is removed", name)
+        return None
 
 
 def is_removable(path: str, volume_name: str) -> bool:

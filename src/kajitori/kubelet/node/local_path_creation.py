@@ -20,7 +20,7 @@ from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.volumes.disk_image import create_image, locked, mount_image, unmount_image
 from kajitori.kubelet.volumes.local_directory import create_directory, draft_of
-from kajitori.kubelet.volumes.tree_copy import frozen, require_space, unchanged
+from kajitori.kubelet.volumes.tree_copy import CopySpace, frozen, unchanged
 
 COPIES_MAX = 4
 """Clones and snapshots that a node copies at a time; further ones wait."""
@@ -34,6 +34,7 @@ class LocalPathCreation:
         self._events = events
         self._config = config
         self._workers = workers
+        self._space = CopySpace()
         self._copies = asyncio.Semaphore(COPIES_MAX)
 
     def concerns(self, volume: Object) -> bool:
@@ -79,10 +80,13 @@ class LocalPathCreation:
             if source := notes.get(local_path.SOURCE_ANNOTATION):
                 is_source_sized = local_path.SIZED_SOURCE_ANNOTATION in notes
                 opened = self._opened(Path(source), f"{name_of(volume)}.source", is_sized=is_source_sized)
-                async with self._copies, opened as origin:
-                    await require_space(origin, draft)
-                    async with _steady(volume, Path(source), origin):
-                        await copy_tree(origin, target)
+                async with (
+                    self._copies,
+                    opened as origin,
+                    self._space.reserved(origin, draft),
+                    _steady(volume, Path(source), origin),
+                ):
+                    await copy_tree(origin, target)
         await run("sync", "--file-system", str(draft))
 
     @asynccontextmanager

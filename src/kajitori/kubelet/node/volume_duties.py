@@ -7,7 +7,7 @@ from weakref import WeakValueDictionary
 
 from kajitori.api.core import PERSISTENT_VOLUME
 from kajitori.api.errors import StatusError
-from kajitori.api.local_path import FAILURE_ANNOTATION
+from kajitori.api.local_path import FAILURE_ANNOTATION, being_cloned
 from kajitori.api.meta import Object, ObjectKey, annotations_of, name_of, namespace_of
 from kajitori.api.pod_claims import claims_of
 from kajitori.client.cache import Cache
@@ -22,6 +22,7 @@ from kajitori.kubelet.node.volume_growth import VolumeGrowth
 from kajitori.kubelet.pods.worker import PodWorker
 
 BY_CLAIM = "claim that a volume is bound to"
+BY_SOURCE = "directory that a volume waits for"
 _FAILURES = (StatusError, Disconnected, OSError)
 
 
@@ -45,11 +46,12 @@ class VolumeDuties:
         """`workers` are those of all pods, by uid."""
         self._duties: tuple[Duty, ...] = (
             LocalPathCreation(client, events, config, workers),
-            LocalPathCleanup(client, config.node_name),
+            LocalPathCleanup(client, config.node_name, lambda path: bool(self._volumes.by_index(BY_SOURCE, path))),
             VolumeGrowth(client, clock, events, config.node_name, workers),
         )
         self._volumes = cache.informer(PERSISTENT_VOLUME)
         self._volumes.add_index(BY_CLAIM, _claim_of)
+        self._volumes.add_index(BY_SOURCE, being_cloned)
         self._tasks = KeyedTasks(clock, "volume", self._look, _FAILURES)
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 

@@ -4,17 +4,18 @@
 """
 
 import asyncio
+import errno
 import fcntl
 import os
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 from kajitori.api.local_path import IMAGE_FILE
 from kajitori.kit.files import replace_file
 from kajitori.kit.mounts import is_mount
 from kajitori.kubelet.command import run
-from kajitori.kubelet.volumes.problems import CannotGrow
+from kajitori.kubelet.volumes.problems import CannotGrow, ExpansionInfeasible
 
 SIZE_FILE = "size"
 """The size of the file system in bytes. The image is larger after an expansion that failed halfway."""
@@ -33,14 +34,16 @@ async def create_image(directory: Path, size_bytes: int) -> None:
 
 
 async def mount_image(directory: Path, target: Path, size_bytes: int = 0) -> None:
-    """An image that is smaller than `size_bytes` and not in use is expanded first."""
+    """An image that is smaller than `size_bytes` and not in use is expanded first. If that fails, it is mounted
+    with its old size; the expansion of the mounted volume then reports the error."""
     if is_mount(target):
         return
     image = str(directory / IMAGE_FILE)
-    async with locked(directory):
+    async with locked(directory) as lock:
         if _size(directory) < size_bytes and not await _loop_device(directory):
-            await _run("e2fsck", "-f", "-p", image, also_fine=_REPAIRED)
-            await _grow(directory, size_bytes, "")
+            await _run("e2fsck", "-f", "-p", image, also_fine=_REPAIRED, lock=lock)
+            with suppress(OSError):
+                await _grow(directory, size_bytes, "", lock)
         await asyncio.to_thread(target.mkdir, mode=0o750, parents=True, exist_ok=True)
         await _run("mount", "-t", "ext4", "-o", "loop,discard", image, str(target))
 
@@ -51,23 +54,25 @@ async def unmount_image(target: Path) -> None:
 
 
 async def grow_mounted_image(directory: Path, size_bytes: int) -> None:
-    async with locked(directory):
+    async with locked(directory) as lock:
         if _size(directory) >= size_bytes:
             return
         if not (device := await _loop_device(directory)):
             raise CannotGrow("the volume is no longer mounted")
         try:
-            await _grow(directory, size_bytes, device)
+            await _grow(directory, size_bytes, device, lock)
         except OSError as error:
+            if error.errno == errno.EFBIG:
+                raise ExpansionInfeasible("the node's file system allows no file of this size: request less") from error
             raise CannotGrow(f"{error}; the volume also expands when all of its pods are recreated") from error
 
 
-async def _grow(directory: Path, size_bytes: int, device: str) -> None:
+async def _grow(directory: Path, size_bytes: int, device: str, lock: int) -> None:
     image = directory / IMAGE_FILE
     os.truncate(image, max(size_bytes, image.stat().st_size))
     if device:
         await _run("losetup", "--set-capacity", device)
-    await _run("resize2fs", device or str(image))
+    await _run("resize2fs", device or str(image), f"{size_bytes // 1024}K", lock=lock)
     _record_size(directory, size_bytes)
 
 
@@ -85,13 +90,13 @@ def _record_size(directory: Path, size_bytes: int) -> None:
 
 
 @asynccontextmanager
-async def locked(directory: Path) -> AsyncIterator[None]:
+async def locked(directory: Path) -> AsyncIterator[int]:
     """Excludes the machine's other nodes: two loop devices for one image would corrupt it."""
     descriptor = os.open(directory, os.O_RDONLY | os.O_CLOEXEC)
     try:
         while not _try_lock(descriptor):  # noqa: ASYNC110
             await asyncio.sleep(_LOCK_POLL_S)
-        yield
+        yield descriptor
     finally:
         os.close(descriptor)
 
@@ -104,9 +109,10 @@ def _try_lock(descriptor: int) -> bool:
     return True
 
 
-async def _run(*words: str, also_fine: int = 0) -> str:
+async def _run(*words: str, also_fine: int = 0, lock: int | None = None) -> str:
+    """A program that is given the `lock` holds it until it exits, even if the node agent is killed."""
     try:
-        code, output = await run(*words)
+        code, output = await run(*words, pass_fds=() if lock is None else (lock,))
     except FileNotFoundError:
         raise OSError(f"{words[0]} is not installed on the node: install e2fsprogs and util-linux") from None
     if code not in (0, also_fine):

@@ -1,6 +1,7 @@
 """Creates the directory of a local-path volume, once (contract: `kajitori.api.local_path`)."""
 
 import asyncio
+import os
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
@@ -32,6 +33,7 @@ async def create_directory(client: Client, volume: Object, fill: Fill | None = N
         _make(draft)
         await fill(draft)
         await asyncio.to_thread(draft.rename, path)
+    await asyncio.to_thread(_flush, path.parent)
     done = dict.fromkeys((local_path.NEW_ANNOTATION, local_path.FAILURE_ANNOTATION))
     try:
         await client.patch(PERSISTENT_VOLUME, name, {"metadata": {"annotations": done}})
@@ -47,6 +49,15 @@ def draft_of(volume: Object) -> Path:
 
 async def _is_new(client: Client, name: str) -> bool:
     return local_path.NEW_ANNOTATION in annotations_of(await client.get(PERSISTENT_VOLUME, name))
+
+
+def _flush(directory: Path) -> None:
+    """After a power failure, a directory that the API reports as created would count as lost."""
+    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
 
 
 def _make(path: Path) -> None:

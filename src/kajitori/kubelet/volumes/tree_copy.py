@@ -24,19 +24,35 @@ fsfreeze --unfreeze "$1"
 """It thaws the file system when its input is closed, which also happens when the node agent is killed."""
 
 
-async def require_space(source: Path, target: Path) -> None:
+class CopySpace:
     """A copy that fills the disk would also fail the writes of other pods, each time that it is retried."""
+
+    def __init__(self) -> None:
+        self._promised_bytes = 0
+
+    @asynccontextmanager
+    async def reserved(self, source: Path, target: Path) -> AsyncIterator[None]:
+        """Raises unless `target` has space for a copy of `source`, beside the copies that are under way."""
+        size_bytes, disk = await _size_of(source), os.statvfs(target)
+        reserve_bytes = min(_RESERVE_MAX_BYTES, int(disk.f_blocks * disk.f_frsize * _RESERVE_SHARE))
+        if self._promised_bytes + size_bytes + reserve_bytes > disk.f_bavail * disk.f_frsize:
+            needed = f"{-(-size_bytes // _MIB)}Mi and a reserve of {-(-reserve_bytes // _MIB)}Mi"
+            raise OSError(f"no space left on the node for a copy of {needed}: free disk space")
+        self._promised_bytes += size_bytes
+        try:
+            yield
+        finally:
+            self._promised_bytes -= size_bytes
+
+
+async def _size_of(source: Path) -> int:
     if not await asyncio.to_thread(source.is_dir):
         raise OSError(f"the source directory {source} is missing")
     _, output = await run("du", "--summarize", "--one-file-system", "--block-size=1", str(source))
     total = output.rpartition("\n")[2].partition("\t")[0]  # earlier lines name files that have vanished
     if not total.isdecimal():
         raise OSError(f"cannot measure {source}: {output[-500:]}")
-    disk = os.statvfs(target)
-    reserve_bytes = min(_RESERVE_MAX_BYTES, int(disk.f_blocks * disk.f_frsize * _RESERVE_SHARE))
-    if int(total) + reserve_bytes > disk.f_bavail * disk.f_frsize:
-        needed = f"{-(-int(total) // _MIB)}Mi and a reserve of {-(-reserve_bytes // _MIB)}Mi"
-        raise OSError(f"no space left on the node for a copy of {needed}: free disk space")
+    return int(total)
 
 
 @asynccontextmanager
