@@ -15,6 +15,7 @@ from kajitori.apiserver.bootstrap.joining import JoiningFacts
 from kajitori.apiserver.bootstrap.presence import Presence
 from kajitori.apiserver.http.tls import ServingTls, TlsSettings
 from kajitori.apiserver.journal.config import IN_MEMORY_BYTES_MAX, JournalConfig
+from kajitori.apiserver.journal.file import JournalFile
 from kajitori.apiserver.server import ApiServer
 from kajitori.app.components.encrypted_store import encrypted_storage
 from kajitori.app.components.reloads import Reloads
@@ -144,7 +145,7 @@ def _joining(record: ClusterRecord, authority: bytes) -> JoiningFacts | None:
 def _journal(layout: Layout, record: ClusterRecord) -> JournalConfig | None:
     """A journal that is turned off is deleted, because nothing would expire its entries."""
     if not record.journal_size:
-        layout.journal.unlink(missing_ok=True)
+        JournalFile(JournalConfig(layout.journal)).erase()
         return None
     if record.store == "memory":
         return JournalConfig(None, min(record.journal_size << 20, IN_MEMORY_BYTES_MAX), record.journal_age * 3600.0)
