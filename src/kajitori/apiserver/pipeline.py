@@ -163,7 +163,7 @@ class Pipeline:
                 own = attributes_of(user, info, request.query)
                 user, constraint = await impersonated(own, request.headers, extension.authorizer)
                 if user is not own.user:
-                    request.impersonator = own.user.name
+                    request.impersonator = own.user
                     if trail is not None:
                         trail.impersonated(user, constraint)
         elif trail is not None and not trail.received(user, info):

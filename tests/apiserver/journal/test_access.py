@@ -2,6 +2,7 @@
 
 from contextlib import asynccontextmanager
 from dataclasses import replace
+from unittest import mock
 
 import orjson
 import pytest
@@ -10,7 +11,7 @@ from kajitori.api import core
 from kajitori.api.errors import Forbidden
 from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.local_client import LocalClient
-from kajitori.apiserver.requests.interfaces import ANONYMOUS, Verdict
+from kajitori.apiserver.requests.interfaces import ANONYMOUS, User, Verdict
 from kajitori.apiserver.requests.types import Request
 from kajitori.history.reading import NoJournal, changes, snapshot
 from kajitori.testing.simulated import simulated_cluster
@@ -110,6 +111,15 @@ async def test_nodes_and_anonymous_users_read_nothing_and_impersonation_applies(
         page = await as_ann("GET", "/apis/journal.kajitori.io/v1/namespaces/a/changes")
         assert {each["resource"] for each in page["items"]} == {"configmaps"}
         assert (page["items"][0]["user"], page["items"][0]["impersonator"]) == ("ann", "kubernetes-admin")
+
+        deputy = User("deputy", ("system:authenticated",))
+        server.install(replace(server.extension, authenticator=mock.Mock(**{"known.return_value": deputy})))
+        await cluster.apply(grant("ann", ["list"], "pods", "a") + grant("deputy", ["impersonate:user-info"], "users"))
+        for resource in ("changes", "pods"):
+            await cluster.apply(grant("deputy", ["impersonate-on:user-info:list"], resource))
+        await cluster.advance()
+        path = "/apis/journal.kajitori.io/v1/namespaces/a/changes"
+        assert {each["resource"] for each in (await as_ann("GET", path))["items"]} == {"pods"}
 
 
 @asynchronous

@@ -13,6 +13,7 @@ from kajitori.apiserver.journal.file import JournalFile
 from kajitori.app.components.encrypted_store import encrypted_storage
 from kajitori.history.reading import changes
 from kajitori.kit.clock import VirtualClock
+from kajitori.storage.copying import copy_to_sqlite
 from kajitori.storage.memory import MemoryStorage
 from kajitori.storage.sqlite import SqliteStorage
 from tests.support.apiserver.journal import asynchronous, config_map, journaled, reasons, revision_of, set_data
@@ -68,6 +69,17 @@ async def test_writes_that_a_crash_kept_from_the_journal_are_recovered_or_report
     saved.replace(config.path)
     storage = await SqliteStorage.open(store)
     assert await history(config, storage) == expected
+    await storage.close()
+
+
+@asynchronous
+async def test_a_migration_to_another_store_keeps_the_journal_and_leaves_a_gap(config):
+    await begin(config, source := MemoryStorage())
+    await copy_to_sqlite(source, store := config.path.with_name("store.db"))
+    storage = await SqliteStorage.open(store)
+    async with journaled(config, storage) as (_, alice):
+        await set_data(alice, "a", k="third")
+    assert await history(config, storage) == ([BEGUN[0], ("alice", None), ("alice", "third")], ["unrecorded"])
     await storage.close()
 
 

@@ -1,13 +1,16 @@
 """Decides which changes a user may see, with the cluster's authorizers and the permissions of today."""
 
 from collections.abc import Iterable
+from dataclasses import replace
 
 from kajitori.api import core
 from kajitori.api.errors import Forbidden
+from kajitori.apiserver.authz.impersonation import impersonated
 from kajitori.apiserver.authz.node import node_of
 from kajitori.apiserver.journal.blocks import Lane, Scope
-from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict, decided
+from kajitori.apiserver.requests.interfaces import Attributes, Verdict, decided
 from kajitori.apiserver.requests.refusals import forbidden
+from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest.backend import Backend
 from kajitori.apiserver.store.documents import key_in_store
 
@@ -22,13 +25,15 @@ class Access:
     | get or list of one name | the existing object of that name, since it was created |
     """
 
-    def __init__(self, backend: Backend, user: User, namespace: str) -> None:
+    def __init__(self, backend: Backend, context: RequestContext) -> None:
+        user = context.user
         if node_of(user):
             # A node may read an object because a pod needs it now. That says nothing about its past.
             raise Forbidden(f'node "{node_of(user)}" cannot read the journal: use the credentials of a user')
         self._backend = backend
         self._user = user
-        self._namespace = namespace
+        self._request = context.request
+        self._namespace = context.namespace
         self._floor_of_namespace: int | None = None
 
     async def of_kinds(self, kinds: Iterable[str]) -> Scope:
@@ -64,8 +69,15 @@ class Access:
         return await self._allows(self._attributes(verb, kind, name))
 
     async def _allows(self, attributes: Attributes) -> bool:
-        authorizer = self._backend.authorizer
-        return authorizer is None or (await decided(authorizer, attributes))[0] is Verdict.ALLOW
+        """Whether the request could also have been this one. Impersonation may be constrained to some kinds."""
+        if (authorizer := self._backend.authorizer) is None:
+            return True
+        if (sender := self._request.impersonator) is not None:
+            try:
+                await impersonated(replace(attributes, user=sender), self._request.headers, authorizer)
+            except Forbidden:
+                return False
+        return (await decided(authorizer, attributes))[0] is Verdict.ALLOW
 
     def _attributes(self, verb: str, kind: str, name: str = "", *, everywhere: bool = False) -> Attributes:
         group, _, plural = kind.partition("/")

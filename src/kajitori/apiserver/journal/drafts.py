@@ -11,7 +11,9 @@ from kajitori.apiserver.journal.blocks import Block, Lane
 from kajitori.apiserver.store.documents import ROOT
 from kajitori.storage.interface import Event, Record
 
-EXCLUDED = frozenset({"core/events", f"{scheduler_queries.GROUP}/{scheduler_queries.QUERY.plural}"})
+EXCLUDED = frozenset(
+    {"core/events", "events.k8s.io/events", f"{scheduler_queries.GROUP}/{scheduler_queries.QUERY.plural}"}
+)
 WITH_HEARTBEATS = frozenset({"core/nodes", "coordination.k8s.io/leases"})
 """A write that changes only their timestamps is not recorded."""
 _SECRETS = "core/secrets"

@@ -92,7 +92,7 @@ class JournalHandlers:
             raise BadRequest(f"resource {resource!r}: must be a plural with its group, like pods or deployments.apps")
         if "/" in name:
             raise BadRequest(f"name {name!r}: may not contain '/'")
-        access, cache = Access(self._backend, context.user, namespace), self._backend.cache
+        access, cache = Access(self._backend, context), self._backend.cache
         await cache.caught_up()
         revision = await self._journal.flush()
         if resource:

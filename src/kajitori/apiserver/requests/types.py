@@ -71,8 +71,8 @@ class Request:
     """Header lines for the response, as they stand on the wire; set on the request's way."""
     received_s: float = 0.0
     """When the pipeline got it, on the monotonic clock."""
-    impersonator: str = ""
-    """The sender's name, if the request acts as another user."""
+    impersonator: User | None = None
+    """The sender, if the request acts as another user."""
     component: str = ""
     """The user that the journal names for a component in this process, which has the administrator's permissions."""
 
@@ -134,7 +134,7 @@ class RequestContext:
             asked.verb,
             asked.subresource,
             request.headers.get("user-agent", ""),
-            request.impersonator,
+            request.impersonator.name if request.impersonator is not None else "",
             rounds.mutators if rounds is not None else (),
             request.received_s,
         )
