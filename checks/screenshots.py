@@ -35,7 +35,7 @@ def views(cluster: Cluster) -> Iterator[tuple[str, str]]:
     cart, web = (cluster.all("pod", "shop", labelSelector=f"app={app}")[-1] for app in ("cart", "web"))
     yield "overview", "/?namespace=shop"
     yield "lesson", "/?lesson=healing"
-    yield "journey", "/journey?namespace=shop&step=7"
+    yield "journey", "/journey?namespace=shop"
     yield "pods", "/resources/pods"
     for tab in ("", "yaml", "events", "logs", "history"):
         yield f"deployment-{tab or 'summary'}", f"/resources/deployments.apps/shop/web/{tab}"
@@ -52,7 +52,7 @@ def views(cluster: Cluster) -> Iterator[tuple[str, str]]:
 def shoot(page: Page, url: str, file: Path) -> None:
     page.goto(url)
     page.wait_for_timeout(SETTLE_MS)
-    page.locator(".loading").first.wait_for(state="detached")
+    page.locator(".loading, .stack:has(.stages) .badge.waiting").first.wait_for(state="detached")
     page.screenshot(path=file)
     print(file)
 

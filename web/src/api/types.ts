@@ -89,6 +89,7 @@ export interface Chain {
     namespace: string;
     name: string;
     state: "ok" | "broken" | "unknown";
+    reason: string;
     message: string;
     fix: string;
   }[];

@@ -1,4 +1,4 @@
-/** Shows the result of `kajitori why`. Its sentences come from the cluster and are in English. */
+/** Shows the result of `kajitori why`. */
 import { kindNamed } from "../api/cluster";
 import type { Decision, Explanation, Ref } from "../api/types";
 import { useCall } from "../api/use-call";
@@ -7,6 +7,7 @@ import { HealthMark } from "../ui/health";
 import { Notes, Table } from "../ui/layout";
 import { Await } from "../ui/status";
 import { ObjectLink } from "./object-link";
+import { Reason } from "./reasons";
 
 const CATEGORIES: Record<string, string> = {
   scheduling: "スケジューリング",
@@ -51,7 +52,7 @@ function Explained({ found }: { found: Explanation }) {
               <strong>{cause.reason}</strong>{" "}
               <span class="badge">{t(cause.category, CATEGORIES[cause.category] ?? cause.category)}</span>
             </p>
-            <p lang="en">{cause.message}</p>
+            <Reason reason={cause.reason} message={cause.message} />
             <Fix text={cause.fix} />
           </div>
         ))}

@@ -113,7 +113,7 @@ export function RowTable({ list, kind, showsNamespace }: { list: Rows; kind: Kin
   const widths = fields.map((field, place) => {
     const longest =
       field.name === "Age" ? 8 : Math.max(field.name.length + 3, ...sample.map((row) => field.value(row).length));
-    return Math.min(longest, 72) * 7.2 + (place ? 28 : 56);
+    return Math.min(longest, 72) * 7.8 + (place ? 28 : 56);
   });
   const spacer = (height: number) => height > 0 && <tr style={{ height: `${height * ROW_PX}px` }} />;
   if (list.error && !isOutage(list.error)) return <ProblemNote problem={list.error} />;

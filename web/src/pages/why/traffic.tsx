@@ -9,6 +9,7 @@ import { here, navigate, param } from "../../lib/router";
 import { t } from "../../lib/text";
 import { Fix } from "../../parts/explanation";
 import { ObjectLink } from "../../parts/object-link";
+import { Reason } from "../../parts/reasons";
 import { HealthBadge } from "../../ui/health";
 import { Card, Notes } from "../../ui/layout";
 import { Await } from "../../ui/status";
@@ -130,8 +131,8 @@ function Verdict({ chain }: { chain: Chain }) {
 
 function Hops({ result }: { result: Loaded<Chain> }) {
   const states = {
-    ok: <HealthBadge health="ok" text={t("Passes", "通過")} />,
-    broken: <HealthBadge health="bad" text={t("Stops here", "ここで止まります")} />,
+    ok: <HealthBadge health="ok" text={t("OK", "問題なし")} />,
+    broken: <HealthBadge health="bad" text={t("Fails", "問題あり")} />,
     unknown: <HealthBadge health="" text={t("Unknown", "不明")} />,
   };
   return (
@@ -146,7 +147,7 @@ function Hops({ result }: { result: Loaded<Chain> }) {
                   <ObjectLink kind={kindNamed(hop.kind)} namespace={hop.namespace} name={hop.name} />
                   {states[hop.state]}
                 </p>
-                <p lang="en">{hop.message}</p>
+                <Reason reason={hop.reason} message={hop.message} />
                 <Fix text={hop.fix} />
               </li>
             ))}
