@@ -32,6 +32,7 @@ def exec_path(params: Params) -> str:
 async def relay(cluster: Cluster, path: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     """A browser cannot read a rejected handshake, so the tab gets a rejection as the command's status."""
     headers = {
+        "Accept": "*/*",  # containerd rejects a request for JSON
         "Connection": "Upgrade",
         "Upgrade": "websocket",
         "Sec-WebSocket-Version": "13",
