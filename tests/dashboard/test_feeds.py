@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 import orjson
 import pytest
 
-from kajitori.api.errors import Expired, Unauthorized
+from kajitori.api.errors import Expired, ServiceUnavailable, Unauthorized
 from kajitori.client.kubeconfig import read_kubeconfig, read_user_kubeconfig
 from kajitori.dashboard import log_feed, row_feed, usage
 from kajitori.dashboard.cluster import RENEWAL_PAUSE_S, Cluster
@@ -27,6 +27,9 @@ class Scripted:
 
     @asynccontextmanager
     async def stream(self, target, accept=""):
+        if self.streams and isinstance(self.streams[0], Exception):
+            raise self.streams.pop(0)
+
         async def pieces():
             for piece in self.streams.pop(0) if self.streams else [await asyncio.Future()]:
                 yield piece
@@ -88,10 +91,19 @@ def test_a_log_drops_its_oldest_lines_for_a_slow_tab_and_cuts_endless_ones():
     assert len(update["lines"][-1][3]) == log_feed.LINE_BYTES_MAX - 2
 
 
+FOLLOWED = {"namespace": "shop", "pod": "web", "follow": True}
+
+
 def test_a_followed_log_continues_after_a_restart():
-    cluster = Scripted([pod(0), pod(0), pod(1)], [[b"1 first\n"], [b"2 second\n"]])
-    [update] = taken(cluster, log_feed.LogFeed, {"namespace": "shop", "pod": "web", "follow": True}, 60)
+    [update] = taken(Scripted([pod(0), pod(1)], [[b"1 first\n"], [b"2 second\n"]]), log_feed.LogFeed, FOLLOWED, 60)
     assert [line[3] for line in update["lines"]] == ["first", "second"]
+
+
+def test_a_followed_log_resumes_after_an_error_or_an_early_end_without_repeating_a_line():
+    streams = [ServiceUnavailable("no kubelet"), [b"1 a\n2 b\n"], [b"1 a\n2 b\n2 c\n3 d\n"]]
+    failed, resumed = taken(Scripted([pod(0)], streams), log_feed.LogFeed, FOLLOWED, 0, 60)
+    assert (failed["notes"], resumed["notes"]) == (["web/main: no kubelet"], [])
+    assert [line[3] for line in resumed["lines"]] == ["a", "b", "c", "d"]
 
 
 def test_the_past_of_the_metrics_is_bounded():

@@ -283,6 +283,18 @@ def test_a_lost_api_server_is_shown_and_the_page_recovers(page, cluster, space):
     expect(page.locator(".outage")).to_have_count(0)
 
 
+def test_a_view_loads_again_after_an_error_that_the_ping_does_not_see(page, cluster):
+    cluster.inject_faults({"on": "/controllerrevisions", "answer": 503})
+    try:
+        visit(page, "/resources/statefulsets.apps/shop/db")
+        press(page, "Roll back")
+        shows(page, "The request failed", within="dialog")
+    finally:
+        cluster.inject_faults()
+    shows(page, "There is no earlier revision", within="dialog")
+    page.keyboard.press("Escape")
+
+
 def test_without_a_journal_or_decision_records_the_rest_works(page, cluster):
     cluster.inject_faults({"on": r"(journal|why)\.kajitori\.io", "answer": 404})
     try:
@@ -296,8 +308,8 @@ def test_without_a_journal_or_decision_records_the_rest_works(page, cluster):
         cluster.inject_faults()
 
 
-def test_a_restricted_reader_sees_their_namespace_and_no_actions(browser, viewer):
-    with signed_in(browser, viewer, WEB) as page, watched(page):
+def test_a_restricted_reader_sees_their_namespace_and_no_actions(browser, viewer, cluster):
+    with signed_in(browser, viewer, WEB, permissions=["clipboard-read", "clipboard-write"]) as page, watched(page):
         shows(page, "ada · read-only", within="header")
         shows(page, "ReplicaSet", "Running")
         expect(page.locator(".page-header button")).to_have_count(0)
@@ -307,6 +319,9 @@ def test_a_restricted_reader_sees_their_namespace_and_no_actions(browser, viewer
         shows(page, "db-0")
         visit(page, "/resources/nodes")
         shows(page, "Not permitted", 'User "ada" cannot list')
+        press(page, "Copy the command")
+        copied = f"env KUBECONFIG={cluster.kubeconfig} kubectl get nodes --context=admin@kajitori --as=ada"
+        assert page.evaluate("navigator.clipboard.readText()") == copied
         page.evaluate("localStorage.clear()")
         shows(page, "Sign in from your terminal")
         assert accessibility_faults(page) == []

@@ -147,14 +147,17 @@ def edit(api, cluster, space):
     return lambda call, old, new: api.post(call, named | {"original": original, "text": original.replace(old, new, 1)})
 
 
-def test_an_edit_keeps_large_numbers_and_survives_a_new_status(edit, cluster, space):
+def test_an_edit_keeps_large_numbers_and_survives_a_new_status(api, edit, cluster, space):
     cluster.client.request(
         "PATCH",
         f"/apis/apps/v1/namespaces/{space}/deployments/app/status",
         {"status": {"collisionCount": 1}},
         "application/merge-patch+json",
     )
+    assert edit("/call/save", "readyReplicas: 2", "readyReplicas: 1")[0] == 409
     assert edit("/call/save", "GracePeriodSeconds: 30", "GracePeriodSeconds: 9007199254740993")[0] == 200
+    [change] = api.call("changes", namespace=space, actor="user", limit=1)["items"]
+    assert ("30", "9007199254740993") in [(each["old"], each["new"]) for each in change["changes"]]
     assert (
         cluster.get("deployment", "app", space)["spec"]["template"]["spec"]["terminationGracePeriodSeconds"]
         == 2**53 + 1

@@ -38,16 +38,17 @@ async def save(cluster: Cluster, params: Params) -> None:
 
 
 async def _put(cluster: Cluster, params: Params, dry_run: str) -> tuple[Object, Object]:
-    """Returns the object before and after. Any change since `original` is a Conflict, except one of the status."""
+    """Returns the object before and after. Raises Conflict if more than an unedited status has changed meanwhile."""
     target = Target.of(params, named=True)
     original, edited = _parsed(params.text("original")), _parsed(params.text("text"))
     current = await cluster.json(target.path())
-    if _declared(current) != _declared(original):
+    edits_status = edited.get("status") != original.get("status")
+    if _declared(current) != _declared(original) or (edits_status and current.get("status") != original.get("status")):
         raise Conflict(
             f"{target.plural} {target.name!r} has changed since the edit began: copy your text, and edit again"
         )
     edited["metadata"]["resourceVersion"] = current["metadata"]["resourceVersion"]
-    if "status" in current and edited.get("status") == original.get("status"):
+    if "status" in current and not edits_status:
         edited["status"] = current["status"]
     path = target.path(dryRun=dry_run, fieldManager=USER_AGENT, fieldValidation="Strict")
     return current, await cluster.json(path, method="PUT", body=editable_yaml(edited).encode())

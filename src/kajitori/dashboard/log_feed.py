@@ -8,7 +8,7 @@ from typing import NamedTuple
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object, name_of, uid_of
 from kajitori.client.interface import Disconnected
-from kajitori.dashboard.cluster import Cluster
+from kajitori.dashboard.cluster import Cluster, problem_of
 from kajitori.dashboard.feed import Feed
 from kajitori.dashboard.params import Params, Target
 
@@ -41,8 +41,9 @@ class LogFeed(Feed):
         self._previous = params.flag("previous")
         self._follows = params.flag("follow") and not self._previous
         self._lines: deque[tuple[str, str, str, str]] = deque(maxlen=LINES_MAX)
-        self._readers: dict[Run, asyncio.Task[None]] = {}
-        self._read_until: dict[Run, str] = {}
+        self._readers: dict[Run, asyncio.Task[bool]] = {}
+        self._read_until: dict[Run, tuple[str, int]] = {}
+        """The time of each run's last line, and the number of lines with that time."""
         self._notes: dict[Run, str] = {}
 
     def take(self) -> Object:
@@ -65,28 +66,35 @@ class LogFeed(Feed):
         while True:
             found = await self._cluster.json(self._pods.path(labelSelector=self._labels, limit=PODS_MAX))
             pods = [found] if self._pods.name else found.get("items") or []
-            runs = {run for pod in pods for run in self._runs(pod)}
-            for run in self._readers.keys() - runs:
+            runs = dict(run for pod in pods for run in self._runs(pod))
+            for run in self._readers.keys() - runs.keys():
                 self._readers.pop(run).cancel()
                 self._read_until.pop(run, None)
-                self._notes.pop(run, None)
-            for run in runs - self._readers.keys():
-                self._readers[run] = asyncio.create_task(self._read(run))
+                self._note(run, "")
+            for run, is_running in runs.items():
+                reader = self._readers.get(run)
+                if reader is None or (reader.done() and not reader.result()):
+                    self._readers[run] = asyncio.create_task(self._read(run, is_running))
             self._succeeded()
             self._report(sources=len(runs), partial=bool(found["metadata"].get("continue")))
             if not self._follows:
                 return
             await self._cluster.clock.sleep(LOOK_S)
 
-    def _runs(self, pod: Object) -> Iterator[Run]:
+    def _runs(self, pod: Object) -> Iterator[tuple[Run, bool]]:
+        """The runs that have a log, and whether each still runs."""
         for field in _STATUSES:
             for status in (pod.get("status") or {}).get(field) or ():
                 state, has_ended_before = status.get("state") or {}, "terminated" in (status.get("lastState") or {})
                 has_log = has_ended_before or (not self._previous and ("running" in state or "terminated" in state))
                 if has_log and self._container in ("", status["name"]):
-                    yield Run(uid_of(pod), name_of(pod), status["name"], status.get("restartCount", 0))
+                    yield (
+                        Run(uid_of(pod), name_of(pod), status["name"], status.get("restartCount", 0)),
+                        "running" in state,
+                    )
 
-    async def _read(self, run: Run) -> None:
+    async def _read(self, run: Run, is_running: bool) -> bool:
+        """Returns whether there is nothing more to read. Otherwise the next look starts a reader again."""
         path = Target("v1", "pods", self._pods.namespace, run.pod).path(
             "log",
             container=run.container,
@@ -95,30 +103,35 @@ class LogFeed(Feed):
             follow=self._follows and "true",
             previous=self._previous and "true",
         )
-        seen = self._read_until.get(run, "")
+        seen, repeated = self._read_until.get(run, ("", 0))
         try:
             async with self._cluster.stream(path, "*/*") as (_, pieces):
+                self._note(run, "")
                 async for line in bounded_lines(pieces):
                     time, _space, text = line.decode(errors="replace").partition(" ")
-                    if time > seen:
+                    if time == seen and repeated:
+                        repeated -= 1
+                    elif time >= seen:
                         self._add(run, time, text)
-        except Disconnected as error:
-            if self._follows:
-                self._readers.pop(run, None)  # the next look starts it again
-            else:
-                self._note(run, str(error))
-        except StatusError as error:
-            self._note(run, error.message)
+        except (StatusError, Disconnected) as error:
+            self._note(run, str(error))
+            return problem_of(error)["code"] in (400, 403, 404)
+        return not is_running
 
     def _note(self, run: Run, message: str) -> None:
-        self._notes[run] = f"{run.pod}/{run.container}: {message}"
-        self._report(notes=sorted(self._notes.values()))
+        """An empty message withdraws the run's note."""
+        had_one = self._notes.pop(run, None) is not None
+        if message:
+            self._notes[run] = f"{run.pod}/{run.container}: {message}"
+        if message or had_one:
+            self._report(notes=sorted(self._notes.values()))
 
     def _add(self, run: Run, time: str, text: str) -> None:
         if len(self._lines) == LINES_MAX:
             self._report(dropped=self._news.get("dropped", 0) + 1)
         self._lines.append((time, run.pod, run.container, text))
-        self._read_until[run] = time
+        last, count = self._read_until.get(run, ("", 0))
+        self._read_until[run] = time, count + 1 if time == last else 1
         self._changed()
 
 

@@ -1,5 +1,9 @@
 """The calls that read the journal. They raise NoJournal where there is none."""
 
+from collections import defaultdict
+
+import orjson
+
 from kajitori.api import core
 from kajitori.api.columns.pods import pod_status
 from kajitori.api.errors import NotFound
@@ -17,13 +21,13 @@ from kajitori.why.objects import CHILDREN
 from kajitori.why.reader import Reader
 
 CONFIG_MAPS_MAX = 25
-"""Each one costs a list of the namespace's pods."""
+"""Each one costs a query of the journal."""
 _ORDER = ("stale", "unknown", "current", "updates")
 _WITH_REPLICAS = {(each.api_version, each.kind) for each in CHILDREN if each.scale}
 
 
 async def changes(cluster: Cluster, params: Params) -> Object:
-    return await reading.changes(
+    found = await reading.changes(
         cluster.client,
         *_selection(params),
         before=params.number("before"),
@@ -31,6 +35,7 @@ async def changes(cluster: Cluster, params: Params) -> Object:
         detail="none" if params.text("detail") == "none" else "changes",
         actor=params.text("actor"),
     )
+    return found | {"items": list(map(_with_texts, found["items"]))}
 
 
 async def states(cluster: Cluster, params: Params) -> Object:
@@ -46,9 +51,10 @@ async def states(cluster: Cluster, params: Params) -> Object:
 
 async def journey(cluster: Cluster, params: Params) -> Object:
     try:
-        return await journey_of(cluster.client, params.segment("namespace"), params.number("revision"))
+        found = await journey_of(cluster.client, params.segment("namespace"), params.number("revision"))
     except LookupError as error:
         raise NotFound(str(error)) from error
+    return found | {"steps": [step | {"change": _with_texts(step["change"])} for step in found["steps"]]}
 
 
 async def moment(cluster: Cluster, params: Params) -> Object:
@@ -70,20 +76,31 @@ async def past_object(cluster: Cluster, params: Params) -> Object:
 
 async def config_map_uses(cluster: Cluster, params: Params) -> Object:
     """The uses of one ConfigMap, or of all that the namespace's pods name; those with old values first."""
-    namespace, names = params.segment("namespace", required=True), [params.segment("name")]
+    namespace, chosen = params.segment("namespace", required=True), params.segment("name")
     notes: list[str] = []
-    if not names[0]:
-        pods = await Reader(cluster.client, notes).all(core.POD, namespace)
-        named = {name for pod in pods for plural, _, name in targets_of_pod(pod) if plural == core.CONFIG_MAP.plural}
-        names = sorted(named - {"", "kube-root-ca.crt"})
+    users: defaultdict[str, list[Object]] = defaultdict(list)
+    for pod in await Reader(cluster.client, notes).all(core.POD, namespace):
+        for name in {name for plural, _, name in targets_of_pod(pod) if plural == core.CONFIG_MAP.plural}:
+            users[name].append(pod)
+    names = [chosen] if chosen else sorted(users.keys() - {"", "kube-root-ca.crt"})
     if len(names) > CONFIG_MAPS_MAX:
         notes.append(f"only {CONFIG_MAPS_MAX} of {len(names)} ConfigMaps were checked: open the others one by one")
     items: list[Object] = []
     for name in names[:CONFIG_MAPS_MAX]:
-        found = await config_map_users(cluster.client, namespace, name)
+        found = await config_map_users(cluster.client, namespace, name, users[name])
         items += [use | {"configMap": name} for use in found["items"]]
         notes += found["notes"]
     return {"items": sorted(items, key=lambda use: _ORDER.index(use["state"])), "notes": notes}
+
+
+def _with_texts(change: Object) -> Object:
+    """The values of its difference as text, because JavaScript would round large numbers."""
+
+    def text(value: object) -> str:
+        return value if isinstance(value, str) else orjson.dumps(value).decode()
+
+    fields = [{name: text(value) for name, value in each.items()} for each in change.get("changes") or ()]
+    return change | {"changes": fields} if fields else change
 
 
 def _selection(params: Params) -> tuple[str, str, str]:

@@ -9,6 +9,7 @@ GET  /live, /terminal                   WebSockets
 
 import asyncio
 import logging
+import os
 import socket
 from collections.abc import AsyncIterator, Callable
 from contextlib import aclosing, asynccontextmanager, suppress
@@ -56,6 +57,9 @@ _ERRORS = {status.value: status for status in HTTPStatus if status >= HTTPStatus
 class Settings:
     context: str
     """The name that the page shows for the cluster."""
+    kubeconfigs: tuple[Path, ...]
+    impersonated: str
+    """With `context`, these let a copied command reach the same cluster as the same user."""
     kubectl: Path
     read_only: bool = False
 
@@ -160,6 +164,8 @@ class Dashboard:
     async def _about(self, cluster: Cluster, _: Params) -> Object:
         return {
             "context": self._settings.context,
+            "kubeconfig": os.pathsep.join(str(path.absolute()) for path in self._settings.kubeconfigs),
+            "as": self._settings.impersonated,
             "server": cluster.access.server,
             "namespace": cluster.access.namespace,
             **await identity(cluster),

@@ -4,7 +4,7 @@ Environment variables and subPath mounts are set when a container starts. Other 
 """
 
 import math
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import accumulate
@@ -38,15 +38,16 @@ class _Use:
     """None for all."""
 
 
-async def config_map_users(client: Client, namespace: str, name: str) -> Object:
-    """Each use by a running container, with the keys that have changed since its start. Raises StatusError."""
+async def config_map_users(client: Client, namespace: str, name: str, pods: Sequence[Object] | None = None) -> Object:
+    """Each use by a running container, with the keys that have changed since its start. `pods` saves the list of the
+    namespace's pods. Raises StatusError."""
     current: Object = {}
     with suppress(NotFound):
         current = await client.get(core.CONFIG_MAP, name, namespace)
     notes: list[str] = []
     versions = await _versions(client, namespace, name, current, notes)
     items, refined = [], set[str]()
-    async for pod in _pods(client, namespace):
+    for pod in [each async for each in _pods(client, namespace)] if pods is None else pods:
         for container, started in _running(pod):
             for use in _uses(pod, container, name):
                 # A status has whole seconds.

@@ -111,7 +111,7 @@ export interface Change {
   userAgent: string;
   actor: { type: ActorType; name: string };
   mutatedBy: string[];
-  changes?: { path: string; old?: unknown; new?: unknown }[] | null;
+  changes?: { path: string; old?: string; new?: string }[] | null;
 }
 
 export interface Gap {
@@ -167,6 +167,9 @@ export type Sample = [number, number, number];
 
 export interface About {
   context: string;
+  kubeconfig: string;
+  /** The impersonated user, if any. */
+  as: string;
   server: string;
   namespace: string;
   user: string;

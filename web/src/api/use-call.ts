@@ -6,6 +6,9 @@ import type { Calls } from "./types";
 /** Counts the outages that have ended. Every view loads again after one. */
 export const recoveries = signal(0);
 const PAUSE_MS = 150;
+const RETRY_MS = 3000;
+/** A slow call is repeated less often, so that it keeps the servers busy for a fifth of the time at most. */
+const REST_FACTOR = 4;
 
 export const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -52,14 +55,17 @@ export function useCall<N extends keyof Calls>(
       const { everyMs = 0 } = loop.options;
       loop.wanted = false;
       await untilVisible();
+      const began = performance.now();
       try {
         const data = await call(name, params);
         setResult({ key, data });
         nextMs = typeof everyMs === "number" ? everyMs : everyMs(data);
+        if (nextMs) nextMs = Math.max(nextMs, REST_FACTOR * (performance.now() - began));
       } catch (thrown) {
         const error = problemOf(thrown);
         setResult((old) => ({ key, error, data: isOutage(error) && old.key === key ? old.data : undefined }));
-        nextMs = everyMs && error.reason !== "NoJournal" ? 5000 : 0;
+        const isPassing = isOutage(error) || error.code === 429 || error.code >= 500;
+        nextMs = isPassing || (everyMs && error.reason !== "NoJournal") ? RETRY_MS : 0;
       }
       await sleep(PAUSE_MS);
     }

@@ -92,10 +92,14 @@ function Timeline({ query }: { query: Selection & { actor: string } }) {
 export function States({ change, onClose }: { change: Change; onClose(): void }) {
   const { namespace, resource, name, revision } = change;
   const result = useCall("states", { namespace, resource, name, revision });
-  const side = (title: string, text: string) => (
+  const missing = (isAbsent: boolean) =>
+    isAbsent
+      ? t("No object", "オブジェクトはありません")
+      : t("This state is no longer in the journal.", "この状態はジャーナルに残っていません。");
+  const side = (title: string, text: string, isAbsent: boolean) => (
     <div>
       <h3>{title}</h3>
-      {text ? <Code label={title} text={text} /> : <p class="muted">{t("No object", "オブジェクトはありません")}</p>}
+      {text ? <Code label={title} text={text} /> : <p class="muted">{missing(isAbsent)}</p>}
     </div>
   );
   return (
@@ -103,8 +107,8 @@ export function States({ change, onClose }: { change: Change; onClose(): void })
       <Await result={result}>
         {({ before, after }) => (
           <div class="halves">
-            {side(t("Before", "変更前"), before)}
-            {side(t("After", "変更後"), after)}
+            {side(t("Before", "変更前"), before, change.type === "created")}
+            {side(t("After", "変更後"), after, change.type === "deleted")}
           </div>
         )}
       </Await>

@@ -43,17 +43,14 @@ export function Actor({ change }: { change: Change }) {
   );
 }
 
-function shown(value: unknown): string {
-  const text = typeof value === "string" ? value : JSON.stringify(value);
+function shown(text: string): string {
   return text.length > VALUE_MAX ? `${text.slice(0, VALUE_MAX)}…` : text;
 }
 
 export function Difference({ fields }: { fields: Change["changes"] }) {
   if (fields === null) {
     return (
-      <p class="muted">
-        {t("The earlier state is no longer in the journal.", "変更前の状態はジャーナルに残っていません。")}
-      </p>
+      <p class="muted">{t("The difference is no longer in the journal.", "差分はジャーナルに残っていません。")}</p>
     );
   }
   if (!fields?.length) return null;

@@ -108,7 +108,7 @@ function Scheduling({ decision, isOpen }: { decision: Decision; isOpen: boolean 
         <Table
           head={[
             t("Weighted score", "重み付きスコア"),
-            ...ranking.map(({ node }) => (node === decision.node ? `${node} ${t("(chosen)", "（選択）")}` : node)),
+            ...ranking.map(({ node }) => (node === decision.node ? `${node} ${t("(chosen)", "（配置先）")}` : node)),
           ]}
           rows={[
             ...plugins.map((plugin) => [plugin, ...ranking.map((each) => each.scores[plugin])]),

@@ -81,7 +81,7 @@ const KINDS: Record<string, readonly [string, string]> = {
   ],
   "networkpolicies.networking.k8s.io": [
     "Says which connections a set of pods may receive and make. A pod that no policy selects is open to all.",
-    "Podに許可する受信と送信の通信を定義します。どのポリシーの対象でもないPodは、すべての通信を許可します。",
+    "Podに許可する通信（受信と送信）を定義します。どのポリシーの対象でもないPodは、すべての通信を許可します。",
   ],
   persistentvolumeclaims: [
     "A request for storage of a certain size. Its data outlives the pods that mount it.",
@@ -89,7 +89,7 @@ const KINDS: Record<string, readonly [string, string]> = {
   ],
   persistentvolumes: [
     "A piece of storage in the cluster. It is bound to one claim at a time.",
-    "クラスター内のストレージの実体です。同時に1つのPersistentVolumeClaimにだけバインドされます。",
+    "クラスター内のストレージの実体です。一度に1つのPersistentVolumeClaimにだけバインドされます。",
   ],
   "storageclasses.storage.k8s.io": [
     "Describes a type of storage. Its provisioner creates a volume for each claim that names it.",

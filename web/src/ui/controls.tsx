@@ -1,5 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { about } from "../api/cluster";
 import { shellLine, t } from "../lib/text";
 import { Icon, type IconName } from "./icon";
 
@@ -81,8 +82,17 @@ export function Search({ label, value, onChange, shortcut }: Field & { shortcut?
   );
 }
 
+/** The shell that a command is pasted into may have another cluster or user selected. */
+function forThisCluster(words: string[]): string[] {
+  if (!about.value || (words[0] !== "kubectl" && words[1] !== "why")) return words;
+  const { kubeconfig, context, as } = about.value;
+  const end = words.includes("--") ? words.indexOf("--") : words.length;
+  const flags = [`--context=${context}`, ...(as ? [`--as=${as}`] : [])];
+  return ["env", `KUBECONFIG=${kubeconfig}`, ...words.toSpliced(end, 0, ...flags)];
+}
+
 export function CommandLine({ words }: { words: string[] }) {
-  const line = shellLine(words);
+  const line = shellLine(forThisCluster(words));
   const [copied, setCopied] = useState("");
   const copy = () => navigator.clipboard.writeText(line).then(() => setCopied(line));
   return (

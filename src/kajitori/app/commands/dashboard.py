@@ -50,7 +50,13 @@ def serve_dashboard(
         cluster = Cluster(read_access(), read_access, SystemClock())
     except (KubeconfigError, ValueError) as error:
         raise CommandError(str(error)) from error
-    settings = Settings(context=context, kubectl=kubectl_path(), read_only=read_only)
+    settings = Settings(
+        context=context,
+        kubeconfigs=tuple(files),
+        impersonated=options.user,
+        kubectl=kubectl_path(),
+        read_only=read_only,
+    )
     with _listen(port) as listener:
         uvloop.run(_serve(cluster, settings, listener, show_url, browser and any(map(os.environ.get, _DESKTOP))))
 

@@ -11,6 +11,7 @@ import { CommandLine, Select } from "../../ui/controls";
 import { ProblemNote } from "../../ui/status";
 
 const [STDIN, STATUS, RESIZE] = [0, 3, 4];
+const PENDING_BYTES_MAX = 2 ** 20;
 
 /** xterm.js creates its style elements when it opens, and has no option for a nonce. */
 function openWithNonce(terminal: Xterm, parent: HTMLElement): void {
@@ -21,6 +22,22 @@ function openWithNonce(terminal: Xterm, parent: HTMLElement): void {
   } finally {
     Reflect.deleteProperty(document, "createElement");
   }
+}
+
+/** A browser reads a socket at any speed. Output that the terminal cannot keep up with is dropped, with a notice. */
+function boundedWriter(terminal: Xterm): (bytes: Uint8Array) => void {
+  let pending = 0;
+  let isDropping = false;
+  return (bytes) => {
+    const isFull = pending > PENDING_BYTES_MAX;
+    if (isFull && !isDropping) terminal.write(`\r\n[${t("output skipped", "出力を省略しました")}]\r\n`);
+    isDropping = isFull;
+    if (isFull) return;
+    pending += bytes.length;
+    terminal.write(bytes, () => {
+      pending -= bytes.length;
+    });
+  };
 }
 
 /** Returns the function that closes the shell. `onEnd` gets the reason if it failed. */
@@ -50,11 +67,12 @@ function openShell(parent: HTMLElement, query: URLSearchParams, onEnd: (failure:
   };
   const observer = new ResizeObserver(resize);
   observer.observe(parent);
+  const write = boundedWriter(terminal);
   let failure = "";
   socket.onopen = resize;
   socket.onmessage = ({ data }: MessageEvent<ArrayBuffer>) => {
     const bytes = new Uint8Array(data);
-    if (bytes[0] !== STATUS) terminal.write(bytes.subarray(1));
+    if (bytes[0] !== STATUS) write(bytes.subarray(1));
     else if (bytes.length > 1) failure = JSON.parse(new TextDecoder().decode(bytes.subarray(1))).message ?? "";
   };
   socket.onclose = () => onEnd(failure);

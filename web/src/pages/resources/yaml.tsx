@@ -49,7 +49,7 @@ export function YamlView({ target, version }: { target: Ref; version: string }) 
               </button>
             )}
             {(redacted || reveal) && (
-              <Checkbox label={t("Show secret values", "機密の値を表示")} checked={reveal} onChange={setReveal} />
+              <Checkbox label={t("Show secret values", "Secretの値を表示")} checked={reveal} onChange={setReveal} />
             )}
             <span role="status">
               {mode === "saved" && <HealthBadge health="ok" text={t("Saved", "保存しました")} />}

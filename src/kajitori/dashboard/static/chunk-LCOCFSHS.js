@@ -1,0 +1,1 @@
+function s(n,e){let t=new Map;for(let r of n){let o=t.get(e(r));o?o.push(r):t.set(e(r),[r])}return t}function p(n){return n.toLowerCase().replace(/\d+/g,e=>e.padStart(12,"0"))}function i(n,e){return n.map(t=>({item:t,key:e(t)})).sort((t,r)=>t.key<r.key?-1:t.key>r.key?1:0).map(({item:t})=>t)}export{s as a,p as b,i as c};
