@@ -1,5 +1,5 @@
 /** The steps of one write on a time axis, which can be replayed one by one. */
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useCallback, useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { CLUSTER_SCOPE } from "../../api/cluster";
 import type { Journey, Step } from "../../api/types";
 import { useCall } from "../../api/use-call";
@@ -21,7 +21,11 @@ export function Replay({ namespace, revision }: { namespace: string; revision: n
     { namespace, revision },
     { everyMs: (journey) => (journey.end === "running" ? 700 : 0) },
   );
-  const show = (place: number) => replace(href(["journey", namespace || CLUSTER_SCOPE, revision], { step: place + 1 }));
+  // A new function would start the replay's timer again at every poll.
+  const show = useCallback(
+    (place: number) => replace(href(["journey", namespace || CLUSTER_SCOPE, revision], { step: place + 1 })),
+    [namespace, revision],
+  );
   return <Await result={result}>{(journey) => <Player journey={journey} show={show} />}</Await>;
 }
 
