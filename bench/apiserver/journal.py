@@ -1,6 +1,6 @@
 """Measures the cost of the journal: two API servers, one without it, get the same writes in turns.
 
-    ./run bench journal [--count N] [--rounds N]
+    ./run bench journal [--count N] [--rounds N] [--namespaces N]
 
 The journal is small, so that it evicts during the measurement. Each turn ends with a query of the journal, which makes
 the server write all entries; that time counts. The loss is the median over the pairs of turns.
@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 import orjson
 import uvloop
 
-from bench.apiserver.load import NAMESPACE, configmap, fetch, pod
+from bench.apiserver.load import configmap, fetch, pod
 from bench.apiserver.writes import RUNNING
 from bench.lib.cluster import cpu_s, resident_mb, running
 from bench.lib.connection import Clients, Target
@@ -25,9 +25,9 @@ from harness.ports import free_port
 
 CONNECTIONS = 32
 GOAL_PERCENT = 5.0
-_MAPS, _PODS = f"{NAMESPACE}/configmaps", f"{NAMESPACE}/pods"
-_LEASES = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
-_LEASE: dict[str, object] = {"spec": {"holderIdentity": "one", "renewTime": "2027-01-01T00:00:00.000000Z"}}
+_MAPS, _PODS = "/api/v1/namespaces/{namespace}/configmaps", "/api/v1/namespaces/{namespace}/pods"
+_LEASES = "/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases"
+_MERGING = b"Type: application/json", b"Type: application/merge-patch+json"
 _QUERY = "/apis/journal.kajitori.io/v1/namespaces/none/changes?detail=none"
 
 
@@ -51,29 +51,37 @@ class Side:
             raise SystemExit(f"bench: {name}: answered with {clients.statuses} (status: how often)")
 
 
-def writes(target: Target, names: list[str]) -> Iterator[tuple[str, list[bytes]]]:
-    def named(document: dict[str, object], name: str) -> bytes:
-        return orjson.dumps({**document, "metadata": {"name": name}})
+def writes(target: Target, objects: list[tuple[str, str]]) -> Iterator[tuple[str, list[bytes]]]:
+    """`objects` are namespaces and names."""
 
-    def patches(root: str, subresource: str, patch: object) -> list[bytes]:
-        requests = (target.request("PATCH", f"{root}/{name}{subresource}", orjson.dumps(patch)) for name in names)
-        return [each.replace(b"Type: application/json", b"Type: application/merge-patch+json") for each in requests]
+    def each(method: str, path: str, document: dict[str, object] | None = None) -> list[bytes]:
+        requests = []
+        for namespace, name in objects:
+            body = orjson.dumps({**document, "metadata": {"name": name}}) if document else b""
+            request = target.request(method, path.format(namespace=namespace, name=name), body)
+            requests.append(request.replace(*_MERGING) if method == "PATCH" else request)
+        return requests
 
-    changed = {**configmap(0), "data": {"k": "y" * 200}}
-    yield "create ConfigMaps", [target.request("POST", _MAPS, named(configmap(0), name)) for name in names]
-    yield "update ConfigMaps", [target.request("PUT", f"{_MAPS}/{name}", named(changed, name)) for name in names]
-    yield "create Pods", [target.request("POST", _PODS, named(pod(0), name)) for name in names]
-    yield "patch the status of Pods", patches(_PODS, "/status", {"status": RUNNING})
-    yield "delete Pods", [target.request("DELETE", f"{_PODS}/{name}") for name in names]
-    yield "create Leases", [target.request("POST", _LEASES, named(_LEASE, name)) for name in names]
-    yield "renew Leases", patches(_LEASES, "", {"spec": {"renewTime": "2027-01-01T00:00:10.000000Z"}})
+    yield "create ConfigMaps", each("POST", _MAPS, configmap(0))
+    yield "update ConfigMaps", each("PUT", _MAPS + "/{name}", {**configmap(0), "data": {"k": "y" * 200}})
+    yield "create Pods", each("POST", _PODS, pod(0))
+    yield "patch the status of Pods", each("PATCH", _PODS + "/{name}/status", {"status": RUNNING})
+    yield "delete Pods", each("DELETE", _PODS + "/{name}")
+    yield "create Leases", each("POST", _LEASES, {"spec": {"renewTime": "2027-01-01T00:00:00.000000Z"}})
+    yield "renew Leases", each("PATCH", _LEASES + "/{name}", {"spec": {"renewTime": "2027-01-01T00:00:10.000000Z"}})
 
 
-async def measure(without: Side, with_journal: Side, count: int, rounds: int) -> None:
+async def measure(without: Side, with_journal: Side, count: int, rounds: int, namespaces: int) -> None:
+    for side in (without, with_journal):
+        for name in (f"team-{number}" for number in range(namespaces)):
+            for path, made in (("", name), (f"/{name}/serviceaccounts", "default")):
+                await fetch(
+                    side.target, "POST", f"/api/v1/namespaces{path}", orjson.dumps({"metadata": {"name": made}})
+                )
     for number in range(rounds):
         sides = (without, with_journal) if number % 2 else (with_journal, without)
-        names = [f"n-{number}-{index}" for index in range(count)]
-        for turns in zip(*(writes(side.target, names) for side in sides), strict=True):
+        objects = [(f"team-{index % namespaces}", f"n-{number}-{index}") for index in range(count)]
+        for turns in zip(*(writes(side.target, objects) for side in sides), strict=True):
             for side, (name, requests) in zip(sides, turns, strict=True):
                 await side.turn(name, requests)
 
@@ -102,16 +110,16 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--count", type=int, default=2000, help="writes in a turn")
     parser.add_argument("--rounds", type=int, default=4)
+    parser.add_argument("--namespaces", type=int, default=1, help="over which the writes are spread")
     options = parser.parse_args()
     with ExitStack() as stack:
         sides = []
         for size in (0, 16):
             flags = ("--nodes=0", "--disable=scheduler,controllers", f"--port={free_port()}", f"--journal-size={size}")
             cluster, _ = stack.enter_context(running(flags))
-            cluster.kubectl("create", "serviceaccount", "default")
             sides.append(Side(cluster.target(), cluster.pid_of("apiserver")))
         idle_mb = [resident_mb(side.pid) for side in sides]
-        uvloop.run(measure(sides[0], sides[1], options.count, options.rounds))
+        uvloop.run(measure(sides[0], sides[1], options.count, options.rounds, options.namespaces))
         report(sides[0], sides[1], options.count)
         for when, values in (("idle", idle_mb), ("after the load", [resident_mb(side.pid) for side in sides])):
             print(f"{f'memory, {when}':26}{values[0]:19.1f} MB{values[1]:19.1f} MB")
