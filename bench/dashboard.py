@@ -29,9 +29,12 @@ _FILTER = """(text) => new Promise((resolve) => {
     const input = document.querySelector(".toolbar input[type=search]"), began = performance.now();
     input.value = text;
     input.dispatchEvent(new Event("input"));
-    requestAnimationFrame(() => setTimeout(() => resolve(performance.now() - began)));
+    requestAnimationFrame(() => {
+        const total = document.querySelector(".total").textContent;
+        setTimeout(() => resolve([performance.now() - began, total]));
+    });
 })"""
-"""The milliseconds from a key to the painted result."""
+"""The milliseconds from a key to the next painted frame, and the count of rows in that frame."""
 
 
 def _deploy(cluster: Cluster, deployments: int, version: int) -> None:
@@ -67,6 +70,12 @@ def _heap_mb(page: Page, *, collect: bool) -> float:
     return used / 2**20
 
 
+def _filter_ms(page: Page, text: str) -> float:
+    time_ms, total = page.evaluate(_FILTER, text)
+    assert total.startswith("0 of") == (text == "nothing"), f"the frame after typing {text!r} shows {total!r}"
+    return float(time_ms)
+
+
 def first_page_kb(page: Page) -> float:
     """The gzipped size of every file that the open page has loaded."""
     urls = page.evaluate("performance.getEntriesByType('resource').map((entry) => entry.name)")
@@ -82,8 +91,8 @@ def _loading(page: Page, pods: int) -> Iterator[Figure]:
         all_ms.append(page.evaluate(_UNTIL_SHOWN, [".total", f" of {pods:,}"]))
     yield Figure("first rows, median", statistics.median(first_ms) / 1000, "s", 1)
     yield Figure("all rows, median", statistics.median(all_ms) / 1000, "s", 5)
-    typed = ("a", "ap", "app-7", "running simulated-3", "nothing", "")
-    yield Figure("filter, slowest", max(page.evaluate(_FILTER, text) for text in typed), "ms", 100)
+    typed = ("a", "ap", "app-0", "running simulated-1", "nothing", "")
+    yield Figure("filter, slowest", max(_filter_ms(page, text) for text in typed), "ms", 100)
 
 
 def _rollout(page: Page, cluster: Cluster, pods: int) -> Iterator[Figure]:
@@ -93,7 +102,7 @@ def _rollout(page: Page, cluster: Cluster, pods: int) -> Iterator[Figure]:
     _deploy(cluster, pods // PODS_PER_DEPLOYMENT, 2)
     while not filter_ms or not _is_rolled_out(cluster):
         page.wait_for_timeout(SAMPLE_MS)
-        filter_ms += [page.evaluate(_FILTER, text) for text in ("app-7", "")]
+        filter_ms += [_filter_ms(page, text) for text in ("nothing", "app-0", "")]
         peak_mb.append(_heap_mb(page, collect=False))
         live_mb.append(_heap_mb(page, collect=True))
     page.evaluate(_UNTIL_SHOWN, [".total", f" of {pods:,}"])
