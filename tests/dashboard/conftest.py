@@ -1,6 +1,7 @@
 """One cluster, one dashboard and one browser for all tests. Tests that change objects use a namespace of their own."""
 
 import re
+import shutil
 
 import pytest
 from playwright.sync_api import expect
@@ -40,6 +41,8 @@ def viewer(cluster):
 @pytest.fixture(scope="module")
 def browser():
     """Playwright keeps an event loop running in this thread, which other modules' `asyncio.run` would reject."""
+    if not (shutil.which("chromium") and shutil.which("npm")):
+        pytest.skip("the browser tests need chromium and npm, which `./run setup` installs as root")
     expect.set_options(timeout=WAIT_MS)
     with chromium() as browser:
         yield browser
