@@ -53,8 +53,8 @@ from kajitori.kubelet.runtime.interface import (
 from kajitori.kubelet.runtime.labels import POD_UID
 
 CALL_TIMEOUT_S = 120.0
-STOP_MARGIN_S = 30.0
-"""How much longer than the grace period a stop may take."""
+EXEC_MARGIN_S = 30.0
+"""How much longer than its timeout a command may take."""
 MESSAGE_BYTES_MAX = 16 * 1024 * 1024
 
 _METHODS = {
@@ -195,7 +195,7 @@ class CriRuntime:
 
     async def stop_container(self, container_id: str, grace_s: float) -> None:
         request = pb.StopContainerRequest(container_id=container_id, timeout=round(grace_s))
-        await self._call("StopContainer", request, timeout_s=grace_s + STOP_MARGIN_S)
+        await self._call("StopContainer", request, timeout_s=grace_s + CALL_TIMEOUT_S)
 
     async def remove_container(self, container_id: str) -> None:
         await self._call("RemoveContainer", pb.RemoveContainerRequest(container_id=container_id))
@@ -224,7 +224,7 @@ class CriRuntime:
 
     async def exec_sync(self, container_id: str, command: Sequence[str], timeout_s: float) -> ExecResult:
         request = pb.ExecSyncRequest(container_id=container_id, cmd=list(command), timeout=max(0, round(timeout_s)))
-        limit_s = timeout_s + STOP_MARGIN_S if timeout_s > 0 else None
+        limit_s = timeout_s + EXEC_MARGIN_S if timeout_s > 0 else None
         answer = await self._call("ExecSync", request, timeout_s=limit_s)
         return ExecResult(answer.stdout, answer.stderr, answer.exit_code)
 
