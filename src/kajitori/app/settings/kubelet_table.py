@@ -108,7 +108,7 @@ FIELDS |= {
     **implemented("as upstream", *(name for name in SETTINGS if name not in FIELDS)),
     **ignored("the unauthenticated port is never opened; use port 10250", "readOnlyPort"),
     **ignored(
-        "the kubelet API listens on all addresses, with the cluster's certificates, authentication and authorization",
+        "the kubelet API uses the node's address and the cluster's certificates, authentication and authorization",
         *("address", "authentication", "authorization", "rotateCertificates", "serverTLSBootstrap", "tlsCertFile"),
         *("tlsCipherSuites", "tlsCurvePreferences", "tlsMinVersion", "tlsPrivateKeyFile"),
         "streamingConnectionIdleTimeout",
