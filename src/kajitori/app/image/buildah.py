@@ -44,7 +44,8 @@ class Buildah:
     def build(self, context: Path, options: Sequence[str]) -> None:
         """The build's output goes to standard error."""
         # The OCI format ignores SHELL and ONBUILD. The host's network needs no CNI configuration or firewall rules.
-        fixed = ("--layers", "--format=docker", "--network=host", "--force-rm", *_limits())
+        # Older versions would ask the registry for a newer base in every build, even for an image of the cluster.
+        fixed = ("--layers", "--format=docker", "--network=host", "--force-rm", "--pull=missing", *_limits())
         command = (*self._command, "build", *fixed, *options, str(context.absolute()))
         sys.stderr.flush()
         if subprocess.run(command, stdin=subprocess.DEVNULL, stdout=2, check=False).returncode:
