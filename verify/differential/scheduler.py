@@ -120,8 +120,8 @@ class Comparison:
                 if one != other and ((one and other) or len({*one.values(), *other.values()}) > 1):
                     yield f"score of {plugin}", sorted(one.items()), sorted(other.items())
             totals = {node: sum(scores[node] for scores in theirs.scores.values()) for node in theirs.feasible}
-            if totals[ours.node] != max(totals.values()):
-                yield "chosen node", theirs.node, ours.node
+            if totals.get(ours.node) != max(totals.values()):
+                yield "chosen node", theirs.node or theirs.message, ours.node or ours.message
         elif not theirs.feasible:
             self.tally["preempting" if theirs.nominated else "unschedulable"] += 1
             victims = [sorted(side.victims) for side in self._sides]

@@ -120,7 +120,10 @@ class Generator(random.Random):
             for number in range(self.choice((1, 1, 2)))
         ]
         constraints = [{"matchAttribute": f"{DRIVER}/{self.choice(('numa', 'model'))}"}] * self._chance(0.3)
-        return _resource("ResourceClaim", name, spec={"devices": {"requests": requests, "constraints": constraints}})
+        claim = _resource("ResourceClaim", name, spec={"devices": {"requests": requests, "constraints": constraints}})
+        # With the finalizer in place, a scheduler's first write is the allocation, which names the node.
+        claim["metadata"]["finalizers"] = ["resource.kubernetes.io/delete-protection"]
+        return claim
 
     def _term(self) -> Object:
         return {"labelSelector": {"matchLabels": {"app": self.choice(_APPS)}}, "topologyKey": self.choice((HOST, ZONE))}

@@ -55,6 +55,12 @@ class Side:
     def note(self, method: str, path: str, body: Object) -> tuple[int, Object]:
         if "/events" in path:
             return 201, body
+        if claim := re.search(r"/resourceclaims/([^/]+)/status", path):  # a claim has the name of its pod
+            selector = ((body.get("status") or {}).get("allocation") or {}).get("nodeSelector") or {}
+            for term in selector.get("nodeSelectorTerms") or ():
+                with self.changed:
+                    outcome = self._outcomes[claim[1]]
+                    outcome.node = outcome.node or term["matchFields"][0]["values"][0]
         if not (found := re.search(r"/pods/([^/]+)", path)) or found[1] not in self._pods:
             return _REJECTED
         with self.changed:
@@ -88,7 +94,7 @@ class Side:
             if pod == name:
                 outcome.scores.setdefault(plugin, {}).setdefault(node, int(score))
         if outcome.reason != "Unschedulable" and (node := outcome.node or outcome.nominated):
-            # A pod with claims is nominated for its node before PreBind, whose write is rejected.
+            # The PreBind of a pod with claims fails, because its write is rejected.
             return Outcome(node, scores=outcome.scores)
         return outcome
 
