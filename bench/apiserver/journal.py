@@ -8,6 +8,7 @@ the server write all entries; that time counts. The loss is the median over the 
 
 import argparse
 import statistics
+import sys
 import time
 from collections import defaultdict
 from collections.abc import Iterator
@@ -79,6 +80,7 @@ async def measure(without: Side, with_journal: Side, count: int, rounds: int, na
                     side.target, "POST", f"/api/v1/namespaces{path}", orjson.dumps({"metadata": {"name": made}})
                 )
     for number in range(rounds):
+        print(f"round {number + 1} of {rounds}", file=sys.stderr)
         sides = (without, with_journal) if number % 2 else (with_journal, without)
         objects = [(f"team-{index % namespaces}", f"n-{number}-{index}") for index in range(count)]
         for turns in zip(*(writes(side.target, objects) for side in sides), strict=True):
