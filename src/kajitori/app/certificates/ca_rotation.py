@@ -25,7 +25,7 @@ from kajitori.app.host.processes import RENEW_NOW, handles
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import require_running, supervisor_of
 from kajitori.app.state.record import ETCD, ClusterRecord, require_server
-from kajitori.app.wiring.prepare import CONTROL_PLANE
+from kajitori.app.wiring.identities import CONTROL_PLANE
 from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient

@@ -11,7 +11,8 @@ from kajitori.app.state.addresses import outside_addresses, own_address, second_
 from kajitori.app.state.known_servers import read_servers, write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
-from kajitori.app.wiring.prepare import NODE_PARTS, kubelet_serving
+from kajitori.app.wiring.identities import NODE_PARTS
+from kajitori.app.wiring.prepare import kubelet_serving
 from kajitori.cli.interface import CommandError
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
 from kajitori.network.family import family_of

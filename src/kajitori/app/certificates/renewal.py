@@ -18,7 +18,8 @@ from kajitori.app.certificates.inventory import certificates_of
 from kajitori.app.host.processes import parts_of
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ETCD, ClusterRecord, read_record, require_record, write_record
-from kajitori.app.wiring.prepare import CONTROL_PLANE, prepare
+from kajitori.app.wiring.identities import CONTROL_PLANE
+from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.kit.clock import SystemClock

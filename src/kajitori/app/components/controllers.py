@@ -21,9 +21,9 @@ from kajitori.app.state.flags import Flags
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import read_record, require_record
 from kajitori.app.wiring.access import access_of, client_of
+from kajitori.app.wiring.identities import CONTROL_PLANE, SCHEDULER
 from kajitori.app.wiring.leader_election import keep_leading, lead
 from kajitori.app.wiring.ports import claims
-from kajitori.app.wiring.prepare import CONTROL_PLANE, SCHEDULER
 from kajitori.app.wiring.services import run_until
 from kajitori.app.wiring.status_port import Status, configuration_page
 from kajitori.cli.interface import ComponentOptions

@@ -26,7 +26,7 @@ from kajitori.app.state.failure import leaves
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, require_record
 from kajitori.app.wiring.access import access_of, client_of
-from kajitori.app.wiring.prepare import DNS, INGRESS, PROXY
+from kajitori.app.wiring.identities import DNS, INGRESS, PROXY
 from kajitori.app.wiring.services import run_until
 from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.client.cache import Cache

@@ -18,7 +18,7 @@ from kajitori.app.settings.scheduler import (
 )
 from kajitori.app.state.flags import Flags
 from kajitori.app.wiring.access import client_of
-from kajitori.app.wiring.prepare import SCHEDULER
+from kajitori.app.wiring.identities import SCHEDULER
 from kajitori.app.wiring.status_port import Status, configuration_page
 from kajitori.cli.interface import ComponentOptions
 from kajitori.client.cache import Cache

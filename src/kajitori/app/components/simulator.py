@@ -7,7 +7,7 @@ from kajitori.app.host.readiness import notify_ready
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import require_record
 from kajitori.app.wiring.access import client_of
-from kajitori.app.wiring.prepare import SIMULATOR
+from kajitori.app.wiring.identities import SIMULATOR
 from kajitori.app.wiring.services import run_until
 from kajitori.cli.interface import ComponentOptions
 from kajitori.client.cache import Cache

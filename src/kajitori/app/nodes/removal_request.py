@@ -16,7 +16,8 @@ from kajitori.api.meta import Object, annotations_of
 from kajitori.app.host.processes import NOTIFY
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import require_record, write_record
-from kajitori.app.wiring.prepare import NODE_PARTS, forget_authorities
+from kajitori.app.wiring.identities import NODE_PARTS
+from kajitori.app.wiring.prepare import forget_authorities
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, WatchEventType
 from kajitori.kit.clock import Clock

@@ -5,7 +5,7 @@ from dataclasses import replace
 from urllib.parse import urlsplit
 
 from kajitori.app.state.layout import Layout
-from kajitori.app.wiring.prepare import CONTROL_PLANE, DNS, INGRESS, PROXY, SCHEDULER, SIMULATOR
+from kajitori.app.wiring.identities import CONTROL_PLANE, DNS, INGRESS, PROXY, SCHEDULER, SIMULATOR
 from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import ClusterAccess, KubeconfigError, read_kubeconfig

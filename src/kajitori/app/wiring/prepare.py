@@ -11,6 +11,7 @@ from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.failure import about_file
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import MASTERS, SWITCH_PORT, ClusterRecord
+from kajitori.app.wiring.identities import CONTROL_PLANE, DNS, INGRESS, PROXY, SCHEDULER, SIMULATOR
 from kajitori.cli.interface import CommandError
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
 from kajitori.kit.addresses import with_port
@@ -24,11 +25,6 @@ SERVICE_NAMES = (
 )
 LOOPBACK = ("127.0.0.1", "::1")
 
-CONTROL_PLANE, SCHEDULER = "control-plane", "scheduler"
-PROXY, DNS, INGRESS = "proxy", "dns", "ingress"
-NODE_PARTS = (PROXY, DNS, INGRESS)
-"""The components that a node runs beside its kubelet, each with its own identity."""
-SIMULATOR = "simulator"
 SUPERUSER = "super-admin"
 """An emergency identity for when the administrators' permissions are lost. Nothing else uses it."""
 # Maps the file name of an identity to its user.

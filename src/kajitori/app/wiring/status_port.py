@@ -10,10 +10,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from kajitori.api.meta import Object
-from kajitori.apiserver.authn import pki
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import read_record
 from kajitori.app.wiring.access import access_of
+from kajitori.app.wiring.self_signed import certificate_with_key
 from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import ClusterAccess
@@ -67,7 +67,7 @@ class Status:
         if not settings.port:
             await asyncio.Event().wait()
         guard = Guard(self.client, clock, settings.open_paths)
-        tls = _tls(settings, lambda: access_of(options, identity), identity, clock)
+        tls = _tls(settings, lambda: access_of(options, identity))
         about = About(clock, self.name, VERSION, self.flags, ("/healthz", "/livez", "/metrics", "/readyz", *self.pages))
         pages = {**self.pages, **Profiles(clock).pages()}
         port = StatusPort(clock, self.health, self.figures, guard=guard, about=about, pages=pages)
@@ -98,10 +98,10 @@ def _authority(access: Callable[[], ClusterAccess]) -> bytes:
         raise ValueError(str(error)) from error
 
 
-def _tls(settings: PortSettings, access: Callable[[], ClusterAccess], name: str, clock: Clock) -> ssl.SSLContext:
+def _tls(settings: PortSettings, access: Callable[[], ClusterAccess]) -> ssl.SSLContext:
     """The TLS settings, which follow their files. Without a given certificate the component signs its own, as
     upstream's components do."""
-    own = None if settings.certificate else pki.create_authority(name, clock.now())
+    own = None if settings.certificate else certificate_with_key()
 
     def make() -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -111,7 +111,7 @@ def _tls(settings: PortSettings, access: Callable[[], ClusterAccess], name: str,
         else:
             # The ssl module loads a key only from a file; this one is private and deleted at once.
             with tempfile.NamedTemporaryFile(prefix="kajitori-") as file:
-                os.write(file.fileno(), own.certificate + b"\n" + own.key)
+                os.write(file.fileno(), own)
                 context.load_cert_chain(file.name)
         if settings.client_authorities:
             context.load_verify_locations(settings.client_authorities)

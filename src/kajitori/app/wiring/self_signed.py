@@ -1,0 +1,29 @@
+"""A self-signed certificate for the health and metrics ports of a process.
+
+A child process makes it: cryptography would otherwise stay in memory for good, and takes 9 MB.
+"""
+
+import subprocess
+import sys
+import time
+from functools import cache
+
+from kajitori.cli.interface import CommandError
+
+
+@cache
+def certificate_with_key() -> bytes:
+    """Both in PEM. Raises CommandError."""
+    command = sys.executable, "-P", "-m", __name__
+    made = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False)
+    if made.returncode:
+        lines = made.stderr.decode(errors="replace").splitlines() or [f"exit code {made.returncode}"]
+        raise CommandError(f"no certificate for the health and metrics port ({lines[-1]}): check the installation")
+    return made.stdout
+
+
+if __name__ == "__main__":
+    from kajitori.apiserver.authn.pki import create_authority
+
+    pair = create_authority("localhost", time.time())
+    sys.stdout.buffer.write(pair.certificate + b"\n" + pair.key)
