@@ -226,3 +226,13 @@ def test_simulated_nodes_run_a_deployment_and_finish_a_job(plane: ControlPlane) 
     plane.kubectl("wait", "--for=condition=complete", "job/once", TIMEOUT)
     plane.kubectl("delete", "deployment", "web")
     eventually(lambda: not plane.pods("app=web", "default"), "the pods are gone")
+
+
+def test_python_files_in_the_working_directory_are_not_imported(
+    plane: ControlPlane, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "queue.py").write_text("raise SystemExit('imported')")
+    monkeypatch.chdir(tmp_path)
+    plane.start()
+    assert plane.status()["healthy"]
+    plane.kajitori("test", "--", "true")

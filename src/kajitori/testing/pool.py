@@ -13,7 +13,6 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import threading
 from collections.abc import Iterator, Sequence
@@ -25,6 +24,7 @@ from kajitori.app.test_cluster.environment import CACHE
 from kajitori.app.test_cluster.server_flags import for_test_cluster
 from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration
+from kajitori.kit.interpreter import module_command
 from kajitori.sim.groups import Nodes, checked_nodes
 from kajitori.testing.handle import CHAOS_RULES, Cluster
 from kajitori.testing.waiting import Condition
@@ -41,7 +41,7 @@ class ClusterPool:
         self._folder = Path(tempfile.mkdtemp(prefix="kajitori-"))
         with (self._folder / "fork-server.err").open("wb") as errors:
             self._process = subprocess.Popen(
-                [sys.executable, "-m", "kajitori.app.test_cluster", str(self._folder)],
+                module_command("kajitori.app.test_cluster", str(self._folder)),
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=errors,

@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import sys
 
 from kajitori.app.etcd.member import known_members
 from kajitori.app.host.service_unit import WITHIN_SERVICE, Service
@@ -13,6 +12,7 @@ from kajitori.app.supervisor.background import start_in_background
 from kajitori.app.supervisor.progress import next_steps
 from kajitori.cli.console import progress, warn
 from kajitori.cli.interface import CommandError
+from kajitori.kit.interpreter import module_command
 
 
 def start(layout: Layout, record: ClusterRecord, *, detach: bool, wait: bool, service: bool = False) -> None:
@@ -25,7 +25,7 @@ def start(layout: Layout, record: ClusterRecord, *, detach: bool, wait: bool, se
         unit.start()
         progress(f"{unit.name} runs the cluster; kubeconfig: {layout.kubeconfig}\n{next_steps(layout, record)}")
         return
-    command = [sys.executable, "-m", "kajitori.app.supervisor", str(layout.root)]
+    command = module_command("kajitori.app.supervisor", str(layout.root))
     if wait:
         command.append("--wait")
     _halt_dropped(layout, record)

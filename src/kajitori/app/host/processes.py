@@ -5,7 +5,6 @@ import contextlib
 import json
 import os
 import signal
-import sys
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -15,6 +14,7 @@ from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.files import replace_file
+from kajitori.kit.interpreter import module_command
 
 NOTIFY = "KAJITORI_NOTIFY_FD"
 """The variable that names the descriptor on which a process reports to the one that started it."""
@@ -82,11 +82,11 @@ def parts_of(record: ClusterRecord) -> tuple[Part, ...]:
 
 
 def command_of(part: Part, layout: Layout) -> list[str]:
-    return [sys.executable, "-m", "kajitori", *part.arguments, "--data-dir", str(layout.root)]
+    return module_command("kajitori", *part.arguments, "--data-dir", str(layout.root))
 
 
 def renewal_command(layout: Layout) -> list[str]:
-    return [sys.executable, "-m", "kajitori.app.certificates.renewal", str(layout.root)]
+    return module_command("kajitori.app.certificates.renewal", str(layout.root))
 
 
 def write_state(layout: Layout, part: str, state: PartState) -> None:

@@ -7,7 +7,6 @@ answers by another value, forgets its identity, and stops. Without that it would
 import asyncio
 import os
 import subprocess
-import sys
 from dataclasses import replace
 
 from kajitori.api.core import NODE
@@ -21,6 +20,7 @@ from kajitori.app.wiring.prepare import forget_authorities
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, WatchEventType
 from kajitori.kit.clock import Clock
+from kajitori.kit.interpreter import module_command
 
 RESPONSE_LIMIT_S, POLL_S = 15.0, 0.2
 
@@ -72,7 +72,7 @@ async def leave(layout: Layout, client: Client, node: str) -> None:
 def _stop_everything(layout: Layout) -> None:
     """The command outlives this process, which it ends."""
     subprocess.Popen(
-        [sys.executable, "-m", "kajitori", "down", "--data-dir", str(layout.root)],
+        module_command("kajitori", "down", "--data-dir", str(layout.root)),
         stdin=subprocess.DEVNULL,
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,

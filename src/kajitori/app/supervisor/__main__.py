@@ -27,6 +27,7 @@ from kajitori.app.supervisor.systemd import STOP_SCOPE, enter_own_scope, machine
 from kajitori.cli.interface import CommandError
 from kajitori.kit import log
 from kajitori.kit.files import replace_file
+from kajitori.kit.interpreter import module_command
 
 OOM_SCORE_ADJ = -997
 """The same value as for the control plane of kubeadm, which follows from the priority of its pods."""
@@ -77,10 +78,10 @@ def _run(layout: Layout, report: Reporter, options: argparse.Namespace) -> str:
         layout.supervisor_pid.unlink(missing_ok=True)
         os.close(held)
     if record.nodes and machine_is_stopping():
-        subprocess.run([sys.executable, "-m", "kajitori.app.nodes.power_off", str(layout.root)], check=False)
+        subprocess.run(module_command("kajitori.app.nodes.power_off", str(layout.root)), check=False)
     elif options.foreground or (supervisor.failure and not (options.adopting or options.service)):
         # Stop what would otherwise keep running without a supervisor: containers, their containerd, Envoy.
-        subprocess.run([sys.executable, "-m", "kajitori", "down", "--data-dir", str(layout.root)], check=False)
+        subprocess.run(module_command("kajitori", "down", "--data-dir", str(layout.root)), check=False)
     return supervisor.failure
 
 

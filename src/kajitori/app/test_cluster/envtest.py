@@ -26,7 +26,7 @@ PROGRAMS = ("etcd", "kube-apiserver")
 _DATA_DIR_PATH = "/kajitori/data-dir"
 _SCRIPT = """\
 #!/bin/sh
-exec {python} -m kajitori.app.test_cluster.envtest {program} "$@"
+exec {python} -P -m kajitori.app.test_cluster.envtest {program} "$@"
 """
 _ADDRESSES = ("advertise-address", "bind-address")
 _LOOPBACK = ("", "127.0.0.1", "localhost")

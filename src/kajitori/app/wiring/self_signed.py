@@ -9,12 +9,13 @@ import time
 from functools import cache
 
 from kajitori.cli.interface import CommandError
+from kajitori.kit.interpreter import module_command
 
 
 @cache
 def certificate_with_key() -> bytes:
     """Both in PEM. Raises CommandError."""
-    command = sys.executable, "-P", "-m", __name__
+    command = module_command(__name__)
     made = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False)
     if made.returncode:
         lines = made.stderr.decode(errors="replace").splitlines() or [f"exit code {made.returncode}"]
