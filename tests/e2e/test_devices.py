@@ -100,6 +100,11 @@ def test_a_container_gets_the_devices_of_a_plugin_and_of_a_claim(tmp_path):
             (container,) = found.pod_resources.containers
             assert list(container.devices[0].device_ids) == ["b"]
             assert container.dynamic_resources[0].claim_resources[0].device_name == "x"
+            everything = pod_resources_pb2.Empty(), pod_resources_pb2.ListResponse
+            listed = await lister.call("/v1.PodResourcesLister/List", *everything, 60)
+            by_name = {each.name: each for each in listed.pod_resources}
+            assert by_name["web"] == found.pod_resources
+            assert not by_name["idle"].containers[0].devices
             await server.stop(None)
 
     in_own_namespaces(scenario)
