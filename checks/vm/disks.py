@@ -12,6 +12,7 @@ import tomllib
 from collections.abc import Callable
 from pathlib import Path
 
+from kajitori.api.schema import schema_files
 from kajitori.app.image.mirrors import host_sources
 from kajitori.kit.distribution import KEYRING
 
@@ -94,6 +95,7 @@ def source_disk(base_directory: Path, target: Path, extras: dict[str, Path]) -> 
         content = Path(name)
         content.chmod(0o755)
         shutil.copytree(REPOSITORY / "src", content / "src", ignore=shutil.ignore_patterns("__pycache__", "*.egg-info"))
+        schema_files.write(content / schema_files.DIRECTORY.relative_to(REPOSITORY))
         for inside, path in extras.items():
             (shutil.copytree if path.is_dir() else shutil.copy)(path, content / inside)
         _run(

@@ -1,10 +1,9 @@
-"""The OpenAPI definitions of v1.36 from the package kubernetes-validate, and facts about Go's types that they lack.
+"""Upstream's OpenAPI definitions (see `schema_files`), and facts about Go's types that they lack.
 
-They are read on first use, which takes 15 ms and about 3 MB of memory. Only `documented_definitions` includes the
-descriptions.
+They are read on first use. Only `documented_definitions` includes the descriptions. A source tree that was never built
+has no copy of them, and reads the package kubernetes-validate instead.
 """
 
-import importlib.util
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
@@ -12,40 +11,26 @@ from typing import Any
 import orjson
 
 from kajitori.api.meta import Object
+from kajitori.api.schema.schema_files import BRIEF, DIRECTORY, DOCUMENTED, original, without_descriptions
 
-VERSION = "v1.36.0"
 _REFERENCE = "#/$defs/"
-_CHILDREN = ("items", "additionalProperties")
-
-
-def _source() -> Path:
-    spec = importlib.util.find_spec("kubernetes_validate")
-    if spec is None or not spec.submodule_search_locations:
-        raise RuntimeError("the package kubernetes-validate is missing: install it, the API's schemas come from it")
-    return Path(spec.submodule_search_locations[0], "kubernetes-json-schema", f"{VERSION}-local", "_definitions.json")
-
-
-def _undocumented(schema: Object) -> None:
-    schema.pop("description", None)
-    for child in schema.get("properties", {}).values():
-        _undocumented(child)
-    for key in _CHILDREN:
-        if isinstance(schema.get(key), dict):
-            _undocumented(schema[key])
 
 
 def documented_definitions() -> dict[str, Object]:
     """The definitions with descriptions. They are not cached, because only `kubectl explain` needs them."""
-    document: dict[str, dict[str, Object]] = orjson.loads(_source().read_bytes())
-    return document["$defs"]
+    copy = DIRECTORY / DOCUMENTED
+    found: dict[str, Object] = orjson.loads((copy if copy.exists() else original()).read_bytes())["$defs"]
+    return found
 
 
 @lru_cache(maxsize=1)
 def definitions() -> dict[str, Object]:
     """Schemas by name, such as `io.k8s.api.apps.v1.Deployment`. They are shared, so do not change them."""
-    found = documented_definitions()
-    for schema in found.values():
-        _undocumented(schema)
+    if (brief := DIRECTORY / BRIEF).exists():
+        document = orjson.loads(brief.read_bytes())
+    else:
+        document = without_descriptions({"$defs": documented_definitions()})
+    found: dict[str, Object] = document["$defs"]
     return found
 
 

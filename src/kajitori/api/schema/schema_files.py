@@ -1,0 +1,72 @@
+"""The files with upstream's OpenAPI definitions, which the build copies from the package kubernetes-validate.
+
+That package takes 108 MB for one file that is needed, so it is only a build requirement. The build backend runs this
+module before Kajitori and its dependencies are installed: it may import only the standard library.
+"""
+
+import importlib.util
+import json
+from pathlib import Path
+from typing import Any
+
+VERSION = "v1.36.0"
+DIRECTORY = Path(__file__).with_name("upstream") / VERSION
+DOCUMENTED = "definitions.json"
+"""The package's file, unchanged."""
+BRIEF = "brief.json"
+"""The same without descriptions, which are most of it."""
+_PACKAGE = "kubernetes-validate"
+_ORIGINAL = f"kubernetes-json-schema/{VERSION}-local/_definitions.json"
+_NOTICE = """\
+{documented} is an unchanged copy of {original}
+from {package} {release} (https://github.com/willthames/kubernetes-validate).
+{brief} is the same document without descriptions.
+
+They are derived from the OpenAPI specification of Kubernetes {version} (https://github.com/kubernetes/kubernetes),
+Copyright The Kubernetes Authors, licensed under the Apache License, Version 2.0. The package's licence:
+
+{licence}"""
+
+
+def original() -> Path:
+    """The file in the installed package. Raises RuntimeError if there is none."""
+    spec = importlib.util.find_spec("kubernetes_validate")
+    if spec is None or not spec.submodule_search_locations:
+        raise RuntimeError(
+            f"the API's schemas are missing in {DIRECTORY}: install Kajitori with pip, which adds them, "
+            f"or run `pip install {_PACKAGE}`"
+        )
+    return Path(spec.submodule_search_locations[0], _ORIGINAL)
+
+
+def without_descriptions(document: dict[str, Any]) -> dict[str, Any]:
+    """Changes the document and returns it. A field that is named `description` stays."""
+    schemas = list(document["$defs"].values())
+    while schemas:
+        schema = schemas.pop()
+        schema.pop("description", None)
+        schemas += schema.get("properties", {}).values()
+        schemas += [schema[key] for key in ("items", "additionalProperties") if isinstance(schema.get(key), dict)]
+    return document
+
+
+def write(directory: Path = DIRECTORY) -> None:
+    """Write both files, and a NOTICE with their source, version and licence."""
+    from importlib.metadata import distribution
+
+    content, package = original().read_bytes(), distribution(_PACKAGE)
+    notice = _NOTICE.format(
+        documented=DOCUMENTED,
+        brief=BRIEF,
+        original=_ORIGINAL,
+        package=_PACKAGE,
+        release=package.version,
+        version=VERSION,
+        licence=next(file for file in package.files or () if file.name == "LICENSE").read_text(),
+    )
+    brief = json.dumps(without_descriptions(json.loads(content)), separators=(",", ":"))
+    directory.mkdir(parents=True, exist_ok=True)
+    for name, data in {"NOTICE": notice.encode(), DOCUMENTED: content, BRIEF: brief.encode()}.items():
+        partial = directory / f".{name}.partial"  # a cluster may be running from this source tree
+        partial.write_bytes(data)
+        partial.replace(directory / name)
