@@ -14,6 +14,7 @@ from kajitori.kit.clock import SystemClock
 from kajitori.storage.interface import Storage, Unavailable
 from kajitori.storage.memory import MemoryStorage
 from kajitori.storage.sqlite import SqliteStorage
+from tests.support.storage.replicas import hosted
 
 LIMIT_S = 100.0
 """Long enough for a busy machine, and less than the limit of a fast test."""
@@ -78,7 +79,7 @@ def connected():
     return connect
 
 
-@pytest.fixture(params=["memory", "sqlite", pytest.param("etcd", marks=pytest.mark.slow)])
+@pytest.fixture(params=["memory", "sqlite", "replica", pytest.param("etcd", marks=pytest.mark.slow)])
 def backend(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 
@@ -91,6 +92,10 @@ def opened(request: pytest.FixtureRequest, backend: str, tmp_path: Path):
     @asynccontextmanager
     async def open_(**options: int) -> AsyncIterator[Storage]:
         store: Storage
+        if backend == "replica":
+            async with hosted(tmp_path / "state.db", **options) as host:
+                yield await host.replica()
+            return
         if etcd is not None:
             store = await connect(etcd.address, **options)
         elif backend == "memory":

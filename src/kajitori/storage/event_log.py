@@ -55,6 +55,14 @@ class EventLog:
             self._drop_oldest()
         self._wake(event)
 
+    def skip_to(self, revision: Revision) -> None:
+        """The events up to this revision will not be appended: watchers read them from the backend's history."""
+        self.forget(self.newest)
+        self.newest, self._oldest = revision, revision + 1
+        for waiter in self._waiters:
+            if not waiter.woken.done():
+                waiter.woken.set_result(waiter.after)
+
     def forget(self, through: Revision) -> None:
         """Drop events up to this revision: they have been compacted."""
         while self._oldest <= min(through, self.newest):

@@ -103,6 +103,26 @@ class SqliteStorage:
     async def commit(self, change: Change, expect: Revision | None = None) -> Revision:
         return await self._write(Commit(change, expect))
 
+    async def commit_together(self, commits: Sequence[Commit]) -> list[Revision | StorageError]:
+        """The result or the error of each commit, without a task for each. They are decided in order, one by one."""
+        await self._whole()
+        answers: list[asyncio.Future[Revision]] = []
+        for commit in commits:
+            await self._room.acquire()
+            if self._closed is not None:
+                self._room.release()
+                break
+            answers.append(self._submit(commit))
+        results: list[Revision | StorageError] = []
+        for answer in answers:
+            try:
+                results.append(await answer)
+            except StorageError as error:
+                results.append(error)
+        if self._closed is not None:
+            results += [self._closed] * (len(commits) - len(answers))
+        return results
+
     def watch(self, prefix: Key, after: Revision) -> AsyncIterator[Event]:
         return self._log.watch(prefix, after)
 
@@ -111,6 +131,11 @@ class SqliteStorage:
 
     async def revision(self) -> Revision:
         return self.known_revision()
+
+    @property
+    def newest(self) -> Revision:
+        """The newest revision, also after the store has been closed."""
+        return self._log.newest
 
     def known_revision(self) -> Revision:
         if self._closed is not None:

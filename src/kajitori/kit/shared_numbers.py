@@ -1,0 +1,34 @@
+"""Numbers in memory that several processes share, and a lock between these processes (Linux)."""
+
+import fcntl
+import mmap
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+_NUMBER_BYTES = 8
+
+
+class SharedNumbers:
+    """The memory has no name: only a process that inherits `descriptor` can reach it. Each of the `values` is an
+    aligned 64-bit word, so it is read and written in one step. It must have only one writer."""
+
+    def __init__(self, descriptor: int) -> None:
+        self.descriptor = descriptor
+        self.values = memoryview(mmap.mmap(descriptor, 0)).cast("Q")
+
+    @classmethod
+    def create(cls, count: int) -> "SharedNumbers":
+        """All numbers begin at 0."""
+        descriptor = os.memfd_create("kajitori")
+        os.ftruncate(descriptor, count * _NUMBER_BYTES)
+        return cls(descriptor)
+
+    @contextmanager
+    def lock(self) -> Iterator[None]:
+        """Excludes other processes, but not other threads. The kernel releases the lock of a process that dies."""
+        fcntl.lockf(self.descriptor, fcntl.LOCK_EX)
+        try:
+            yield
+        finally:
+            fcntl.lockf(self.descriptor, fcntl.LOCK_UN)

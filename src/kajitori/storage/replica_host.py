@@ -1,0 +1,126 @@
+"""Serves a SQLite store to other processes, whose side is `replica`.
+
+The newest revision is published in shared memory before any process learns of it. So a process that has applied the
+events up to the published revision has seen every write that any client can know of.
+"""
+
+import asyncio
+import socket
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
+from typing import Any
+
+from kajitori.kit.link import BUFFER_BYTES, Link, notice
+from kajitori.storage.interface import Delete, Key, Put, Revision, StorageError
+from kajitori.storage.replica_wire import CLOSED, EVENTS, Row, error_row, event_row, record_row
+from kajitori.storage.sqlite import SqliteStorage
+from kajitori.storage.sqlite_writer import Commit
+
+
+class ReplicaHost:
+    """`committed` is the shared memory of one number. A replica with more than `buffer_bytes` of unread events gets no
+    further ones until it has caught up; it then reads the missed ones from the history. It delays no other replica."""
+
+    def __init__(self, storage: SqliteStorage, committed: memoryview, buffer_bytes: int = BUFFER_BYTES) -> None:
+        self._storage = storage
+        self._committed = committed
+        self._buffer_bytes = buffer_bytes
+        self._links: set[Link] = set()
+        self._followers: set[Link] = set()
+        self._unsent: list[Row] = []
+        self._sent = committed[0] = storage.known_revision()
+        self._closed = b""
+        self._task = asyncio.create_task(self._forward(), name="events for replicas")
+
+    async def attach(self, end: socket.socket) -> None:
+        """Serves one replica until either side closes the socket."""
+        calls: dict[str, Callable[..., Awaitable[Any]]] = {
+            "read": self._read,
+            "scan": self._scan,
+            "commit": self._commit,
+            "history": self._history,
+            "compact": self._storage.compact,
+            "size": self._storage.size_bytes,
+        }
+        link = Link({name: partial(self._respond, call) for name, call in calls.items()}, self._buffer_bytes)
+        link.handlers["follow"] = partial(self._respond, partial(self._follow, link))
+        link.on_relief = partial(self._greet, link)
+        link.lost.add_done_callback(lambda _: self._forget(link))
+        self._links.add(link)
+        await link.open(end)
+
+    async def close(self) -> None:
+        """The store stays open."""
+        self._task.cancel()
+        for link in self._links:
+            link.close()
+        await asyncio.wait((self._task, *(link.lost for link in self._links)))
+
+    def _forget(self, link: Link) -> None:
+        self._links.discard(link)
+        self._followers.discard(link)
+
+    async def _follow(self, link: Link) -> None:
+        self._followers.add(link)
+        self._greet(link)
+
+    def _greet(self, link: Link) -> None:
+        link.send(self._closed or notice(EVENTS, self._sent, ()))
+
+    async def _forward(self) -> None:
+        loop = asyncio.get_running_loop()
+        try:
+            async for event in self._storage.watch("", self._sent):
+                if not self._unsent:
+                    loop.call_soon(self._publish)
+                self._unsent.append(event_row(event))
+        except StorageError as error:
+            self._closed = notice(CLOSED, error_row(error))
+            for link in self._followers:
+                link.send(self._closed)
+
+    def _announce(self, revision: Revision) -> None:
+        """A read from the file may find a commit a moment before its event exists."""
+        if revision > self._committed[0]:
+            self._committed[0] = revision
+
+    def _publish(self) -> None:
+        self._announce(self._storage.newest)
+        if not self._unsent:
+            return
+        message = notice(EVENTS, self._sent, self._unsent)
+        self._sent += len(self._unsent)
+        self._unsent = []
+        for link in self._followers:
+            if not link.is_congested:
+                link.send(message)
+
+    async def _respond(self, call: Callable[..., Awaitable[Any]], *arguments: Any) -> tuple[Row | None, Any]:
+        """The error or the result. Events go first, so that a replica has its own write when the commit returns."""
+        try:
+            return None, await call(*arguments)
+        except StorageError as error:
+            return error_row(error), None
+        finally:
+            self._publish()
+
+    async def _read(self, key: Key, at: Revision) -> Row | None:
+        record = await self._storage.read(key, at)
+        self._announce(record.modified if record is not None else 0)
+        return record_row(record)
+
+    async def _scan(self, prefix: Key, start: Key, limit: int, at: Revision) -> Row:
+        page = await self._storage.scan(prefix, start, limit, at)
+        self._announce(page.revision)
+        return [record_row(record) for record in page.records], page.revision, page.more, page.remaining
+
+    async def _commit(self, rows: Sequence[Row]) -> list[Revision | Row]:
+        commits = [
+            Commit(Delete(key, note) if value is None else Put(key, value, note), expect)
+            for key, value, note, expect in rows
+        ]
+        results = await self._storage.commit_together(commits)
+        return [error_row(result) if isinstance(result, StorageError) else result for result in results]
+
+    async def _history(self, prefix: Key, after: Revision, until: Revision, limit: int) -> list[Row]:
+        return [event_row(event) for event in await self._storage.history(prefix, after, until, limit)]
