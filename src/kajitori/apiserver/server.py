@@ -9,9 +9,11 @@ await server.stop()
 
 import asyncio
 import random
+import socket
 import ssl
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import cast
 
@@ -28,6 +30,7 @@ from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.listener import HttpServer
 from kajitori.apiserver.http.protocol import Application
 from kajitori.apiserver.journal.config import JournalConfig
+from kajitori.apiserver.journal.forwarding import forwarded
 from kajitori.apiserver.journal.handlers import JournalHandlers
 from kajitori.apiserver.journal.recorder import Journal
 from kajitori.apiserver.metrics.requests import Metrics
@@ -37,6 +40,7 @@ from kajitori.apiserver.paths import PathTable
 from kajitori.apiserver.pipeline import Pipeline
 from kajitori.apiserver.requests.info import RequestInfo
 from kajitori.apiserver.requests.interfaces import User
+from kajitori.apiserver.requests.origin import Notes
 from kajitori.apiserver.requests.refusals import method_not_allowed, no_such_resource
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.responses import NOT_A_PATH, json_response
@@ -44,15 +48,18 @@ from kajitori.apiserver.requests.types import Handler, HandlerKey, Request, Requ
 from kajitori.apiserver.rest.backend import Backend
 from kajitori.apiserver.rest.copies import Copies
 from kajitori.apiserver.rest.objects import ObjectStore
+from kajitori.apiserver.siblings import Siblings
 from kajitori.apiserver.store.compaction import COMPACTION_S, Compactor
 from kajitori.apiserver.store.measured import MeasuredStorage
 from kajitori.apiserver.store.size import StoreSize
 from kajitori.apiserver.verbs import check_method, has_route, verb_of
 from kajitori.apiserver.watch_cache.cache import BOOKMARK_S, WatchCache
 from kajitori.apiserver.watch_cache.event_expiry import EVENTS_KEPT_S, Expiry
+from kajitori.apiserver.workers.barrier import behind_barrier
+from kajitori.apiserver.workers.metrics import Snapshot, snapshot
 from kajitori.kit import process_metrics
 from kajitori.kit.clock import Clock, within
-from kajitori.kit.exposition import exposed
+from kajitori.kit.exposition import Family, exposed
 from kajitori.kit.health import ENDPOINTS, Health
 from kajitori.kit.randomness import BlockRandom
 from kajitori.kit.version import VERSION, version_document
@@ -61,6 +68,7 @@ from kajitori.storage.interface import Storage, StorageError
 
 STORE_PATIENCE_S = 2.0
 """A store that has not answered by then counts as ill (upstream's limit of its etcd check)."""
+_METRICS = ("/metrics", "/metrics/slis")
 _PATHS = (
     "/api", "/apis", "/apis/", statusz.FLAGS, "/metrics", "/metrics/slis", "/openapi/v2", "/openapi/v3", "/openapi/v3/",
     statusz.STATUS, "/version",
@@ -91,6 +99,8 @@ class ApiServerConfig:
     notices: Sequence[str] = ()
     """Warnings for clients about flags that are ignored."""
     journal: JournalConfig | None = None
+    siblings: Siblings | None = None
+    """The other processes of this server, if it has several."""
 
 
 class ApiServer:
@@ -112,13 +122,13 @@ class ApiServer:
         self.cache = WatchCache(storage, clock, self.config.bookmark_s)
         measured = MeasuredStorage(storage, clock)
         self.backend = Backend(cast(Storage, measured), self.cache, registry, clock, rng or BlockRandom())
-        self.objects = ObjectStore(self.backend)
+        siblings = self.config.siblings
+        self._is_first = siblings is None or siblings.is_first
+        self.objects = ObjectStore(self.backend, has_siblings=siblings is not None)
         self.journal: Journal | None = None
         self._unlisted: Mapping[HandlerKey, Handler] = {}
         if self.config.journal is not None:
-            self.journal = Journal(self.config.journal, storage, self.cache, clock)
-            self.backend.notes = self.journal.notes
-            self._unlisted = JournalHandlers(self.journal, self.backend).handlers()
+            self._add_journal(self.config.journal, storage)
         self.discovery = Discovery(registry)
         self.health = Health()
         self.metrics = Metrics()
@@ -130,9 +140,15 @@ class ApiServer:
             self.config.reading_max + self.config.mutating_max,
             lambda resource: len(self.cache.kind(resource)),
             lambda callback: asyncio.get_running_loop().call_soon(callback),
+            siblings.share if siblings is not None else None,
         )
         self._pipeline = Pipeline(registry, clock, self.metrics, self._flow, self._dispatch)
-        self._http = HttpServer(around(with_notices(self._pipeline, self.config.notices)), clock, self.config.limits)
+        application = around(with_notices(self._pipeline, self.config.notices))
+        if siblings is not None:
+            application = behind_barrier(application, self.cache, siblings)
+            for path in _METRICS:
+                siblings.offer(path, partial(self._snapshot, path))
+        self._http = HttpServer(application, clock, self.config.limits)
         self._compactor = Compactor(storage, clock, self.config.compaction_s)
         self._tasks: list[asyncio.Task[None]] = []
         self._remote: Mapping[tuple[str, str], Handler] = {}
@@ -155,6 +171,16 @@ class ApiServer:
             "informer-sync": self._cache_follows,
             "shutdown": lambda: "process is shutting down" if self._stopping else "",
         }
+
+    def _add_journal(self, config: JournalConfig, storage: Storage) -> None:
+        """Only the first process of a server records the journal, but all name the authors of their writes."""
+        if self._is_first:
+            self.journal = Journal(config, storage, self.cache, self.clock)
+            self._unlisted = JournalHandlers(self.journal, self.backend).handlers()
+        notes = self.backend.notes = self.journal.notes if self.journal is not None else Notes(self.clock)
+        if (siblings := self.config.siblings) is not None:
+            notes.process = siblings.identity
+            self._unlisted = forwarded(self._unlisted, siblings)
 
     async def _store_answers(self) -> str:
         try:
@@ -203,6 +229,8 @@ class ApiServer:
             self.journal.start()
         self._synced = True
         self._flow.start(self.objects)
+        if not self._is_first:
+            return
         conditions = DanglingConditions(self.objects, self.clock)
         self._tasks.append(asyncio.create_task(conditions.run(), name="conditions of flow schemas"))
         self._tasks.append(asyncio.create_task(self._compactor.run(), name="compaction"))
@@ -218,6 +246,10 @@ class ApiServer:
     async def serve_locally(self, path: Path) -> None:
         """Listen on a Unix socket too, for this process's own user. Raises OSError."""
         await self._http.start_locally(path)
+
+    def serve_handed_over(self, channel: socket.socket, tls: ssl.SSLContext) -> None:
+        """Serve the connections that the server's main process accepts, instead of listening."""
+        self._http.start_handed_over(channel, tls)
 
     async def stop(self, until: Awaitable[object] | None = None) -> None:
         """Say that it stops, finish what is under way, end the watches, let go of the cache. The storage stays open: it
@@ -271,8 +303,7 @@ class ApiServer:
             "/index.html": self._index,
             "/version": self._version,
             "/version/": self._version,
-            "/metrics": self._metrics,
-            "/metrics/slis": self._service_levels,
+            **dict.fromkeys(_METRICS, self._metrics),
             statusz.FLAGS: self._status,
             statusz.STATUS: self._status,
         }
@@ -301,12 +332,20 @@ class ApiServer:
         return json_response(version_document(self.config.version))
 
     async def _metrics(self, context: RequestContext) -> Response:
-        await self._store_size.ask()
-        return self.metrics.render(context.headers.get("accept", ""))
+        accept = context.headers.get("accept", "")
+        if (siblings := self.config.siblings) is not None:
+            return Response(200, *await siblings.call("scrape", context.path, accept))
+        families = await self._families(context.path)
+        return self.metrics.render(accept) if families is self.metrics else Response(200, *exposed(families, accept))
 
-    async def _service_levels(self, context: RequestContext) -> Response:
-        families = (*process_metrics.families(), *self.health.families())
-        return Response(200, *exposed(families, context.headers.get("accept", "")))
+    async def _families(self, path: str) -> Iterable[Family]:
+        if path != "/metrics":
+            return (*process_metrics.families(), *self.health.families())
+        await self._store_size.ask()
+        return self.metrics
+
+    async def _snapshot(self, path: str) -> Snapshot:
+        return snapshot(await self._families(path))
 
     async def _status(self, context: RequestContext) -> Response:
         return self._about.respond(context) or NOT_A_PATH

@@ -74,6 +74,7 @@ from kajitori.apiserver.serviceaccounts.legacy_tokens import LegacyTokens
 from kajitori.apiserver.serviceaccounts.token_requests import TOKENS, TokenLifetimes, TokenRequests
 from kajitori.apiserver.services.allocation import NODE_PORTS, ServiceHooks, numbers_of
 from kajitori.apiserver.services.claims import ServiceClaims
+from kajitori.apiserver.siblings import Siblings
 from kajitori.apiserver.start_checks import WRITTEN, start_checks
 from kajitori.apiserver.streams.kubelets import Kubelets
 from kajitori.apiserver.streams.pods import PodStreams, SimulatedStreams
@@ -152,6 +153,8 @@ class SecurityConfig:
     joining: JoiningFacts | None = None
     """Facts for machines that join; None if no other machine reaches this server."""
     simulation: Callable[[Objects], Simulation] | None = None
+    siblings: Siblings | None = None
+    """The other processes of this server. Only the first writes the bootstrap objects and runs the loops."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -177,6 +180,8 @@ class Security:
     _loops: Mapping[str, Callable[[], Coroutine[Any, Any, None]]]
     _stops: Sequence[Callable[[], None]]
     _close: Callable[[], Coroutine[Any, Any, None]]
+    _siblings: Siblings | None
+    _follow_remotes: Callable[[], None]
     _tasks: dict[str, "asyncio.Task[None]"] = field(default_factory=dict)
 
     @property
@@ -201,21 +206,38 @@ class Security:
         )
 
     def _runs(self, name: str) -> bool:
-        """The loops begin when all is written."""
+        """The loops begin when all is written. Other processes than the first start after that."""
+        if self._siblings is not None and not self._siblings.is_first:
+            return name == WRITTEN or (name in self._loops and not self._siblings.ended_loops & self._bit_of(name))
         if name == WRITTEN:
             return bool(self._tasks)
         return name in self._tasks and not self._tasks[name].done()
 
+    def _bit_of(self, name: str) -> int:
+        return 1 << list(self._loops).index(name)
+
     async def start(self) -> None:
         """Write what is missing, then begin what runs in the background. The store must be writable."""
+        if self._siblings is not None and not self._siblings.is_first:
+            self._follow_remotes()
+            return
         await self._begin()
         self._tasks |= {name: asyncio.create_task(loop(), name=name) for name, loop in self._loops.items()}
+        if self._siblings is not None:
+            self._siblings.ended_loops = 0
+            for task in self._tasks.values():
+                task.add_done_callback(self._report_end)
+
+    def _report_end(self, task: "asyncio.Task[None]") -> None:
+        if self._siblings is not None and not task.cancelled():
+            self._siblings.ended_loops |= self._bit_of(task.get_name())
 
     async def trust_anew(self) -> None:
         """The files of `trust_files` have changed. Raises BadConfiguration, StatusError."""
         self._take_keys()
         self.access.reload_trust()
-        await self._begin()
+        if self._siblings is None or self._siblings.is_first:
+            await self._begin()
 
     async def stop(self) -> None:
         for task in self._tasks.values():
@@ -240,7 +262,7 @@ def build(
     in_memory: dict[str, Authorizer] = {NODE: NodeAuthorizer(graph, node_rules()), RBAC: roles, PARTS: ingress}
     access = _access(config, keys, in_memory, objects, clock)
     authenticator, authorizer = access.authenticator, access.authorizer
-    claims = ServiceClaims(objects, clock, numbers_of)
+    claims = ServiceClaims(objects, clock, numbers_of, config.siblings)
     services = ServiceHooks(objects, config.service_cidrs, rng, claims, config.node_ports)
     ledger = QuotaLedger(objects, registry, clock)
     own_keys, authorities = TokenKeys(config.pki.directory), config.pki.directory / "ca.crt"
@@ -257,8 +279,10 @@ def build(
     kubelets, endpoints = Kubelets(objects, config.pki.directory), ServiceEndpoints(objects, rng)
     webhooks = WebhookCaller(objects, endpoints, clock)
     fallbacks = snapshot_definitions() if config.has_volumes else ()
-    custom = definitions.CustomResourceDefinitions(objects, registry, clock, webhooks.call, rng, fallbacks)
-    around = Surroundings(objects, authorizer, registry, Versions(registry), clock)
+    custom = definitions.CustomResourceDefinitions(
+        objects, registry, clock, webhooks.call, rng, fallbacks, has_barrier=config.siblings is not None
+    )
+    around = Surroundings(objects, authorizer, registry, Versions(registry), clock, config.siblings)
     node_ranges = config.joining.node_network.split(",") if config.joining else ()
     plugins = default_plugins(around, ledger, webhooks, rng, config.plugin_settings, node_ranges)
     has_pod_groups = POD_GROUP in registry
@@ -345,6 +369,8 @@ def build(
             webhooks.close,
         ],
         _close=plugins.close,
+        _siblings=config.siblings,
+        _follow_remotes=aggregation.follow_remotes,
     )
 
 

@@ -17,7 +17,7 @@ _Path = tuple[str, str]
 class FakeObjects:
     """Versions of a kind share one store. Everything happens at once: watchers are called before a write returns."""
 
-    shared = False
+    shared = has_other_writers = False
 
     def __init__(self, now_s: float = 1_800_000_000.0) -> None:
         self.now_s = now_s

@@ -33,10 +33,10 @@ OWN = {"made-by": "load"}
 class ApiProcess:
     """`kajitori apiserver` as a child process that may be killed: the complete server with TLS and RBAC."""
 
-    def __init__(self, data_dir: Path, store: str = "sqlite") -> None:
+    def __init__(self, data_dir: Path, store: str = "sqlite", processes: int = 1) -> None:
         self.port = free_port()
         self.layout = Layout(data_dir)
-        record = ClusterRecord(port=self.port, nodes=0, store=store)
+        record = ClusterRecord(port=self.port, nodes=0, store=store, apiserver_processes=processes)
         self.layout.logs.mkdir(parents=True, exist_ok=True)
         write_record(self.layout, record)
         prepare(self.layout, record, time.time())

@@ -99,7 +99,7 @@ def default_plugins(
             Priority(objects),
             DefaultTolerationSeconds(settings.not_ready_s, settings.unreachable_s),
             PodTolerationRestriction(objects, settings.tolerations),
-            EventRateLimit(settings.event_limits, clock),
+            EventRateLimit(settings.event_limits, clock, around.siblings),
             ExtendedResourceToleration(),
             DefaultStorageClass(objects),
             StorageObjectInUseProtection(),

@@ -1,12 +1,13 @@
 """EventRateLimit: limits the rate of events per server, namespace, user, or source and object."""
 
 from collections import OrderedDict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 from kajitori.api.errors import TooManyRequests
 from kajitori.apiserver.admission.plugin import Plugin, subject
 from kajitori.apiserver.admission.plugin_settings import EventLimit
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
+from kajitori.apiserver.siblings import Siblings
 from kajitori.kit.clock import Clock
 from kajitori.kit.token_bucket import TokenBucket
 
@@ -34,12 +35,12 @@ class _Limit:
 
     def __init__(self, limit: EventLimit) -> None:
         self._limit = limit
-        self._key_of = _KEYS[limit.type]
+        self.key_of = _KEYS[limit.type]
         self._buckets: OrderedDict[str, TokenBucket] = OrderedDict()
 
-    def refusal(self, request: AdmissionRequest, now_s: float) -> str:
+    def refusal(self, key: str, now_s: float) -> str:
         """The error for a request beyond the limit; "" if it is within."""
-        key, limit = self._key_of(request), self._limit
+        limit = self._limit
         bucket = self._buckets.get(key)
         if bucket is None:
             bucket = self._buckets[key] = TokenBucket(limit.qps, limit.burst, now_s)
@@ -52,14 +53,20 @@ class _Limit:
 class EventRateLimit(Plugin):
     kinds = frozenset((("", "events"), ("events.k8s.io", "events")))
 
-    def __init__(self, limits: Sequence[EventLimit], clock: Clock) -> None:
+    def __init__(self, limits: Sequence[EventLimit], clock: Clock, siblings: Siblings | None = None) -> None:
+        """The first process of a server has the buckets."""
         self._limits = [_Limit(limit) for limit in limits]
         self._clock = clock
+        self._refusals: Callable[[list[str]], Awaitable[list[str]]] = self._take
+        if siblings is not None and limits:
+            self._refusals = siblings.in_first("event rates", self._take)
+
+    async def _take(self, keys: list[str]) -> list[str]:
+        now_s = self._clock.monotonic()
+        return [text for limit, key in zip(self._limits, keys, strict=True) if (text := limit.refusal(key, now_s))]
 
     async def validate(self, request: AdmissionRequest) -> None:
         if request.operation not in (Operation.CREATE, Operation.UPDATE) or request.dry_run:
             return
-        now_s = self._clock.monotonic()
-        refused = [text for limit in self._limits if (text := limit.refusal(request, now_s))]
-        if refused:
+        if refused := await self._refusals([limit.key_of(request) for limit in self._limits]):
             raise TooManyRequests(refused[0] if len(refused) == 1 else f"[{', '.join(refused)}]")

@@ -58,10 +58,12 @@ class SharedReservations:
         self._serving: dict[str, asyncio.Task[None]] = {}
         self._unsubscribe: Callable[[], None] | None = None
 
+    def follow(self) -> None:
+        """Call this at the start: a reservation only ends when its object is seen to change afterwards."""
+        self._unsubscribe = self._objects.subscribe(QUOTA_RESERVATIONS, self._changed)
+
     async def reserve(self, namespace: str, uid: str, decide: Decide) -> None:
         """Reserves what `decide` returns. Raises Forbidden, or the error of a failed write."""
-        if self._unsubscribe is None:
-            self._unsubscribe = self._objects.subscribe(QUOTA_RESERVATIONS, self._changed)
         asked = _Asked(uid, decide, asyncio.get_running_loop().create_future())
         self._asked.setdefault(namespace, []).append(asked)
         if namespace not in self._serving:

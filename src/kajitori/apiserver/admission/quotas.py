@@ -2,7 +2,7 @@
 
 Usage is that of the stored objects (`quota_sums`), plus reservations for objects that were admitted but are not in the
 cache yet (`quota_reservations`). There is no await between a decision and its reservation, so two requests cannot both
-take the last free place. If other servers share the store, the reservations are kept in it (`quota_sharing`).
+take the last free place. If other processes share the store, the reservations are kept in it (`quota_sharing`).
 """
 
 from collections.abc import Collection
@@ -44,10 +44,12 @@ class QuotaLedger:
         self._reservations = Reservations(objects, clock, self.resource_of)
         self._shared = SharedReservations(objects, self._reservations)
         self._sums = QuotaSums(objects, clock, self.resource_of)
+        if objects.has_other_writers:
+            self._shared.follow()
 
     async def reserve(self, namespace: str, uid: str, decide: Decide) -> None:
         """Reserves the usage that `decide` returns. Raises Forbidden if it exceeds a quota."""
-        if self._objects.shared:
+        if self._objects.has_other_writers:
             await self._shared.reserve(namespace, uid, decide)
             return
         try:
@@ -61,7 +63,7 @@ class QuotaLedger:
 
     async def forget(self, namespaces: Collection[str]) -> None:
         """Drops the stored reservations of namespaces that have no quota any more."""
-        if self._objects.shared:
+        if self._objects.has_other_writers:
             for namespace in namespaces:
                 await self._shared.forget(namespace)
 
@@ -80,6 +82,8 @@ class QuotaLedger:
         used = dict(stored.used)
         for uid, one in self._reservations.active(quota["metadata"]["namespace"]).items() if reserved else ():
             replaced = stored.charges.get(uid)
+            if replaced is not None and int(replaced.version or 0) > int(one.instead_of or 0):
+                continue  # it was stored before this process began to follow the reservations
             if replaced is not None and replaced.version == one.instead_of:
                 used |= {name: used[name].minus(amount) for name, amount in replaced.usage.items()}
             more = one.usage.get(quota["metadata"]["name"], {})

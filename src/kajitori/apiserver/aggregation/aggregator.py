@@ -120,10 +120,14 @@ class Aggregation:
 
     # The work
 
-    async def run(self) -> None:
+    def follow_remotes(self) -> None:
+        """Checks the other servers and fetches their documents from now on, without registering APIServices."""
         self._running = True
         for remote in self._remotes.values():
             self._begin(remote)
+
+    async def run(self) -> None:
+        self.follow_remotes()
         started = False
         while True:
             try:

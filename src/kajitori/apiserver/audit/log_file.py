@@ -1,12 +1,14 @@
 """The audit log's file: appends lines, renames a full file, deletes old ones."""
 
+import fcntl
 import gzip
 import logging
 import os
 import shutil
 import sys
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -20,6 +22,8 @@ _MEGABYTE = 1 << 20
 _PACKED = ".gz"
 _DAY_S = 86400.0
 _STAMP = "%Y-%m-%dT%H-%M-%S.%f"
+
+Lock = Callable[[], AbstractContextManager[None]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,8 +40,10 @@ class LogFile:
     """The current log file; one thread writes it. Rotated files are named `<stem>-<time><suffix>`, as upstream's are.
     Another thread packs them and adds `.gz`, so that no write waits for it."""
 
-    def __init__(self, path: Path | None, rotation: Rotation) -> None:
-        """`path` None is the standard output. Raises BadConfiguration."""
+    def __init__(self, path: Path | None, rotation: Rotation, lock: Lock | None = None) -> None:
+        """`path` None is the standard output. With a `lock`, several processes can write and rotate the file. Raises
+        BadConfiguration."""
+        self._lock = lock
         self._path = path
         self._rotation = rotation
         self._packing: threading.Thread | None = None
@@ -57,6 +63,28 @@ class LogFile:
 
     def write(self, lines: bytes, now_s: float) -> None:
         """Raises OSError."""
+        if self._lock is None:
+            self._append(lines, now_s)
+            return
+        with self._lock():
+            if self._path is not None:
+                self._follow(self._path)
+            self._append(lines, now_s)
+
+    def _follow(self, path: Path) -> None:
+        """Another process may have appended to the file, or rotated it."""
+        with suppress(FileNotFoundError, ValueError):  # the latter for a file that a failed rotation has closed
+            if os.path.samestat(found := path.stat(), os.fstat(self._file.fileno())):
+                self._size = found.st_size
+                return
+        try:
+            before, self._file = self._file, self._open()
+        except BadConfiguration as error:
+            raise OSError(str(error)) from error
+        before.close()
+        self._size = os.fstat(self._file.fileno()).st_size
+
+    def _append(self, lines: bytes, now_s: float) -> None:
         limit = self._rotation.megabytes * _MEGABYTE
         if self._path is not None and limit and self._size and self._size + len(lines) > limit:
             self._set_aside(self._path, now_s)
@@ -109,14 +137,23 @@ def _set_aside_by(path: Path) -> list[tuple[float, Path]]:
 def _pack(files: Sequence[Path]) -> None:
     """A file that cannot be packed stays as it is until the next rotation."""
     for each in files:
-        packed = each.with_name(each.name + _PACKED)
-        unfinished = packed.with_name(packed.name + ".tmp")
         try:
-            descriptor = os.open(unfinished, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-            with each.open("rb") as source, os.fdopen(descriptor, "wb") as target, gzip.open(target, "wb") as stream:
-                shutil.copyfileobj(source, stream)
-            unfinished.replace(packed)
-            each.unlink()
+            with suppress(FileNotFoundError), each.open("rb") as source:
+                fcntl.flock(source, fcntl.LOCK_EX)  # another process of the server may be packing it
+                if each.exists():
+                    _pack_one(each, source)
         except OSError as error:
-            unfinished.unlink(missing_ok=True)
             log.warning("%s is kept uncompressed: compression failed: %s", each, error)
+
+
+def _pack_one(path: Path, source: IO[bytes]) -> None:
+    packed = path.with_name(path.name + _PACKED)
+    unfinished = packed.with_name(packed.name + ".tmp")
+    try:
+        descriptor = os.open(unfinished, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+        with os.fdopen(descriptor, "wb") as target, gzip.open(target, "wb") as stream:
+            shutil.copyfileobj(source, stream)
+        unfinished.replace(packed)
+        path.unlink()
+    finally:
+        unfinished.unlink(missing_ok=True)

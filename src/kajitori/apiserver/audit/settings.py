@@ -7,7 +7,7 @@ from pathlib import Path
 from kajitori.api.meta import Object
 from kajitori.apiserver.audit.auditor import Auditor
 from kajitori.apiserver.audit.event import json_line, legacy_line
-from kajitori.apiserver.audit.log_file import LogFile, Rotation
+from kajitori.apiserver.audit.log_file import Lock, LogFile, Rotation
 from kajitori.apiserver.audit.policy import Policy
 from kajitori.apiserver.audit.sinks import Batches, BatchFile, BlockingFile, Sink, Webhook
 from kajitori.apiserver.audit.truncation import NO_LIMITS, Limits
@@ -34,14 +34,15 @@ class AuditSettings:
     webhook_limits: Limits = NO_LIMITS
 
 
-def build_auditor(settings: AuditSettings, clock: Clock) -> Auditor:
-    """Opens the log file and starts its writer thread. Raises BadConfiguration."""
+def build_auditor(settings: AuditSettings, clock: Clock, lock: Lock | None = None) -> Auditor:
+    """Opens the log file and starts its writer thread. `lock` excludes other processes that write the same file. Raises
+    BadConfiguration."""
     sinks: list[Sink] = []
     if settings.webhook is not None:
         caller = ReviewCaller(settings.webhook, clock)
         sinks.append(Webhook(caller, clock, settings.batches, settings.webhook_limits))
     if settings.log_path:
-        file = LogFile(None if settings.log_path == "-" else Path(settings.log_path), settings.rotation)
+        file = LogFile(None if settings.log_path == "-" else Path(settings.log_path), settings.rotation, lock)
         line, limits = FORMATS[settings.format], settings.log_limits
         if settings.mode == BATCH:
             sinks.append(BatchFile(file, line, clock, limits))

@@ -54,9 +54,13 @@ class CustomResourceDefinitions(RestHooks):
         call: Call,
         rng: random.Random,
         fallbacks: Iterable[Object] = (),
+        *,
+        has_barrier: bool = False,
     ) -> None:
         """`call` sends requests to conversion webhooks. The kinds of `fallbacks` are served whenever no CRD of the same
-        name is established; these definitions are not stored."""
+        name is established; these definitions are not stored. With `has_barrier`, every request waits for the watch of
+        earlier writes, so only the watch changes the registry."""
+        self._has_barrier = has_barrier
         self._objects = objects
         self._registry = registry
         self._clock = clock
@@ -89,10 +93,11 @@ class CustomResourceDefinitions(RestHooks):
 
     def after_create(self, obj: Object) -> None:
         """Serves the kind at once, so that the client's next request finds it."""
-        self._serve(obj)
+        if not self._has_barrier:
+            self._serve(obj)
 
     def after_update(self, new: Object, old: Object) -> None:
-        self._serve(new)
+        self.after_create(new)
 
     async def include(self, wanted: Iterable[Object]) -> None:
         """Installs definitions that come with the cluster."""

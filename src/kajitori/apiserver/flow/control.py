@@ -18,7 +18,7 @@ from kajitori.api.meta import name_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.flow.configuration import Configuration, level_name
 from kajitori.apiserver.flow.level import Level
-from kajitori.apiserver.flow.limits import Wish, allocate
+from kajitori.apiserver.flow.limits import Share, Wish, allocate
 from kajitori.apiserver.flow.matching import distinguisher
 from kajitori.apiserver.flow.queues import Waiting, deal
 from kajitori.apiserver.flow.retry_after import RetryAfter
@@ -59,7 +59,8 @@ class Flow:
 
 class FlowControl:
     """`total` is the sum of upstream's max-requests-inflight and max-mutating-requests-inflight. `count_of` returns the
-    number of objects of a kind; `next_turn` calls back in the event loop's next turn."""
+    number of objects of a kind; `next_turn` calls back in the event loop's next turn. With `share`, this is one of
+    several processes, and it has only its part of the seats."""
 
     def __init__(
         self,
@@ -67,9 +68,10 @@ class FlowControl:
         total: int = 600,
         count_of: Callable[[Resource], int] = lambda resource: 0,
         next_turn: Callable[[Callable[[], None]], object] | None = None,
+        share: Share | None = None,
     ) -> None:
         self._clock = clock
-        self._total = total
+        self._total = total if share is None else share(total, 0)
         self._count_of = count_of
         self._flows: dict[tuple[object, ...], Flow] = {}
         self._retry: dict[str, RetryAfter] = {}
@@ -80,7 +82,7 @@ class FlowControl:
         self.tallies: dict[tuple[str, str], Tally] = {}
         """The counts by names of level and schema."""
         self.reading = self.mutating = 0
-        self.configuration = Configuration(total)
+        self.configuration = Configuration(total, share)
         self.configuration.changed = self._changed
 
     def start(self, objects: Objects) -> None:

@@ -8,10 +8,12 @@ from pathlib import Path
 from weakref import WeakSet
 
 from kajitori.apiserver.http import encoding
+from kajitori.apiserver.http.handover import Handover
 from kajitori.apiserver.http.head_cache import RepeatedHeads
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.protocol import Application, HttpConnection
 from kajitori.apiserver.http.sink import SharedChunk
+from kajitori.apiserver.http.sockets import BACKLOG, own_socket
 from kajitori.kit.clock import Clock
 
 _HEADS_SHARED = 512
@@ -31,7 +33,7 @@ class HttpServer:
         self.heads = RepeatedHeads(_HEADS_SHARED)
         self.user_headers: tuple[str, ...] = ("impersonate-",)
         self._connections: set[HttpConnection] = set()
-        self._listener: asyncio.AbstractServer | None = None
+        self._listener: asyncio.AbstractServer | Handover | None = None
         self._local: asyncio.AbstractServer | None = None
         self._wakeup = asyncio.Event()
         self._accepted = self._made = 0
@@ -53,7 +55,7 @@ class HttpServer:
             host,
             port,
             ssl=tls,
-            backlog=1024,
+            backlog=BACKLOG,
             ssl_handshake_timeout=self.limits.handshake_timeout_s if tls is not None else None,
         )
         self._listener = listener
@@ -64,7 +66,21 @@ class HttpServer:
         """Listens on a Unix socket too. Only the owner of this process can connect to it, so it needs no TLS. Raises
         OSError."""
         loop = asyncio.get_running_loop()
-        self._local = await loop.create_unix_server(lambda: HttpConnection(self), sock=_own_socket(path), backlog=1024)
+        self._local = await loop.create_unix_server(
+            lambda: HttpConnection(self), sock=own_socket(path), backlog=BACKLOG
+        )
+
+    def start_handed_over(self, channel: socket.socket, tls: ssl.SSLContext) -> None:
+        """Serves the connections that another process accepts, on its TCP port and its Unix socket."""
+        adopt = asyncio.get_running_loop().connect_accepted_socket
+
+        async def serve(connection: socket.socket) -> None:
+            if connection.family == socket.AF_UNIX:
+                await adopt(lambda: HttpConnection(self), connection)
+            else:
+                await adopt(self._accept, connection, ssl=tls, ssl_handshake_timeout=self.limits.handshake_timeout_s)
+
+        self._listener = Handover(channel, serve)
 
     def _accept(self) -> HttpConnection:
         connection = HttpConnection(self)
@@ -109,16 +125,3 @@ class HttpServer:
         timer.cancel()
         for connection in list(self._connections):
             connection.abort()
-
-
-def _own_socket(path: Path) -> socket.socket:
-    """A Unix socket that only its owner may connect to, in the place of an earlier process's. Raises OSError."""
-    path.unlink(missing_ok=True)
-    made = socket.socket(socket.AF_UNIX)
-    try:
-        made.bind(str(path))
-        path.chmod(0o600)  # nobody can connect before it listens
-    except OSError:
-        made.close()
-        raise
-    return made

@@ -100,7 +100,7 @@ class SchedulerRelay:
         answer = self._open[name] = asyncio.Future[Object]()
         try:
             if not self._send(query):
-                if not self._objects.shared:
+                if not self._objects.has_other_writers:
                     raise absent
                 self._follow_store()
                 stored = True
@@ -115,7 +115,7 @@ class SchedulerRelay:
                 await self._clean_up(name)
 
     async def answered(self, name: str, status: Object) -> None:
-        if not self._resolve(name, status) and self._objects.shared:
+        if not self._resolve(name, status) and self._objects.has_other_writers:
             with suppress(NotFound):
                 await self._objects.change(QUERY, name, "", partial(_with_answer, status))
 
@@ -134,7 +134,7 @@ class SchedulerRelay:
         return answer is not None
 
     def _follow_store(self) -> None:
-        if self._objects.shared and self._unsubscribe is None:
+        if self._objects.has_other_writers and self._unsubscribe is None:
             self._unsubscribe = self._objects.subscribe(QUERY, self._on_stored)
 
     def _on_stored(self, event: str, query: Object) -> None:

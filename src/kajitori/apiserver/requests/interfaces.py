@@ -168,6 +168,10 @@ class Objects(Protocol):
     def shared(self) -> bool:
         """Whether other servers write to the same store."""
 
+    @property
+    def has_other_writers(self) -> bool:
+        """Whether other servers or other processes of this server do."""
+
     async def caught_up(self) -> None:
         """Wait until memory has everything that is stored now."""
 

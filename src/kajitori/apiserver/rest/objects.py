@@ -25,12 +25,17 @@ SERVER = User("system:apiserver", ("system:masters",))
 class ObjectStore:
     """Runs defaults, validation and hooks, but neither authorization nor admission."""
 
-    def __init__(self, backend: Backend) -> None:
+    def __init__(self, backend: Backend, *, has_siblings: bool = False) -> None:
         self._backend = backend
+        self._has_siblings = has_siblings
 
     @property
     def shared(self) -> bool:
         return self._backend.storage.known_revision() is None
+
+    @property
+    def has_other_writers(self) -> bool:
+        return self._has_siblings or self.shared
 
     async def caught_up(self) -> None:
         await self._backend.cache.caught_up()

@@ -19,6 +19,7 @@ from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.api.times import parse_timestamp
 from kajitori.apiserver.requests.interfaces import Objects
+from kajitori.apiserver.siblings import Siblings
 from kajitori.kit.addresses import Address
 from kajitori.kit.clock import Clock
 from kajitori.storage.interface import StorageError
@@ -90,13 +91,14 @@ Holds = Callable[[Object], Numbers]
 
 
 class ServiceClaims:
-    def __init__(self, objects: Objects, clock: Clock, holds: Holds) -> None:
+    def __init__(self, objects: Objects, clock: Clock, holds: Holds, siblings: Siblings | None = None) -> None:
         self._objects = objects
         self._clock = clock
         self._holds = holds
         self._changed = asyncio.Event()
         self._changed.set()
         self._returning: dict[Claim, asyncio.Task[None]] = {}
+        self._returned_everywhere = siblings.in_all("claims", self._until_returned) if siblings is not None else None
 
     async def take(self, service: Object, numbers: Numbers) -> None:
         """Claims the numbers. Raises Lost if another Service has one; the caller then gives back the others."""
@@ -105,11 +107,24 @@ class ServiceClaims:
     async def _take(self, claim: Claim, service: Object) -> None:
         if claim in self._returning:
             await asyncio.wait([self._returning[claim]])
+        if await self._try(claim, service):
+            return
+        if self._returned_everywhere is not None:  # another process may just have deleted its Service
+            await self._returned_everywhere(claim.name)
+            if await self._try(claim, service):
+                return
+        raise Lost(claim)
+
+    async def _try(self, claim: Claim, service: Object) -> bool:
         try:
             await self._objects.create(claim.resource, claim.document(service))
         except AlreadyExists:
-            if not await self._is_mine(claim, service):
-                raise Lost(claim) from None
+            return await self._is_mine(claim, service)
+        return True
+
+    async def _until_returned(self, name: str) -> None:
+        if tasks := [task for claim, task in self._returning.items() if claim.name == name]:
+            await asyncio.wait(tasks)
 
     async def _is_mine(self, claim: Claim, service: Object) -> bool:
         """Whether the claim belongs to this Service. An abandoned claim is taken over."""

@@ -52,6 +52,8 @@ def logs(root: Path, component: str, *, tail: int | None, follow: bool) -> Itera
     """Lines with their line ends, oldest first. Raises CommandError."""
     layout = Layout(root)
     files = {"": _log_of(layout, component)} if component else component_logs(layout)
+    if component == "apiserver" and (workers := _worker_logs(layout)):
+        files = {component: files[""], **workers}
     width = max(map(len, files), default=0)
     readers = {name and f"{name:{width}} | ": LogReader(path) for name, path in files.items()}
     lines = _merged({prefix: reader.existing() for prefix, reader in readers.items()})
@@ -59,6 +61,10 @@ def logs(root: Path, component: str, *, tail: int | None, follow: bool) -> Itera
     while follow:
         time.sleep(POLL_S)
         yield from _merged({prefix: reader.new() for prefix, reader in readers.items()})
+
+
+def _worker_logs(layout: Layout) -> dict[str, Path]:
+    return {name: path for name, path in component_logs(layout).items() if re.fullmatch(r"apiserver-\d+", name)}
 
 
 def _log_of(layout: Layout, component: str) -> Path:

@@ -7,6 +7,7 @@ from pathlib import Path
 from kajitori.app.etcd.member import program
 from kajitori.app.host.doctor import refuse_missing
 from kajitori.app.host.processes import end_orphans
+from kajitori.app.settings.apiserver_processes import check_processes
 from kajitori.app.settings.secure_defaults import kubelet_settings_file, placed
 from kajitori.app.state import data_dir
 from kajitori.app.state.cluster_network import cluster_network, refuse_missing_family, refuse_wrong_network
@@ -30,6 +31,7 @@ def stored_record(layout: Layout) -> ClusterRecord | None:
 def check_settings(layout: Layout, record: ClusterRecord) -> None:
     """Check the options and the files that they name."""
     before = stored_record(layout) or ClusterRecord()
+    check_processes(record)
     if record.scheduler_config:
         from kajitori.app.settings.scheduler import check_configuration, gates_in
 

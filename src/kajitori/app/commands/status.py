@@ -7,7 +7,7 @@ from kajitori.api import core
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import condition_is, name_of
 from kajitori.app.host.clock_skew import skewed_clocks
-from kajitori.app.host.processes import is_part, parts_of, read_state
+from kajitori.app.host.processes import is_part, parts_of, read_state, workers_of
 from kajitori.app.state.data_dir import full_disk
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running
@@ -25,7 +25,11 @@ def cluster_status(data_dir: Path) -> ClusterStatus:
     layout = Layout(data_dir)
     record = require_record(layout)
     running = is_running(layout)
-    parts = [_part_status(layout, part.name) for part in parts_of(record)]
+    names = [part.name for part in parts_of(record)]
+    if workers := workers_of(record):
+        after = names.index("apiserver") + 1
+        names[after:after] = workers
+    parts = [_part_status(layout, name) for name in names]
     api, nodes = asyncio.run(ask_api(layout)) if running else ("stopped", {})
     for name in record.node_names:
         nodes.setdefault(name, "unknown")

@@ -17,6 +17,8 @@ from kajitori.apiserver.http.tls import ServingTls, TlsSettings
 from kajitori.apiserver.journal.config import IN_MEMORY_BYTES_MAX, JournalConfig
 from kajitori.apiserver.journal.file import JournalFile
 from kajitori.apiserver.server import ApiServer
+from kajitori.app.components.apiserver_links import WorkerLinks
+from kajitori.app.components.apiserver_listening import cannot_listen, log_missing_socket
 from kajitori.app.components.encrypted_store import encrypted_storage
 from kajitori.app.components.reloads import Reloads
 from kajitori.app.components.server_address import place_of
@@ -24,6 +26,7 @@ from kajitori.app.components.signing import signing_authorities
 from kajitori.app.etcd.member import store_url
 from kajitori.app.host.processes import is_part, process_end, read_state
 from kajitori.app.host.readiness import notify_ready
+from kajitori.app.host.worker import this_worker
 from kajitori.app.settings.apiserver import ServerSettings, read_settings
 from kajitori.app.settings.controllers_choice import server_loops
 from kajitori.app.settings.secure_defaults import ENCRYPTION, options_of
@@ -37,7 +40,6 @@ from kajitori.app.wiring.prepare import alternative_names
 from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.configuration.feature_gates import GENERIC_WORKLOAD, enabled_gates
 from kajitori.configuration.section import BadConfiguration
-from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.storage.factory import open_storage
 from kajitori.storage.interface import Storage, StorageError, Unavailable
@@ -57,13 +59,20 @@ async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> N
     arguments = options_of(layout, record.apiserver, options.apiserver)
     settings = read_settings(arguments)
     clock = SystemClock()
+    where, upkeep, links = _where(layout, record, options), None, None
     try:
-        storage, upkeep = await open_storage(_where(layout, record, options), clock), None
+        if (worker := this_worker()) is None:
+            storage = used = await open_storage(where, clock)
+        else:
+            links = WorkerLinks(worker, clock)
+            await links.join(Flags(arguments))
+            storage, used = await links.open_storage(where)
         try:
             if record.store == ETCD:
                 await _answering(storage, clock)
-                upkeep = _look_after(layout, storage, clock)
-            await _serve(layout, replace(record, apiserver=arguments), settings, storage, clock, stopping)
+                if links is None or links.siblings.is_first:
+                    upkeep = _look_after(layout, storage, clock)
+            await _serve(layout, replace(record, apiserver=arguments), settings, used, clock, stopping, links)
         finally:
             if upkeep is not None:
                 upkeep.cancel()
@@ -159,17 +168,23 @@ async def _serve(
     storage: Storage,
     clock: Clock,
     stopping: asyncio.Event,
+    links: WorkerLinks | None,
 ) -> None:
+    """`links` is None in a server with a single process."""
+    siblings = links.siblings if links is not None else None
+    is_first = siblings is None or siblings.is_first
     has_groups = GENERIC_WORKLOAD in enabled_gates(Flags(record.controllers).list("feature-gates"))
     registry = Registry((*settings.versions.resources, *(pod_groups.RESOURCES if has_groups else ())))
-    keys = pki_files.ensure(layout.pki, alternative_names(record), clock.now())
-    tls = _tls(settings.tls.settings(layout, settings.authentication.trust))
     encrypted = await encrypted_storage(storage, settings.encryption_file, clock)
-    served = replace(settings.server, journal=_journal(layout, record))
+    served = replace(settings.server, journal=_journal(layout, record), siblings=siblings)
     server = ApiServer(encrypted.storage if encrypted else storage, registry, clock, served)
     if encrypted is not None:
         encrypted.attach(server, reloads=settings.reloads_encryption)
     await server.start()
+    if links is not None:
+        await links.bootstrapped()
+    keys = pki_files.ensure(layout.pki, alternative_names(record), clock.now())
+    tls = _tls(settings.tls.settings(layout, settings.authentication.trust))
     loops = server_loops(record.controllers)
     network = cluster_network(record)
     own = wiring.SecurityConfig(
@@ -189,41 +204,48 @@ async def _serve(
         administrators=record.administrators if record.administrators != MASTERS else "",
         components=component_checks(layout, record, server.health.live["etcd"], clock),
         joining=_joining(record, keys.authority.certificate),
+        siblings=siblings,
     )
     config = settings.applied(own)
     reloads = Reloads(settings, encrypted, clock)
     for family in reloads.families:
         server.metrics.register(family)
     if settings.audit is not None:
-        auditor = build_auditor(settings.audit, clock)
+        auditor = build_auditor(settings.audit, clock, siblings.lock if siblings is not None else None)
         auditor.measure(server.metrics)
         config = replace(config, auditor=auditor)
     guard = wiring.build(config, server.objects, registry, clock)
     server.install(guard.extension)
     await guard.start()
     tasks = [asyncio.create_task(reloads.reloader(guard, tls).run(), name="configuration reload")]
-    if encrypted is not None and settings.encryption_file == layout.settings / ENCRYPTION:
+    if is_first and encrypted is not None and settings.encryption_file == layout.settings / ENCRYPTION:
         tasks.append(asyncio.create_task(encrypted.renew(), name="re-encryption of stored objects"))
-    addresses = record.listen_addresses
-    try:
-        await server.serve(addresses, record.port, tls.front)
-    except OSError as error:
-        where = with_port(addresses[0], record.port)
-        raise CommandError(
-            f"the API server cannot listen on {where} ({error.strerror}): choose another --port"
-        ) from error
-    try:
-        await server.serve_locally(layout.api_socket)
-    except OSError as error:
-        log.info("cannot create the socket %s (%s): the controllers use TCP", layout.api_socket, error)
-    notify_ready()
-    presence = Presence(server.objects, clock, place_of(record, network, server.objects))
-    tasks.append(asyncio.create_task(presence.run(), name="identity lease"))
+    if links is None:
+        await _listen(server, layout, record, tls)
+        notify_ready()
+    else:
+        server.serve_handed_over(links.connections, tls.front)
+        links.notify_ready()
+    presence = Presence(server.objects, clock, place_of(record, network, server.objects)) if is_first else None
+    if presence is not None:
+        tasks.append(asyncio.create_task(presence.run(), name="identity lease"))
     await stopping.wait()
     for task in tasks:
         task.cancel()
-    await presence.leave()
+    if presence is not None:
+        await presence.leave()
     await server.stop(_leases_given_back(layout) if server.objects.shared else None)
     await guard.stop()
     if encrypted is not None:
         await encrypted.storage.end()
+
+
+async def _listen(server: ApiServer, layout: Layout, record: ClusterRecord, tls: ServingTls) -> None:
+    try:
+        await server.serve(record.listen_addresses, record.port, tls.front)
+    except OSError as error:
+        raise cannot_listen(record, error) from error
+    try:
+        await server.serve_locally(layout.api_socket)
+    except OSError as error:
+        log_missing_socket(layout, error)

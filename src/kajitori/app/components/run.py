@@ -4,9 +4,12 @@ import asyncio
 import logging
 import signal
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 
 from kajitori.app.host.open_files import open_as_many_files_as_allowed
+from kajitori.app.host.processes import worker_name
 from kajitori.app.host.readiness import die_with_parent
+from kajitori.app.host.worker import this_worker
 from kajitori.app.state.failure import about_file, one_line
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import require_record
@@ -36,6 +39,10 @@ def run_component(part: str, options: ComponentOptions) -> None:
     layout = Layout(options.data_dir)
     stored_level = "info" if options.elsewhere else require_record(layout).log_level
     name = options.node or part
+    if part == "apiserver" and (worker := this_worker()) is not None:
+        worker.die_with_parent()
+        name = worker_name(worker.number)
+        options = replace(options, apiserver=tuple(worker.flags), log_level=worker.log_level)
     try:
         log.configure(file=None if options.elsewhere else layout.log(name))
     except OSError as error:
@@ -46,7 +53,7 @@ def run_component(part: str, options: ComponentOptions) -> None:
             from kajitori.app.components.node import enter
 
             enter(options)
-        run = _runner(part)
+        run = _runner(part, layout)
     except ImportError as error:
         raise CommandError(
             f"{part} needs the Python package {error.name}: install it with `pip install 'kajitori[node]'`"
@@ -61,7 +68,11 @@ def run_component(part: str, options: ComponentOptions) -> None:
         raise CommandError(f"{name} failed: {one_line(error)}") from error
 
 
-def _runner(part: str) -> Run:
+def _runner(part: str, layout: Layout) -> Run:
+    if part == "apiserver" and this_worker() is None and require_record(layout).apiserver_processes > 1:
+        from kajitori.app.components.apiserver_main import run_main
+
+        return run_main
     if part == "apiserver":
         from kajitori.app.components.apiserver import run_apiserver
 

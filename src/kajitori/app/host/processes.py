@@ -81,6 +81,16 @@ def parts_of(record: ClusterRecord) -> tuple[Part, ...]:
     return tuple(parts)
 
 
+def worker_name(number: int) -> str:
+    return f"apiserver-{number}"
+
+
+def workers_of(record: ClusterRecord) -> list[str]:
+    """The names of the processes that the API server starts itself; none if it is a single process."""
+    count = record.apiserver_processes
+    return [worker_name(number + 1) for number in range(count)] if count > 1 and record.role.is_server else []
+
+
 def command_of(part: Part, layout: Layout) -> list[str]:
     return module_command("kajitori", *part.arguments, "--data-dir", str(layout.root))
 

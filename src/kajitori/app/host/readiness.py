@@ -17,9 +17,9 @@ def die_with_parent() -> None:
     os.set_inheritable(int(os.environ[NOTIFY]), False)
 
 
-def end_with_parent() -> None:
-    """Receive SIGTERM when the process that started this one ends for any reason."""
-    ctypes.CDLL(None, use_errno=True).prctl(_PR_SET_PDEATHSIG, signal.SIGTERM)
+def end_with_parent(number: signal.Signals = signal.SIGTERM) -> None:
+    """Receive a signal when the process that started this one ends for any reason."""
+    ctypes.CDLL(None, use_errno=True).prctl(_PR_SET_PDEATHSIG, number)
 
 
 def notify_ready() -> None:

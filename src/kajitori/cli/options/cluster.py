@@ -68,6 +68,13 @@ class ClusterOptions:
         "sqlite, etcd (embedded, for high availability), memory or etcd://HOST:PORT,...",
         suggestions=STORES,
     )
+    apiserver_processes: int = _option(
+        1,
+        Scope.SERVER | Scope.MACHINE,
+        "Number of processes that serve API requests, each with a copy of all objects.",
+        "number",
+        bounds=(1, 32),
+    )
     disable: tuple[str, ...] = _option(
         (),
         Scope.SHARED,

@@ -1,0 +1,89 @@
+"""A worker's view of the other processes of its API server (docs/decisions/0025-api-server-processes.md).
+
+Every worker serves requests from its own watch cache. The first one also does the work that a server does only once.
+Workers call each other through the main process, whose side is `workers/switchboard.py`.
+"""
+
+from collections.abc import Awaitable, Callable
+from typing import Any, TypeVar
+
+from kajitori.kit.clock import Clock, within
+from kajitori.kit.link import Link, LinkError
+from kajitori.kit.shared_numbers import SharedNumbers
+from kajitori.storage.interface import Unavailable
+
+T = TypeVar("T")
+
+CALL_S = 60.0
+"""The limit for a call to another worker, which is upstream's limit for a request."""
+_ENDED_LOOPS, _COMMITTED = 0, 1
+"""Places in the shared memory. A revision for each worker follows."""
+
+
+def shared_memory(workers: int) -> SharedNumbers:
+    return SharedNumbers.create(_COMMITTED + 1 + workers)
+
+
+def committed(memory: SharedNumbers) -> memoryview:
+    """The place of the newest revision of a store that the main process holds."""
+    return memory.values[_COMMITTED : _COMMITTED + 1]
+
+
+class Siblings:
+    """`number` counts from 1. `identity` is the same for all workers, and changes with each start of the server.
+    Arguments and results of calls are plain values (`kit.link`)."""
+
+    def __init__(self, number: int, identity: str, memory: SharedNumbers, link: Link, clock: Clock) -> None:
+        self.number = number
+        self.identity = identity
+        self.is_first = number == 1
+        self.lock = memory.lock
+        self.revisions = memory.values[_COMMITTED:]
+        """The greatest is the newest revision that a client may have learned from this server."""
+        self.count = len(self.revisions) - 1
+        self._values = memory.values
+        self._link = link
+        self._clock = clock
+
+    @property
+    def ended_loops(self) -> int:
+        """One bit for each background loop of the first worker that is no longer running."""
+        return self._values[_ENDED_LOOPS]
+
+    @ended_loops.setter
+    def ended_loops(self, bits: int) -> None:
+        self._values[_ENDED_LOOPS] = bits
+
+    def announce(self, revision: int) -> None:
+        """Call this before a client learns of a revision of a store that the main process does not hold."""
+        if revision > self.revisions[self.number]:
+            self.revisions[self.number] = revision
+
+    def share(self, amount: int, offset: int = 0) -> int:
+        """This worker's part of an amount. The parts add up exactly; `offset` rotates who gets the remainder."""
+        whole, remainder = divmod(amount, self.count)
+        return whole + ((self.number - 1 - offset) % self.count < remainder)
+
+    def offer(self, name: str, function: Callable[..., Awaitable[Any]]) -> None:
+        """Lets other processes call a function of this one."""
+        self._link.handlers[name] = function
+
+    def in_first(self, name: str, function: Callable[..., Awaitable[T]]) -> Callable[..., Awaitable[T]]:
+        """The function of the first worker. It raises Unavailable while that worker restarts."""
+        if self.is_first:
+            self.offer(name, function)
+            return function
+        return lambda *arguments: self.call("first", name, *arguments)
+
+    def in_all(self, name: str, function: Callable[..., Awaitable[None]]) -> Callable[..., Awaitable[None]]:
+        """A function that runs in all workers that respond."""
+        self.offer(name, function)
+        return lambda *arguments: self.call("all", name, *arguments)
+
+    async def call(self, name: str, *arguments: Any) -> Any:
+        """Calls the main process. Raises Unavailable."""
+        try:
+            return await within(self._clock, CALL_S, self._link.call(name, *arguments))
+        except (LinkError, TimeoutError) as error:
+            why = str(error) or f"no response within {CALL_S:.0f} s"
+            raise Unavailable(f"another process of the API server is unavailable ({why}): try again") from None

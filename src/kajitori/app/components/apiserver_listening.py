@@ -1,0 +1,19 @@
+"""The messages of an API server that cannot listen, with one process or several."""
+
+import logging
+
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import ClusterRecord
+from kajitori.cli.interface import CommandError
+from kajitori.kit.addresses import with_port
+
+log = logging.getLogger("kajitori.app")
+
+
+def cannot_listen(record: ClusterRecord, error: OSError) -> CommandError:
+    where = with_port(record.listen_addresses[0], record.port)
+    return CommandError(f"the API server cannot listen on {where} ({error.strerror}): choose another --port")
+
+
+def log_missing_socket(layout: Layout, error: OSError) -> None:
+    log.info("cannot create the socket %s (%s): the controllers use TCP", layout.api_socket, error)

@@ -1,0 +1,23 @@
+"""Rejects the options that cannot work with several API server processes."""
+
+from kajitori.app.state.flags import Flags
+from kajitori.app.state.record import ClusterRecord
+from kajitori.cli.interface import CommandError
+
+
+def check_processes(record: ClusterRecord) -> None:
+    """Raises CommandError."""
+    count = record.apiserver_processes
+    if count == 1:
+        return
+    if record.store == "memory":
+        raise CommandError(
+            f"--apiserver-processes {count}: processes cannot share `--store memory`; use another store, or 1"
+        )
+    flags = Flags(record.apiserver)
+    limits = [flags.text(name) for name in ("max-requests-inflight", "max-mutating-requests-inflight")]
+    if all(limit.isdecimal() for limit in limits) and (seats := sum(map(int, limits))) < count:
+        raise CommandError(
+            f"--apiserver-processes {count}: each process needs a seat, but --max-requests-inflight and "
+            f"--max-mutating-requests-inflight allow only {seats}; raise them, or use fewer processes"
+        )
