@@ -1,6 +1,6 @@
 """Simulate some days and print the faults found. The exit code is 1 if there are any.
 
-    ./run chaos [--part loops|node|csi|store] [--seed N] [--days N] [--steps N] [--verbose]
+    ./run chaos [--part loops|node|csi|store|processes] [--seed N] [--days N] [--steps N] [--verbose]
 
 `loops` tests the controllers with a simulated cluster; `node` tests the agent of one node with an unreliable runtime;
 `csi` tests its volumes with a CSI driver that hangs, dies and loses responses.
@@ -8,6 +8,9 @@ The same seed gives the same day.
 
 `store` is in real time and needs root: of three machines with a member of etcd each, one after the other is killed,
 frozen, cut off or has a full disk while clients write; a deed takes some nine seconds.
+
+`processes` is in real time too: an API server with three workers, on `--store sqlite` or `--store etcd`, loses a worker
+or its main process in each step while clients read, write and watch.
 """
 
 import argparse
@@ -26,16 +29,23 @@ PARTS = {"loops": live, "node": live_on_node, "csi": run_csi}
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="./run faults")
-    parser.add_argument("--part", choices=(*PARTS, "store"), default="loops", help="the part to test (default: loops)")
+    parser.add_argument(
+        "--part", choices=(*PARTS, "store", "processes"), default="loops", help="the part to test (default: loops)"
+    )
     parser.add_argument("--seed", type=int, default=0, help="seed of the first day")
     parser.add_argument("--days", type=int, default=1)
     parser.add_argument("--steps", "--deeds", type=int, default=40, help="changes by users per day, or lost machines")
     parser.add_argument("--verbose", action="store_true", help="print the events and the loops' log")
+    parser.add_argument("--store", default="sqlite", help="the datastore of the part `processes`, as for `up`")
     options = parser.parse_args()
     if options.part == "store":
         from verify.chaos.store import lose_machines
 
         return lose_machines(options.steps, options.seed)
+    if options.part == "processes":
+        from verify.chaos.processes import lose_processes
+
+        return lose_processes(options.store, options.steps, options.seed)
     if os.environ.get("PYTHONHASHSEED") != "0":
         # The order of sets must be the same for the same seed.
         os.execve(
