@@ -24,6 +24,7 @@ BENCHMARKS = {
     "reads": Benchmark("apiserver.reads:main", "CPU time of a GET, by stage"),
     "writes": Benchmark("apiserver.writes:main", "CPU time of a create, by stage"),
     "journal": Benchmark("apiserver.journal:main", "write throughput with and without the journal, side by side"),
+    "processes": Benchmark("apiserver.processes:main", "one API server process and two, with projections"),
     "pauses": Benchmark("apiserver.pauses:main", "how long large responses delay other requests"),
     "flat_cost": Benchmark("apiserver.flat_cost:main", "cost of a write as the number of objects grows"),
     "servers": Benchmark("overview:main", "three API servers on one etcd cluster"),

@@ -1,0 +1,140 @@
+"""Compares an API server in one process with one that has two workers, and projects the throughput of more cores.
+
+    ./run bench processes [--count N] [--rounds N]
+
+Two parts of a request do not shrink with more workers: the work of the main process, and the work that every worker
+repeats for a write, to apply it to its cache. The second is measured in a worker that gets no requests. Each figure is
+the median of the rounds. The load runs on the same machine.
+"""
+
+import argparse
+import asyncio
+import itertools
+import statistics
+import sys
+from collections import defaultdict
+from contextlib import ExitStack
+from typing import NamedTuple
+
+import orjson
+import uvloop
+
+from bench.apiserver.load import NAMESPACE, configmap, fetch, pod
+from bench.lib.cluster import cpu_s, resident_mb, running
+from bench.lib.connection import Clients, Connection, Target
+from harness.ports import free_port
+
+CONNECTIONS = 32
+CORES = (4, 8, 16)
+SERIAL_SHARE_MAX = 1 / 3
+_GET, _CREATE = "get a ConfigMap", "create Pods"
+_GETS_PER_CREATE = 5
+_FLUSH = "/apis/journal.kajitori.io/v1/namespaces/none/changes?detail=none"
+
+
+class Turn(NamedTuple):
+    """Requests per second, and the CPU time of each process per request."""
+
+    rate: float
+    cpu_us: list[float]
+
+
+class OneWorker(Target):
+    """Workers get connections in turn. With an unused connection after each, all requests reach the same worker."""
+
+    def __init__(self, target: Target) -> None:
+        vars(self).update(vars(target))
+        self._opening = asyncio.Lock()
+
+    async def open(self, connection: Connection) -> Connection:
+        async with self._opening:
+            await super().open(connection)
+            await self.skip()
+        return connection
+
+    async def skip(self) -> None:
+        (await super().open(Connection(lambda status, size: None))).transport.close()
+
+
+async def turn(target: Target, pids: list[int], name: str, count: int) -> Turn:
+    if name == _GET:
+        count, requests = count * _GETS_PER_CREATE, [target.request("GET", f"{NAMESPACE}/configmaps/one")]
+    else:
+        requests = [target.request("POST", f"{NAMESPACE}/pods", orjson.dumps(pod(number))) for number in range(10)]
+    clients, left = Clients(target, CONNECTIONS), itertools.islice(itertools.cycle(requests), count)
+    before_s = [cpu_s(pid) for pid in pids]
+    took_s = await clients.run(lambda: next(left, None))
+    await fetch(target, "GET", _FLUSH)  # the journal's work counts
+    if set(clients.statuses) - {200, 201}:
+        raise SystemExit(f"bench: {name}: answered with {clients.statuses} (status: how often)")
+    return Turn(
+        count / took_s, [(cpu_s(pid) - used_s) / count * 1e6 for pid, used_s in zip(pids, before_s, strict=True)]
+    )
+
+
+async def measure(sides: list[tuple[Target, list[int]]], count: int, rounds: int) -> dict[tuple[str, str], Turn]:
+    for target, _ in sides:
+        for plural, obj in (("configmaps", configmap(0)), ("serviceaccounts", {})):
+            name = "one" if obj else "default"
+            await fetch(target, "POST", f"{NAMESPACE}/{plural}", orjson.dumps({**obj, "metadata": {"name": name}}))
+    turns: defaultdict[tuple[str, str], list[Turn]] = defaultdict(list)
+    for number in range(rounds):
+        print(f"round {number + 1} of {rounds}", file=sys.stderr)
+        for name in (_GET, _CREATE):
+            for side, (target, pids) in zip(("one", "two"), sides, strict=True):
+                turns[name, side].append(await turn(target, pids, name, count))
+        for _ in range(2):  # the query at the end of a turn shifts the next one to the other worker
+            found = await turn(OneWorker(sides[1][0]), sides[1][1], _CREATE, count)
+            turns[_CREATE, "first idle" if found.cpu_us[1] < found.cpu_us[2] else "second idle"].append(found)
+    return {
+        key: Turn(
+            statistics.median(each.rate for each in found),
+            [statistics.median(column) for column in zip(*(each.cpu_us for each in found), strict=True)],
+        )
+        for key, found in turns.items()
+    }
+
+
+def report(turns: dict[tuple[str, str], Turn]) -> None:
+    print(f"{'measured':18}{'1 process':>21}{'2 workers':>14}{'main':>10}{'worker 1':>10}{'worker 2':>10}")
+    for name in (_GET, _CREATE):
+        one, two = turns[name, "one"], turns[name, "two"]
+        columns = "".join(f"{each_us:7.0f} us" for each_us in two.cpu_us)
+        print(f"{name:18}{one.rate:9,.0f}/s{one.cpu_us[0]:7.0f} us{two.rate:12,.0f}/s{columns}")
+    whole_us, (main_us, *workers_us) = turns[_CREATE, "one"].cpu_us[0], turns[_CREATE, "two"].cpu_us
+    first_us, second_us = turns[_CREATE, "first idle"].cpu_us[1], turns[_CREATE, "second idle"].cpu_us[2]
+    own_us = sum(workers_us) - first_us - second_us
+    verdict = "met" if main_us <= SERIAL_SHARE_MAX * whole_us else "missed"
+    print(f"\nparts of a pod's create, and their share of the {whole_us:.0f} us in one process")
+    for part, part_us, remark in (
+        ("serial, in the main process", main_us, f"goal {SERIAL_SHARE_MAX:.0%}: {verdict}"),
+        ("repeated in worker 1, with the journal", first_us, ""),
+        ("repeated in each other worker", second_us, ""),
+        ("only in the worker that serves it", own_us, ""),
+    ):
+        print(f"  {part:40}{part_us:6.0f} us{part_us / whole_us:6.0%}  {remark}".rstrip())
+    get_main_us, *get_us = turns[_GET, "two"].cpu_us
+    print("\nprojected, not measured: one core for the main process, one for each worker, and clients elsewhere")
+    for cores in CORES:
+        workers = cores - 1
+        gets = 1e6 / max(get_main_us, sum(get_us) / workers)
+        worker_us = first_us + own_us / workers
+        limit = "the main process" if main_us > worker_us else "worker 1"
+        creates = 1e6 / max(main_us, worker_us)
+        print(f"  {cores:2} cores{gets:10,.0f} GETs/s{creates:9,.0f} creates/s, limited by {limit}")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--count", type=int, default=5000, help="creates in a turn")
+    parser.add_argument("--rounds", type=int, default=3)
+    options = parser.parse_args()
+    with ExitStack() as stack:
+        sides = []
+        for count, names in ((1, ["apiserver"]), (2, ["apiserver", "apiserver-1", "apiserver-2"])):
+            flags = ("--nodes=0", "--disable=scheduler,controllers", f"--port={free_port()}")
+            cluster, _ = stack.enter_context(running((*flags, f"--apiserver-processes={count}")))
+            sides.append((cluster.target(), [cluster.pid_of(name) for name in names]))
+        idle_mb = [" + ".join(f"{resident_mb(pid):.0f}" for pid in pids) for _, pids in sides]
+        report(uvloop.run(measure(sides, options.count, options.rounds)))
+        print(f"\nresident memory when idle: {idle_mb[0]} MB in one process, {idle_mb[1]} MB with two workers")
