@@ -94,3 +94,21 @@ def test_freed_memory_goes_back_to_the_system() -> None:
         give_back_memory()
         assert before - resident() > 100_000_000
     """)
+
+
+def test_a_cache_that_is_replaced_does_not_pile_up_for_one_collection() -> None:
+    run("""
+        import time
+        from kajitori.kit.gc_pauses import COUNT_AFTER_CPU_S, COUNT_EVERY_S, YOUNG_MAX
+
+        held = [[] for _ in range(3 * YOUNG_MAX)]
+        gc.collect()
+        for number in range(len(held)):
+            held[number] = []
+        assert looked_at() >= 3 * YOUNG_MAX
+        busy_until_s = time.process_time() + COUNT_AFTER_CPU_S
+        while time.process_time() < busy_until_s:
+            pass
+        asyncio.run(clock.advance(COUNT_EVERY_S))
+        assert looked_at() < 1_000
+    """)

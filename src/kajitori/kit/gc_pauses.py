@@ -1,26 +1,41 @@
 """Keeps the pauses of Python's garbage collector short, however much a process holds.
 
 Whenever the objects have grown by a quarter, Python looks at every one of them again: with 20,000 objects in a cache
-that takes 30 ms, in which no request is answered, and more with every object. So objects that survive a full collection
-are frozen (`gc.freeze`): they are still freed when nothing refers to them any more, only cycles among them are not
-found. To find those too, everything is collected once more `THOROUGH_AFTER_S` after a freeze; an idle process does
-nothing. Then the freed memory goes back to the system; by itself, glibc returns only the top of its heap.
+that takes 30 ms, in which no request is answered, and more with every object. So objects that survive a collection
+are frozen (`gc.freeze`): they are still freed when nothing refers to them any more, only cycles
+among them are not found. `old_cycles` finds those in short steps, some time after a freeze; an idle process does not
+collect. Then the freed memory goes back to the system; by itself, glibc returns only the top of its heap.
 """
 
+import asyncio
 import ctypes
 import gc
+import logging
+import sys
 import threading
-from collections.abc import Callable, Iterator, Mapping
+import time
+from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import contextmanager
+from functools import partial
 from typing import Any
 
-from kajitori.kit.clock import Clock
+from kajitori.kit.clock import Clock, Timer
+from kajitori.kit.old_cycles import collect_in_steps
 
 THOROUGH_AFTER_S = 120.0
+THOROUGH_SHARE_MAX = 0.005
+"""The share of a core for the search of old cycles: a large process waits longer than `THOROUGH_AFTER_S`."""
+BETWEEN_STEPS_S = 0.002
 YOUNG_MAX = 20_000
 """New objects after which Python looks for cycles among them. With its own 700 it does so at every request, which takes
 a tenth of the time; almost all objects are freed without it."""
-_OLDEST = 2
+COUNT_EVERY_S, COUNT_AFTER_CPU_S = 1.0, 0.1
+"""Python subtracts freed objects from the new ones, so it never collects while a cache is being replaced, and later
+looks at all of it at once. A busy process therefore counts its unfrozen objects itself."""
+LOGGED_FROM_S = 0.02
+PAUSE_MESSAGE = "longest garbage collection pause so far: %.0f ms, and %.0f ms of CPU time"
+
+log = logging.getLogger(__name__)
 
 
 def give_back_memory() -> None:
@@ -28,6 +43,10 @@ def give_back_memory() -> None:
     trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
     if trim is not None:
         trim(0)
+
+
+def _now() -> tuple[float, float]:
+    return time.perf_counter(), time.thread_time()
 
 
 class _ShortCollections:
@@ -38,23 +57,66 @@ class _ShortCollections:
         self._clock = clock
         self._call_soon = call_soon
         self._planned = False
+        self._began = _now()
+        self._longest = (LOGGED_FROM_S, 0.0)
+        self._counted_at_s = time.process_time()
+        self._counting = clock.call_later(COUNT_EVERY_S, self._count)
+        self._next_step: Timer | None = None
+        self._steps: Generator[None, None, None] | None = None
+        self._spent_s = 0.0
+        """The CPU time of the last search of old cycles."""
 
-    def collecting(self, phase: str, info: Mapping[str, Any]) -> None:
-        if phase != "stop" or info["generation"] != _OLDEST:
+    def close(self) -> None:
+        self._counting.cancel()
+        if self._next_step is not None:
+            self._next_step.cancel()
+        if self._steps is not None:
+            self._steps.close()
+
+    def collecting(self, phase: str, _info: Mapping[str, Any]) -> None:
+        if phase == "start":
+            self._began = _now()
             return
+        self._paused(self._began)
         gc.freeze()
         if not self._planned:
             self._planned = True
             self._call_soon(self._plan)
 
-    def _plan(self) -> None:
-        self._clock.call_later(THOROUGH_AFTER_S, self._look_at_everything)
+    def _paused(self, began: tuple[float, float]) -> float:
+        """Logs a pause that is the longest so far. Returns its CPU time."""
+        wall_s, cpu_s = (now - then for now, then in zip(_now(), began, strict=True))
+        longest = max(wall_s, self._longest[0]), max(cpu_s, self._longest[1])
+        if wall_s >= LOGGED_FROM_S and longest != self._longest:
+            self._longest = longest
+            self._call_soon(partial(log.info, PAUSE_MESSAGE, *(each * 1e3 for each in longest)))
+        return cpu_s
 
-    def _look_at_everything(self) -> None:
-        gc.unfreeze()
-        gc.collect()  # its callback freezes what is left
-        self._planned = False
-        threading.Thread(target=give_back_memory, name="freed memory", daemon=True).start()
+    def _count(self) -> None:
+        self._counting = self._clock.call_later(COUNT_EVERY_S, self._count)
+        if time.process_time() - self._counted_at_s < COUNT_AFTER_CPU_S:
+            return
+        self._counted_at_s = time.process_time()
+        # In one call: while the lists exist, another thread could not finish a tuple that it is building.
+        if sum(map(len, map(gc.get_objects, range(3)))) > YOUNG_MAX // 2:
+            gc.collect()
+
+    def _plan(self) -> None:
+        wait_s = max(THOROUGH_AFTER_S, self._spent_s / THOROUGH_SHARE_MAX)
+        self._next_step = self._clock.call_later(wait_s, self._step)
+
+    def _step(self) -> None:
+        if self._steps is None:
+            self._steps = collect_in_steps([sys.modules, asyncio.get_running_loop(), *asyncio.all_tasks()])
+            self._spent_s = 0.0
+        began = _now()
+        is_done = next(self._steps, True)
+        self._spent_s += self._paused(began)
+        if is_done:
+            self._steps, self._planned = None, False
+            threading.Thread(target=give_back_memory, name="freed memory", daemon=True).start()
+        else:
+            self._next_step = self._clock.call_later(BETWEEN_STEPS_S, self._step)
 
 
 @contextmanager
@@ -62,12 +124,13 @@ def short_collections(clock: Clock, call_soon: Callable[[Callable[[], None]], ob
     """Shortens the collections of the whole process; `call_soon` must work until the block ends."""
     gc.collect()
     gc.freeze()
-    collecting = _ShortCollections(clock, call_soon).collecting
-    gc.callbacks.append(collecting)
+    collections = _ShortCollections(clock, call_soon)
+    gc.callbacks.append(collections.collecting)
     usual = gc.get_threshold()
     gc.set_threshold(YOUNG_MAX, *usual[1:])
     try:
         yield
     finally:
         gc.set_threshold(*usual)
-        gc.callbacks.remove(collecting)
+        gc.callbacks.remove(collections.collecting)
+        collections.close()

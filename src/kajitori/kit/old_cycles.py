@@ -1,0 +1,106 @@
+"""Frees reference cycles among frozen objects in short steps, where one `gc.collect` would take a second per gigabyte.
+
+A walk from the roots hides the live objects from Python's collector (`PyObject_GC_UnTrack`). The collector then runs
+on the rest, which is small, and the hidden objects are tracked again. Only the collector decides what is garbage, and
+it takes a reference from a hidden object for one from outside. So a live object that the walk misses, because the
+program runs between the steps, only costs time.
+"""
+
+import ctypes
+import gc
+import sys
+from collections import deque
+from collections.abc import Callable, Generator, Iterable, Iterator
+from itertools import chain, filterfalse, islice
+from typing import Any
+
+STEP = 4000
+"""Objects in one step, which takes a few milliseconds."""
+_CONTAINERS = frozenset({dict, list, tuple, set, frozenset, deque})
+_IMMUTABLE_TYPE, _HEAP_TYPE = 1 << 8, 1 << 9
+
+_BY_ADDRESS = ctypes.PYFUNCTYPE(None, ctypes.c_void_p)
+_untrack: Callable[[int], None] = _BY_ADDRESS(("PyObject_GC_UnTrack", ctypes.pythonapi))
+_track: Callable[[int], None] = _BY_ADDRESS(("PyObject_GC_Track", ctypes.pythonapi))
+
+
+def collect_in_steps(roots: Iterable[object]) -> Generator[None, None, None]:
+    """Yields after each step, and leaves all survivors frozen. If it is closed early, it tracks everything again."""
+    hidden: list[list[object]] = []
+    try:
+        if getattr(sys, "_is_gil_enabled", lambda: True)():  # `_reveal` relies on the lock
+            yield from _hide_reachable(roots, hidden)
+        gc.unfreeze()
+        gc.collect()
+        gc.freeze()
+        while hidden:
+            yield
+            gc.collect()  # new garbage must not be frozen with them
+            _reveal(hidden.pop())
+    finally:
+        while hidden:
+            _reveal(hidden.pop())
+
+
+def _hide_reachable(roots: Iterable[object], hidden: list[list[object]]) -> Iterator[None]:
+    """Hides containers and instances of Python classes. Functions, frames and the like stay tracked, because the
+    interpreter assumes that they are; their number does not grow with the data."""
+    pending: list[Iterator[Any]] = [filter(gc.is_tracked, roots)]
+    seen: set[int] = set()
+    large: list[object] = []
+    kinds: dict[int, tuple[type, bool, bool]] = {}
+    while pending:
+        step: list[object] = []
+        _untrack(id(step))
+        hidden.append(step)
+        room = STEP
+        while pending and room > 0:
+            found = list(islice(pending[-1], room))
+            if len(found) < room:
+                pending.pop()
+            room -= len(found)
+            small = []
+            for obj in found:
+                kind, address = type(obj), id(obj)
+                if address in seen or not gc.is_tracked(obj):
+                    continue
+                if id(kind) not in kinds:
+                    kinds[id(kind)] = kind, _may_hide(kind), type(kind) is type and kind in _CONTAINERS
+                _, may_hide, is_container = kinds[id(kind)]
+                if may_hide:
+                    _untrack(address)
+                    step.append(obj)
+                else:
+                    seen.add(address)
+                if is_container and len(obj) > STEP:
+                    seen.add(address)
+                    large.append(obj)
+                    pending.append(filter(gc.is_tracked, chain.from_iterable(map(gc.get_referents, [obj]))))
+                    room = 0
+                else:
+                    small.append(obj)
+            if small:
+                pending.append(filter(gc.is_tracked, gc.get_referents(*small)))
+        yield
+    for obj in large:  # an insertion tracks a dictionary again
+        _untrack(id(obj))
+
+
+def _may_hide(kind: type) -> bool:
+    """Whether all bases are containers or written in Python. A subclass of `weakref.ref` must stay tracked."""
+    return all(
+        base.__flags__ & (_HEAP_TYPE | _IMMUTABLE_TYPE) == _HEAP_TYPE or base in _CONTAINERS
+        for base in kind.__mro__[:-1]
+    )
+
+
+def _reveal(objects: list[object]) -> None:
+    """Tracking an object twice is fatal. No Python code, and so no other thread, runs between check and call."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        deque(map(_track, map(id, filterfalse(gc.is_tracked, objects))), maxlen=0)
+        gc.freeze()
+    finally:
+        if was_enabled:
+            gc.enable()

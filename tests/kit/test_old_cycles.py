@@ -1,0 +1,67 @@
+"""These tests run in a process of their own, because they freeze everything in it."""
+
+import subprocess
+import sys
+from textwrap import dedent
+
+PRELUDE = """
+    import gc, sys, weakref
+    from kajitori.kit.old_cycles import STEP, collect_in_steps
+
+    class Cycle:
+        def __init__(self):
+            self.itself = self
+
+    held = {number: [Cycle()] for number in range(10 * STEP)}
+    gc.collect()
+    gc.freeze()
+    steps = collect_in_steps([sys.modules])
+    all_tracked = lambda: all(gc.is_tracked(each) and gc.is_tracked(each[0]) for each in held.values())
+"""
+
+
+def run(script: str) -> None:
+    done = subprocess.run([sys.executable, "-c", dedent(PRELUDE) + dedent(script)], capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+
+
+def test_frozen_cycles_are_freed_although_no_collection_looks_at_the_live_data() -> None:
+    run("""
+        dead = [weakref.ref(held.pop(number)[0]) for number in range(0, 10 * STEP, 1000)]
+        looked_at = []
+        gc.callbacks.append(lambda phase, info: looked_at.append(len(gc.get_objects())))
+        for number, _ in enumerate(steps):
+            held[-number - 1] = [Cycle()]
+        assert not any(each() for each in dead)
+        assert max(looked_at) < len(held) / 2
+        assert all_tracked() and all(each[0].itself is each[0] for each in held.values())
+    """)
+
+
+def test_objects_that_die_during_one_search_are_freed_by_the_next() -> None:
+    run("""
+        while gc.is_tracked(held[0][0]):
+            next(steps)
+        dead = weakref.ref(held.pop(0)[0])
+        list(steps)
+        list(collect_in_steps([sys.modules]))
+        assert dead() is None
+    """)
+
+
+def test_a_search_that_is_closed_early_leaves_everything_tracked() -> None:
+    run("""
+        while all_tracked():
+            next(steps)
+        steps.close()
+        assert all_tracked()
+    """)
+
+
+def test_weak_references_with_callbacks_survive_a_search() -> None:
+    """The collector moves such a reference between its lists, and crashes if it is in none."""
+    run("""
+        values = weakref.WeakValueDictionary({"dead": held.pop(0)[0], "alive": held[1][0]})
+        list(steps)
+        assert list(values) == ["alive"]
+    """)
