@@ -9,6 +9,7 @@ import asyncio
 import logging
 import random
 from collections.abc import AsyncGenerator, Callable
+from itertools import chain
 from typing import cast
 
 from kajitori.api.errors import Expired, Gone, StatusError, Timeout
@@ -32,6 +33,7 @@ BACKOFF = Backoff(initial_s=0.2, max_s=2.0, factor=2.0, jitter=0.5)
 # A watch that ends this soon without an event means a server in trouble: without a pause the informer would spin.
 SHORT_WATCH_S = 1.0
 PAGE = 500
+_VERSION = ("uid", "resourceVersion")
 
 
 class Informer:
@@ -134,15 +136,27 @@ class Informer:
                 limit=PAGE if self._trim else 0,
                 continue_token=token,
             )
-            current |= {key_of(obj): self._trim(obj) if self._trim else obj for obj in found.items}
+            for obj in found.items:
+                key = key_of(obj)
+                current[key] = self._kept(obj, self._store.get(key))
             if not (token := found.continue_token):
                 break
-        for key in [key for key in self._store if key not in current]:
-            self._remove(key, None)
-        for key, obj in current.items():
-            self._put(key, obj)
+        gone = [(key, None) for key in self._store if key not in current]
+        for number, (key, kept) in enumerate(chain(gone, current.items()), 1):
+            if kept is None:
+                self._remove(key, None)
+            else:
+                self._put(key, kept)
+            if number % PAGE == 0:  # the handlers of 150,000 pods take seconds, and leases must be renewed meanwhile
+                await asyncio.sleep(0)
         self._resource_version = found.resource_version
         self._synced.set()
+
+    def _kept(self, listed: Object, cached: Object | None) -> Object:
+        """The cached object if it is unchanged, so that a relist does not double the memory."""
+        if cached is not None and all(cached["metadata"].get(f) == listed["metadata"].get(f) for f in _VERSION):
+            return cached
+        return self._trim(listed) if self._trim else listed
 
     async def _watch(self) -> None:
         """Follow one watch to its end. A watch that brought an event, or lasted a while, ends a series of failures."""

@@ -31,7 +31,8 @@ from kajitori.cli.options.controllers import WITHOUT_EFFECT
 from kajitori.cli.options.option import renewed
 from kajitori.client.acting import ACTING
 from kajitori.client.cache import Cache
-from kajitori.client.informer import Trim, without_managers
+from kajitori.client.compaction import Compactor
+from kajitori.client.informer import Trim
 from kajitori.client.interface import Client
 from kajitori.controllers.accounts import ACCOUNTS
 from kajitori.controllers.catalogue import chosen
@@ -65,9 +66,9 @@ def _acts(options: ComponentOptions) -> bool:
     return not options.elsewhere or Flags(options.controllers).flag("use-service-account-credentials", False)
 
 
-def _trim(options: ComponentOptions) -> Trim | None:
+def _trim(options: ComponentOptions) -> Trim:
     """No part of ours reads managedFields, but the plugins and extenders of a scheduler's configuration may."""
-    return None if options.scheduler_config else without_managers
+    return Compactor(keeps_managers=bool(options.scheduler_config))
 
 
 async def _notify_when(synced: Awaitable[None]) -> None:

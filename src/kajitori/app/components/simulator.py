@@ -11,7 +11,7 @@ from kajitori.app.wiring.identities import SIMULATOR
 from kajitori.app.wiring.services import run_until
 from kajitori.cli.interface import ComponentOptions
 from kajitori.client.cache import Cache
-from kajitori.client.informer import without_managers
+from kajitori.client.compaction import Compactor
 from kajitori.kit.clock import SystemClock
 from kajitori.sim.groups import shapes_of
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
@@ -22,7 +22,7 @@ async def run_simulator(options: ComponentOptions, stopping: asyncio.Event) -> N
     record = require_record(Layout(options.data_dir))
     clock = SystemClock()
     client = client_of(options, SIMULATOR, clock)
-    cache = Cache(client, clock, trim=without_managers)
+    cache = Cache(client, clock, trim=Compactor())
     shapes = shapes_of(json.loads(record.node_groups) if record.node_groups else record.simulated_nodes)
     config = SimConfig(nodes=shapes, tainted=record.nodes > 0)
     nodes = SimulatedNodes(config, client, cache, clock)
