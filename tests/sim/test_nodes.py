@@ -266,3 +266,22 @@ def test_a_pod_starts_only_when_its_claim_is_allocated_and_reserved() -> None:
             assert await phase_of(plane, "p") == "Running"
 
     asyncio.run(scenario())
+
+
+def test_a_slow_server_does_not_make_renewals_rarer(monkeypatch) -> None:
+    async def scenario() -> None:
+        monkeypatch.setattr("kajitori.sim.nodes.RENEWED_AT_ONCE", 1)
+        async with ControlPlane() as plane, simulated(plane, 20):
+            patch, renewed = plane.client.patch, []
+
+            async def slow(resource, name, *arguments, **options):
+                await plane.virtual.sleep(2)
+                renewed.append(name)
+                return await patch(resource, name, *arguments, **options)
+
+            monkeypatch.setattr(plane.client, "patch", slow)
+            await plane.virtual.advance(35)
+            assert len(set(renewed)) == 20
+            assert {renewed.count(name) for name in renewed} <= {3, 4}
+
+    asyncio.run(scenario())

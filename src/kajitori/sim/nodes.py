@@ -6,6 +6,7 @@ import logging
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import chain, cycle, islice
 
 from kajitori.api.coordination import LEASE
 from kajitori.api.core import CONFIG_MAP, NODE
@@ -47,6 +48,7 @@ logger = logging.getLogger(__name__)
 
 RENEWED_AT_ONCE = 16
 """Leases that are renewed together share a transaction of the store, and cost half."""
+LATE_GROUPS_MAX = 32
 RETRY = Backoff(initial_s=0.2, max_s=10.0)
 
 
@@ -164,14 +166,21 @@ class SimulatedNodes:
         await self._client.patch(NODE, name, {"status": status}, patch_type=PatchType.STRATEGIC, subresource="status")
 
     async def _renew(self) -> None:
-        """Renew the leases, a few together, spread evenly over the interval."""
+        """Renew the leases, a few together, spread evenly over the interval. The schedule does not depend on the
+        server's latency: a slow server gets more renewals at once, instead of fewer in all."""
         names = list(self._numbers)
         groups = [names[first : first + RENEWED_AT_ONCE] for first in range(0, len(names), RENEWED_AT_ONCE)]
         pause_s = (self._config.heartbeat_s or lease_every_s(len(names))) / max(1, len(groups))
-        while groups and pause_s < math.inf:
-            for group in groups:
-                await self._clock.sleep(pause_s)
-                await asyncio.gather(*map(self._renew_node, group))
+        if not groups or pause_s == math.inf:
+            return
+        turns, done_s = cycle(groups), self._clock.monotonic()
+        while True:
+            await self._clock.sleep(max(0.0, done_s + pause_s - self._clock.monotonic()))
+            now_s = self._clock.monotonic()
+            done_s = max(done_s, now_s - pause_s * len(groups))  # one round makes up for any delay
+            due = min(max(1, int((now_s - done_s) / pause_s)), LATE_GROUPS_MAX)
+            done_s += due * pause_s
+            await asyncio.gather(*map(self._renew_node, chain.from_iterable(islice(turns, due))))
 
     async def _renew_node(self, name: str) -> None:
         node = self._nodes.get(ObjectKey("", name))
