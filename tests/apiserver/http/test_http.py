@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 import pytest
 import uvloop
 
+from kajitori.apiserver.http import encoding
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.listener import HttpServer
 from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
@@ -268,6 +269,22 @@ def test_gzip_only_for_large_bodies_and_only_when_asked():
         writer.close()
 
     serve(scenario)
+
+
+def test_a_large_document_is_compressed_as_it_is_streamed():
+    async def pieces():
+        for letter in b"abc":
+            yield bytes([letter]) * 1000
+
+    async def main():
+        response = Response(stream=pieces(), compressible=True)
+        assert encoding.wants_gzip(response, "gzip") and not encoding.wants_gzip(response, "")
+        assert not encoding.wants_gzip(Response(stream=response.stream), "gzip")
+        packed = encoding.gzipped(response)
+        assert ("Content-Encoding", "gzip") in packed.headers
+        return gzip.decompress(b"".join([piece async for piece in packed.stream]))
+
+    assert asyncio.run(main()) == b"a" * 1000 + b"b" * 1000 + b"c" * 1000
 
 
 def test_a_pushed_stream_and_the_next_request_on_its_connection():

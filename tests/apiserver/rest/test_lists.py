@@ -1,5 +1,6 @@
 """Lists: selectors, consistent pages, and how recent the data is."""
 
+import asyncio
 import base64
 
 import orjson
@@ -8,6 +9,7 @@ import pytest
 from kajitori.api import core, events
 from kajitori.api.core import CONFIG_MAP
 from kajitori.api.errors import BadRequest, Expired, StatusError
+from kajitori.apiserver.rest import reading, rendering
 from kajitori.apiserver.rest.continuation import decode_token
 
 
@@ -372,3 +374,57 @@ def test_tokens_are_read_as_a_struct_is(document, why):
     with pytest.raises(BadRequest) as refused:
         decode_token(token)
     assert f"continue key is not valid: {why}" in refused.value.message
+
+
+@pytest.mark.parametrize("namespace", [None, "default"])
+def test_pages_show_their_revision_without_a_scan_of_the_store(in_cluster, monkeypatch, namespace):
+    async def scenario(plane):
+        await fill(plane, 2, "kube-system")
+        await fill(plane, 9)
+        whole = (await plane.client.list(CONFIG_MAP, namespace)).items
+        path = f"{CONFIG_MAP.path(namespace)}?limit=4"
+        _, page = await answer(plane, path)
+        for name in ("c01", "c05", "c08"):
+            await plane.client.delete(CONFIG_MAP, name, "default")
+        for name in ("c05", "c055", "c99"):
+            await plane.client.create(CONFIG_MAP, {"metadata": {"name": name}}, "default")
+        await plane.client.patch(CONFIG_MAP, "c06", {"data": {"new": "yes"}}, "default")
+        await plane.client.delete(CONFIG_MAP, "c00", "kube-system")
+        monkeypatch.setattr(plane.storage, "scan", None)
+        monkeypatch.setattr(reading, "LISTED_A_TURN", 3)
+        seen = page["items"]
+        while token := page["metadata"].get("continue"):
+            assert page["metadata"]["remainingItemCount"] == len(whole) - len(seen)
+            _, page = await answer(plane, f"{path}&continue={token}")
+            seen += page["items"]
+        assert [each["metadata"] for each in seen] == [each["metadata"] for each in whole]
+
+    in_cluster(scenario)
+
+
+def test_a_long_list_lets_a_write_through_and_does_not_show_it(in_cluster, monkeypatch):
+    async def scenario(plane):
+        await fill(plane, 60)
+        monkeypatch.setattr(reading, "LISTED_A_TURN", 1)
+        listing = asyncio.ensure_future(plane.client.list(CONFIG_MAP, "default"))
+        await asyncio.sleep(0)
+        await plane.client.delete(CONFIG_MAP, "c59", "default")
+        assert not listing.done()
+        assert names(await listing) == [f"c{index:02d}" for index in range(60)]
+
+    in_cluster(scenario)
+
+
+@pytest.mark.parametrize("resource", [CONFIG_MAP, core.EVENT, events.EVENT])
+def test_a_very_large_list_is_streamed_with_the_same_bytes(in_cluster, monkeypatch, resource):
+    async def scenario(plane):
+        await fill(plane, 5)
+        about = {"involvedObject": {"kind": "Pod", "name": "p", "namespace": "default"}}
+        await plane.client.create(core.EVENT, {"metadata": {"name": "e"}, **about}, "default")
+        whole = (await plane.client.raw("GET", resource.path(None)))[2]
+        monkeypatch.setattr(rendering, "STREAMED_FROM_BYTES", 10)
+        monkeypatch.setattr(rendering, "_PIECE_BYTES", 100)
+        monkeypatch.setattr(reading, "list_response", None)
+        assert (await plane.client.raw("GET", resource.path(None)))[2] == whole
+
+    in_cluster(scenario)

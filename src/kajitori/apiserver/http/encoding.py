@@ -1,7 +1,9 @@
 """Encodes responses: head, gzip, chunks."""
 
+import asyncio
 import zlib
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
+from dataclasses import replace
 from email.utils import formatdate
 from functools import lru_cache
 from http import HTTPStatus
@@ -58,9 +60,8 @@ def chunk(data: bytes) -> bytes:
 
 
 def wants_gzip(response: Response, accept_encoding: str) -> bool:
-    return (
-        len(response.body) > GZIP_MIN_BYTES and "gzip" in accept_encoding and not _names(response, "content-encoding")
-    )
+    is_large = len(response.body) > GZIP_MIN_BYTES or response.compressible
+    return is_large and "gzip" in accept_encoding and not _names(response, "content-encoding")
 
 
 def _names(response: Response, header: str) -> bool:
@@ -68,9 +69,21 @@ def _names(response: Response, header: str) -> bool:
 
 
 def gzipped(response: Response) -> Response:
-    """Slow for large bodies, so call it in a thread."""
+    """Slow for large bodies, so call it in a thread. A stream is compressed as it is read."""
     headers = (*response.headers, ("Content-Encoding", "gzip"), ("Vary", "Accept-Encoding"))
     packer = zlib.compressobj(GZIP_LEVEL, wbits=_GZIP_FORMAT)
+    if (stream := response.stream) is not None:
+
+        async def packed() -> AsyncIterator[bytes]:
+            try:
+                async for piece in stream:
+                    yield await asyncio.to_thread(packer.compress, piece)
+                yield packer.flush()
+            finally:
+                if close := getattr(stream, "aclose", None):
+                    await close()
+
+        return replace(response, headers=headers, stream=packed())
     body = b"".join((packer.compress(response.body), packer.compress(response.end), packer.flush()))
     return Response(response.status, body, response.content_type, headers, lines=response.lines)
 

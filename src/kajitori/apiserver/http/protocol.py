@@ -279,7 +279,8 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         incoming = self._current
         assert incoming is not None
         if response.source is not None or response.stream is not None:
-            self._start_stream(response, incoming)
+            packs = encoding.wants_gzip(response, incoming.headers.get("accept-encoding", ""))
+            self._start_stream(encoding.gzipped(response) if packs else response, incoming)
             return
         if encoding.wants_gzip(response, incoming.headers.get("accept-encoding", "")):
             self._task = self._loop.create_task(self._answer(asyncio.to_thread(encoding.gzipped, response)))

@@ -49,6 +49,8 @@ class Response:
     in which it is written."""
     end: bytes = b""
     """Sent after `body`: the final newline of a stored object, which is not copied for it."""
+    compressible: bool = False
+    """Whether `stream` is one large document, whose pieces may be held back to compress them."""
 
 
 CONNECTION_TAKEN = Response(status=101)

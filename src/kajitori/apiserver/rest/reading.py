@@ -1,7 +1,10 @@
 """Get, list and watch: from memory, at least as new as the request wants it."""
 
+import asyncio
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
+from itertools import islice
 
 import orjson
 
@@ -24,20 +27,25 @@ from kajitori.apiserver.rest.rendering import (
     bytes_to_render,
     event_encoder,
     event_form,
+    is_streamed,
     list_response,
     object_response,
+    streamed_list,
 )
 from kajitori.apiserver.store.documents import prefix_of, stored_resource
 from kajitori.apiserver.watch_cache.broadcast import Line, plain_line
 from kajitori.apiserver.watch_cache.entry import ADDED, CachedEvent, Entry
 from kajitori.apiserver.watch_cache.kind_cache import KindCache, TooOld
 from kajitori.apiserver.watch_cache.selection import Selection
+from kajitori.apiserver.watch_cache.snapshot import Snapshot, key_of
 from kajitori.apiserver.watch_cache.stream import WatchStream
 from kajitori.kit.numbers import parse_unsigned
 from kajitori.storage.interface import Compacted, FutureRevision, Record
 
 WATCH_TIMEOUT_S = 1800
 """A watch without timeoutSeconds ends after this long, or up to twice as long, so that not all end together."""
+LISTED_A_TURN = 10_000
+"""Objects that a list looks at before other requests get their turn: some 10 ms."""
 _SCAN_PAGE = 500
 _EXPIRED_TOKEN = (
     "The provided continue parameter is too old to display a consistent list result. You can start a new list without "
@@ -147,6 +155,8 @@ async def list_objects(backend: Backend, context: RequestContext) -> Response:
     accept = accepted(context.headers.get("accept", ""), lists=True)
     options = list_options(context.query)
     bodies, metadata = await shown_bodies(backend, resource, selection_of(resource, context, options), options)
+    if is_streamed(bodies, accept):
+        return streamed_list(resource, bodies, metadata)
     include = context.query.get("includeObject", "Metadata")
     size, now_s = bytes_to_render(resource, bodies, accept), backend.clock.now()
     return await backend.aside.run(size, list_response, resource, bodies, metadata, accept, now_s, include)
@@ -181,9 +191,7 @@ async def list_bodies(
         await backend.cache.caught_up()
         if revision < 0:
             revision = backend.cache.revision
-        if revision == backend.cache.revision:
-            return _from_cache(kind, selection, limit, position.start, revision)
-        return await _from_store(backend, resource, selection, limit, Position(revision, position.start), paging=True)
+        return await _page(backend, resource, selection, limit, Position(revision, position.start), paging=True)
     if options.resource_version:
         try:
             parse_revision(options.resource_version)
@@ -201,7 +209,7 @@ async def list_bodies(
         entry = kind.get(key)
         found = [entry.body] if entry is not None and selection.matches(entry) else []
         return found, {"resourceVersion": str(backend.cache.revision)}
-    return _from_cache(kind, selection, limit, "", backend.cache.revision)
+    return await _page(backend, resource, selection, limit, Position(backend.cache.revision, ""))
 
 
 def _single_key(resource: Resource, selection: Selection) -> str:
@@ -224,27 +232,45 @@ def _token(selection: Selection, revision: int, namespace: str, name: str) -> st
     return encode_token(Position.behind(key, revision))
 
 
-def _from_cache(
-    kind: KindCache, selection: Selection, limit: int, start: str, revision: int
+async def _page(
+    backend: Backend, resource: Resource, selection: Selection, limit: int, position: Position, *, paging: bool = False
 ) -> tuple[list[bytes], Object]:
-    """A page out of the cache. A full page has a continue token when more objects follow, selected or not."""
+    """A page at a revision: out of the cache if its history reaches back that far. Raises Expired."""
+    kind = backend.cache.kind(resource)
+    with suppress(TooOld, Compacted, FutureRevision):
+        if position.revision != backend.cache.revision:
+            await backend.storage.read(kind.prefix, at=position.revision)  # a revision expires with the store's
+        if position.revision <= backend.cache.revision:
+            return await _from_cache(kind, selection, limit, position)
+    return await _from_store(backend, resource, selection, limit, position, paging=paging)
+
+
+async def _from_cache(
+    kind: KindCache, selection: Selection, limit: int, position: Position
+) -> tuple[list[bytes], Object]:
+    """A full page has a continue token when more objects follow, selected or not. Other requests are served in between.
+    Raises TooOld."""
+    revision, namespace = position.revision, selection.namespace
     metadata: Object = {"resourceVersion": str(revision)}
     found: list[bytes] = []
-    if start and selection.namespace:
-        start = f"{selection.namespace}/{start}"
-    entries = kind.range(selection.namespace, start)
+    start = f"{namespace}/{position.start}" if position.start and namespace else position.start
     plain = not selection.has_selector
-    for entry in entries:
-        if not plain and not selection.matches(entry):
-            continue
-        found.append(entry.body)
-        if limit and len(found) >= limit:
-            if next(entries, None) is not None:
-                metadata["continue"] = _token(selection, revision, entry.namespace, entry.name)
-                if plain:
-                    metadata["remainingItemCount"] = kind.count(selection.namespace, start) - len(found)
-            break
-    return found, metadata
+    while True:
+        snapshot = Snapshot(kind, revision, namespace, start)
+        entries = iter(snapshot)
+        for number, entry in enumerate(islice(entries, LISTED_A_TURN), 1):
+            if plain or selection.matches(entry):
+                found.append(entry.body)
+                if limit and len(found) >= limit:
+                    if next(entries, None) is not None:
+                        metadata["continue"] = _token(selection, revision, entry.namespace, entry.name)
+                        if plain:
+                            metadata["remainingItemCount"] = snapshot.count() - number
+                    return found, metadata
+        if (following := next(entries, None)) is None:
+            return found, metadata
+        start = key_of(following)
+        await asyncio.sleep(0)
 
 
 async def _from_store(

@@ -1,7 +1,9 @@
 """Renders an object or a list in the requested form: as stored, as a table, or as metadata only."""
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+import asyncio
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import accumulate
 
 import orjson
 
@@ -71,16 +73,14 @@ def list_response(
 ) -> Response:
     """The response with a list. The bodies are joined unchanged, unless the client wants another form."""
     bodies = list(bodies)
-    kind = resource.list_kind or f"{resource.kind}List"
+    kind = _list_kind(resource)
     if accept.form is Form.METADATA:
         what = _internal(resource, kind, "UnstructuredList")
         raise NotAcceptable(f"{_ASKED}, but the requested object is a list (*{what})")
     if not resource.shown_as_stored or (bodies and not all(map(_starts(resource), bodies))):
         bodies = [body_in_version(resource, body) for body in bodies]
-    said = {"continue": "", **metadata} if _custom(resource) else metadata
     if accept.plain:
-        top = {"kind": kind, "apiVersion": resource.api_version, "metadata": said}
-        return Response(200, b"".join((orjson.dumps(top)[:-1], b',"items":[', *_items(resource, bodies), b"]}\n")))
+        return Response(200, b"".join((_opening(resource, metadata), *_items(resource, bodies), _CLOSING)))
     items = [orjson.loads(body) for body in bodies]
     if accept.form is Form.TABLE:
         document = table_of(resource, items, accept.version, now_s, include=include)
@@ -95,10 +95,48 @@ def list_response(
     else:
         if not _custom(resource):
             items = [_untyped(item) for item in items]
-        document = {"kind": kind, "apiVersion": resource.api_version, "metadata": said, "items": items}
+        document = {**_top(resource, metadata), "items": items}
     return Response(200, encode_document(document, accept), accept.content_type)
 
 
+def is_streamed(bodies: Sequence[bytes], accept: Accepted) -> bool:
+    """Whether a list is too large to be copied: that of 150,000 pods has 600 MB."""
+    return accept.plain and any(size > STREAMED_FROM_BYTES for size in accumulate(map(len, bodies)))
+
+
+def streamed_list(resource: Resource, bodies: Sequence[bytes], metadata: Object) -> Response:
+    """The plain `list_response`, rendered in pieces as the client reads it."""
+
+    async def pieces() -> AsyncIterator[bytes]:
+        piece, size = [_opening(resource, metadata)], 0
+        for item in _items(resource, (body_in_version(resource, body) for body in bodies)):
+            piece.append(item)
+            size += len(item)
+            if size >= _PIECE_BYTES:
+                yield b"".join(piece)
+                piece, size = [], 0
+                await asyncio.sleep(0)
+        yield b"".join((*piece, _CLOSING))
+
+    return Response(200, stream=pieces(), compressible=True)
+
+
+def _list_kind(resource: Resource) -> str:
+    return resource.list_kind or f"{resource.kind}List"
+
+
+def _top(resource: Resource, metadata: Object) -> Object:
+    said = {"continue": "", **metadata} if _custom(resource) else metadata
+    return {"kind": _list_kind(resource), "apiVersion": resource.api_version, "metadata": said}
+
+
+def _opening(resource: Resource, metadata: Object) -> bytes:
+    return orjson.dumps(_top(resource, metadata))[:-1] + b',"items":['
+
+
+STREAMED_FROM_BYTES = 64 << 20
+_PIECE_BYTES = 256 << 10
+_CLOSING = b"]}\n"
 _ASKED = "you requested PartialObjectMetadata"
 
 
@@ -119,7 +157,7 @@ def _untyped(obj: Object) -> Object:
     return {key: value for key, value in obj.items() if key not in ("kind", "apiVersion")}
 
 
-def _items(resource: Resource, bodies: Sequence[bytes]) -> Iterator[bytes]:
+def _items(resource: Resource, bodies: Iterable[bytes]) -> Iterator[bytes]:
     """The pieces of a list's items, with commas between them. They are copies, not views: other threads run while
     `join` copies."""
     head, custom = head_of(resource), _custom(resource)

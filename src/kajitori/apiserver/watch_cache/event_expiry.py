@@ -9,8 +9,9 @@ from kajitori.api.resource import Resource
 from kajitori.api.times import parse_timestamp
 from kajitori.apiserver.store.documents import prefix_of
 from kajitori.apiserver.watch_cache.cache import WatchCache
-from kajitori.apiserver.watch_cache.entry import DELETED, CachedEvent, Entry
+from kajitori.apiserver.watch_cache.entry import DELETED, CachedEvent
 from kajitori.apiserver.watch_cache.selection import Selection
+from kajitori.apiserver.watch_cache.snapshot import key_of
 from kajitori.kit.clock import Clock
 from kajitori.storage.interface import Conflict, Delete, Storage, StorageError
 
@@ -80,10 +81,6 @@ class Expiry:
             pass  # written again meanwhile, so it expires later
         except StorageError as error:
             log.warning("an expired event could not be deleted: %s", error)
-
-
-def key_of(entry: Entry) -> str:
-    return f"{entry.namespace}/{entry.name}"
 
 
 def _written_s(event: Object) -> float:

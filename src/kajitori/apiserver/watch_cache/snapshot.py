@@ -1,0 +1,38 @@
+"""The objects of a kind at a recent revision: the present ones, with the later changes undone."""
+
+from collections.abc import Iterator
+from heapq import merge
+
+from kajitori.apiserver.watch_cache.entry import Entry
+from kajitori.apiserver.watch_cache.kind_cache import KindCache
+
+
+def key_of(entry: Entry) -> str:
+    return f"{entry.namespace}/{entry.name}" if entry.namespace else entry.name
+
+
+class Snapshot:
+    """The entries of one namespace or all, from a key on. It is valid until the cache changes; then make another one
+    for the same revision. Raises TooOld."""
+
+    def __init__(self, kind: KindCache, revision: int, namespace: str, start: str) -> None:
+        self._kind, self._namespace, self._start = kind, namespace, start
+        self._before: dict[str, Entry | None] = {}
+        """The keys that have changed since, and their entries at the revision."""
+        for event in kind.since(revision):
+            entry = event.entry or event.previous
+            assert entry is not None, "an event has one of the two"
+            if namespace in ("", entry.namespace) and (key := key_of(entry)) >= start:
+                self._before.setdefault(key, event.previous)
+
+    def __iter__(self) -> Iterator[Entry]:
+        present = self._kind.range(self._namespace, self._start)
+        if not self._before:
+            return present
+        unchanged = (entry for entry in present if key_of(entry) not in self._before)
+        earlier = (entry for key in sorted(self._before) if (entry := self._before[key]) is not None)
+        return merge(unchanged, earlier, key=key_of)
+
+    def count(self) -> int:
+        gone = sum((entry is not None) - (self._kind.get(key) is not None) for key, entry in self._before.items())
+        return self._kind.count(self._namespace, self._start) + gone
