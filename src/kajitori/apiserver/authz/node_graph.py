@@ -5,13 +5,14 @@ to its secrets. A new or deleted local-path volume refers to the node that must 
 Attachments and resource slices name their node.
 """
 
+import sys
 from collections import Counter
 from collections.abc import Iterator
-from functools import partial
+from functools import lru_cache, partial
 
 from kajitori.api import core, local_path
 from kajitori.api.dynamic_resources import RESOURCE_SLICE
-from kajitori.api.meta import Object, key_of, name_of
+from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.pod_references import Target, targets_of_pod
 from kajitori.api.storage import VOLUME_ATTACHMENT
 from kajitori.apiserver.requests.interfaces import Objects
@@ -45,6 +46,8 @@ class NodeGraph:
         """Whether a pod on this node needs the target, or the target itself names this node."""
         if self._node_of.get(target) == node:
             return True
+        if target[0] == "pods":
+            return target[1:] in self._pods and self._pods[target[1:]][0] == node
         named = self._named.get(node)
         if not named:
             return False
@@ -61,9 +64,9 @@ class NodeGraph:
         return self._keeper_of_volume.get(volume) == node
 
     def _pod_changed(self, event: str, pod: Object) -> None:
-        key = key_of(pod)
+        key = sys.intern(namespace_of(pod)), name_of(pod)
         node = "" if event == "DELETED" else pod["spec"].get("nodeName", "")
-        targets = frozenset(targets_of_pod(pod)) if node else frozenset()
+        targets = _shared(frozenset(each for each in targets_of_pod(pod) if each[0] != "pods")) if node else frozenset()
         before = self._pods.get(key)
         if before == (node, targets):
             return
@@ -71,7 +74,7 @@ class NodeGraph:
             self._count(before[0], before[1], -1)
             del self._pods[key]
         if node:
-            self._pods[key] = (node, targets)
+            self._pods[key] = (sys.intern(node), targets)
             self._count(node, targets, 1)
 
     def _count(self, node: str, targets: frozenset[Target], step: int) -> None:
@@ -107,6 +110,12 @@ class NodeGraph:
         secrets = self._secrets_of_volume[name] = frozenset(_secrets_of_volume(volume, claim.get("namespace", "")))
         for secret in secrets:
             self._volumes_of_secret.setdefault(secret, set()).add(name)
+
+
+@lru_cache(maxsize=1024)
+def _shared(targets: frozenset[Target]) -> frozenset[Target]:
+    """The pods of one template refer to the same objects."""
+    return targets
 
 
 _CSI_SECRETS = ("nodePublishSecretRef", "nodeStageSecretRef", "nodeExpandSecretRef")

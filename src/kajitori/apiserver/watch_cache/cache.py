@@ -7,9 +7,10 @@ when the cache has seen revision N, no kind lacks anything up to N.
 import asyncio
 import heapq
 import logging
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from typing import Protocol
 
+from kajitori.api.core import POD
 from kajitori.api.errors import Timeout
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
@@ -22,7 +23,7 @@ from kajitori.apiserver.watch_cache.kind_cache import KindCache
 from kajitori.apiserver.watch_cache.selection import Selection
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, Timer
-from kajitori.storage.interface import Compacted, Event, Record, Storage, StorageError
+from kajitori.storage.interface import Compacted, Event, Page, Record, Storage, StorageError
 
 log = logging.getLogger(__name__)
 
@@ -73,9 +74,12 @@ class WatchCache:
             self.under_way[key] = value, document
 
     async def start(self) -> None:
-        records, self.revision = await self._everything()
-        for record in records:
-            self._of_key(record.key).load(record)
+        """Reads the store page by page, so that its objects are never in memory twice."""
+        async for page in self._pages():
+            self.revision = page.revision
+            self.kind(POD)  # declared before they are loaded, the most numerous objects are decoded only once
+            for record in page.records:
+                self._of_key(record.key).load(record)
         self._follower = asyncio.create_task(self._follow(), name="watch cache")
 
     async def close(self) -> None:
@@ -85,13 +89,17 @@ class WatchCache:
             self._follower.cancel()
             await asyncio.gather(self._follower, return_exceptions=True)
 
-    async def _everything(self) -> tuple[list[Record], int]:
+    async def _pages(self) -> AsyncIterator[Page]:
+        """All records at one revision."""
         page = await self._storage.scan(ROOT, limit=PAGE)
-        records, revision = list(page.records), page.revision
+        yield page
         while page.more:
-            page = await self._storage.scan(ROOT, start=records[-1].key + "\0", limit=PAGE, at=revision)
-            records += page.records
-        return records, revision
+            page = await self._storage.scan(ROOT, start=page.records[-1].key + "\0", limit=PAGE, at=page.revision)
+            yield page
+
+    async def _everything(self) -> tuple[list[Record], int]:
+        pages = [page async for page in self._pages()]
+        return [record for page in pages for record in page.records], pages[0].revision
 
     def _of_key(self, key: str) -> KindCache:
         end = key.index("/", key.index("/", len(ROOT)) + 1) + 1
