@@ -3,6 +3,7 @@
 ./run bench NAME [--help]            one benchmark:
 """
 
+import signal
 import sys
 
 from bench import overview
@@ -13,7 +14,16 @@ def usage() -> str:
     return "\n".join([__doc__, *(f"  {name:16}{benchmark.summary}" for name, benchmark in BENCHMARKS.items())])
 
 
+def _terminate(number: int, _frame: object) -> None:
+    """Unwinds the stack as Ctrl-C does, which stops the processes of a benchmark. A second signal must not interrupt
+    that."""
+    signal.signal(number, lambda *_: None)
+    sys.exit(128 + number)
+
+
 def main() -> None:
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, _terminate)
     first = sys.argv[1] if sys.argv[1:] else ""
     name = ALIASES.get(first, first)
     if first in ("-h", "--help"):

@@ -83,16 +83,17 @@ def running(options: tuple[str, ...]) -> Iterator[tuple[Cluster, dict[str, float
     """A new cluster, and the seconds after which each part was ready."""
     with tempfile.TemporaryDirectory(prefix="kajitori-bench-") as folder:
         cluster = Cluster(Path(folder) / "data")
-        progress = cluster.run("kajitori", "up", "--detach", "--wait", *options)
-        ready = {}
-        for line in progress.splitlines():
-            if " ready after " in line:
-                name, _, seconds = line.partition(" ready after ")
-                ready[name] = float(seconds.removesuffix(" s"))
         try:
+            progress = cluster.run("kajitori", "up", "--detach", "--wait", *options)
+            ready = {}
+            for line in progress.splitlines():
+                if " ready after " in line:
+                    name, _, seconds = line.partition(" ready after ")
+                    ready[name] = float(seconds.removesuffix(" s"))
             yield cluster, ready
         finally:
-            cluster.run("kajitori", "down", "--purge")
+            if cluster.data_dir.exists():
+                cluster.run("kajitori", "down", "--purge")
 
 
 def cpu_s(pid: int) -> float:
@@ -106,3 +107,8 @@ def resident_mb(pid: int) -> float:
         if line.startswith("Rss:"):
             return int(line.split()[1]) / 1024
     return 0.0
+
+
+def peak_mb(pid: int) -> float:
+    """The largest resident set size since the process started, in MB."""
+    return int(Path(f"/proc/{pid}/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024
