@@ -34,6 +34,7 @@ BENCHMARKS = {
     "deployments": Benchmark("controlplane.deployments:main", "pods per second that Deployments create"),
     "chores": Benchmark("controlplane.chores:main", "Jobs, rolling updates and namespace deletion"),
     "beside": Benchmark("controlplane.beside:main", "the last two, alternating with upstream's control plane"),
+    "scale": Benchmark("controlplane.scale:main", "150,000 pods on 5,000 simulated nodes, with restarts"),
     "scheduler": Benchmark("controlplane.scheduler:main", "scheduling throughput without an API server"),
     "drain": Benchmark("controlplane.drain:main", "scheduling throughput through the API, compared with upstream"),
     "devices": Benchmark("controlplane.devices:main", "scheduling throughput for pods with DRA claims"),

@@ -1,0 +1,29 @@
+"""Runs the simulator of `kajitori up --simulated-nodes` for another control plane. Arguments: KUBECONFIG NODES."""
+
+import asyncio
+import sys
+from pathlib import Path
+
+import uvloop
+
+from kajitori.client.cache import Cache
+from kajitori.client.compaction import Compactor
+from kajitori.client.http import HttpClient
+from kajitori.client.kubeconfig import read_kubeconfig
+from kajitori.client.transport import TransportSettings
+from kajitori.kit.clock import SystemClock
+from kajitori.kit.gc_pauses import short_collections
+from kajitori.sim.nodes import SimConfig, SimulatedNodes
+
+
+async def simulate(kubeconfig: Path, nodes: int) -> None:
+    clock = SystemClock()
+    client = HttpClient(read_kubeconfig(kubeconfig), clock, settings=TransportSettings(connections=64))
+    cache = Cache(client, clock, trim=Compactor())
+    simulated = SimulatedNodes(SimConfig(nodes=nodes), client, cache, clock)
+    with short_collections(clock, asyncio.get_running_loop().call_soon_threadsafe):
+        await asyncio.gather(cache.run(), simulated.run())
+
+
+if __name__ == "__main__":
+    uvloop.run(simulate(Path(sys.argv[1]), int(sys.argv[2])))
