@@ -9,6 +9,7 @@ from kajitori.apiserver.http.partial_request import Incoming
 from kajitori.apiserver.requests.types import Headers
 
 _LINES = b"Host: here\r\nAuthorization: Bearer t\r\n"
+_BODY_BYTES_MAX = 100
 
 
 def _request(method: bytes = b"GET", target: bytes = b"/a", lines: bytes = _LINES, body: bytes = b"") -> bytes:
@@ -29,8 +30,12 @@ def _knowing(data: bytes, incoming: Incoming) -> RepeatedHeads:
 
 
 def test_the_next_request_with_the_same_lines_shares_their_headers() -> None:
-    first = _parsed()
-    again = _knowing(_request(), first).match(_request(b"DELETE", b"/b?limit=5"))
+    heads = _knowing(_request(), _parsed())
+    first, again = (
+        heads.match(_request(), _BODY_BYTES_MAX),
+        heads.match(_request(b"DELETE", b"/b?limit=5"), _BODY_BYTES_MAX),
+    )
+    assert first is not None
     assert again is not None
     assert (again.method, again.target, again.body, again.headers is first.headers) == (
         "DELETE",
@@ -43,13 +48,42 @@ def test_the_next_request_with_the_same_lines_shares_their_headers() -> None:
 def test_a_body_of_the_same_length_is_taken_whole() -> None:
     lines = b"Host: here\r\nContent-Length: 3\r\n"
     known = _knowing(_request(b"POST", lines=lines, body=b"abc"), _parsed("POST", body=b"abc"))
-    again = known.match(_request(b"POST", b"/c", lines, b"xyz"))
+    again = known.match(_request(b"POST", b"/c", lines, b"xyz"), _BODY_BYTES_MAX)
     assert again is not None
     assert again.body == [b"xyz"]
 
 
+def _posting(stated: bytes, body: bytes, name: bytes = b"Content-Length") -> bytes:
+    return _request(b"POST", lines=b"Host: here\r\n%b: %b\r\nAccept: */*\r\n" % (name, stated), body=body)
+
+
+def test_a_body_of_another_length_is_taken_without_the_stale_header() -> None:
+    known = _knowing(_posting(b"3", b"abc"), _parsed("POST", {"host": "here", "content-length": "3"}, b"abc"))
+    again = known.match(_posting(b"5", b"vwxyz"), _BODY_BYTES_MAX)
+    assert again is not None
+    assert (again.body, again.headers) == ([b"vwxyz"], {"host": "here"})
+
+
+@pytest.mark.parametrize("name", [b"Content-Length", b"content-length"])
+@pytest.mark.parametrize(
+    ("stated", "body"),
+    [
+        (b"5", b"abc"),
+        (b"3", b"abcde"),
+        (b"03", b"abc"),
+        (b"3\r\nContent-Length: 3", b"abc"),
+        (b"3\r\nAuthorization: x", b"abc"),
+        (b"101", b"a" * 101),
+    ],
+)
+def test_a_wrong_or_excessive_length_goes_to_the_parser(name: bytes, stated: bytes, body: bytes) -> None:
+    known = _knowing(_posting(b"3", b"abc", name), _parsed("POST", body=b"abc"))
+    assert known.match(_posting(b"3", b"xyz", name), _BODY_BYTES_MAX) is not None
+    assert known.match(_posting(stated, body, name), _BODY_BYTES_MAX) is None
+
+
 def test_a_request_without_header_lines_is_known_again() -> None:
-    assert _knowing(_request(lines=b""), _parsed()).match(_request(lines=b"")) is not None
+    assert _knowing(_request(lines=b""), _parsed()).match(_request(lines=b""), _BODY_BYTES_MAX) is not None
 
 
 @pytest.mark.parametrize(
@@ -70,17 +104,17 @@ def test_a_request_without_header_lines_is_known_again() -> None:
     ],
 )
 def test_anything_else_goes_to_the_parser(data: bytes) -> None:
-    assert _knowing(_request(), _parsed()).match(data) is None
+    assert _knowing(_request(), _parsed()).match(data, _BODY_BYTES_MAX) is None
 
 
 @pytest.mark.parametrize("name", ["transfer-encoding", "expect", "upgrade"])
 def test_heads_that_change_how_bytes_are_read_are_not_kept(name: str) -> None:
-    assert _knowing(_request(), _parsed(headers={name: "x"})).match(_request()) is None
+    assert _knowing(_request(), _parsed(headers={name: "x"})).match(_request(), _BODY_BYTES_MAX) is None
 
 
 def test_two_requests_in_one_piece_are_not_kept_as_one() -> None:
     both = _request() + _request()
-    assert _knowing(both, _parsed()).match(both) is None
+    assert _knowing(both, _parsed()).match(both, _BODY_BYTES_MAX) is None
 
 
 def test_the_oldest_head_makes_room() -> None:
@@ -88,16 +122,16 @@ def test_the_oldest_head_makes_room() -> None:
     heads = RepeatedHeads(2)
     for request in requests:
         heads.learn(request, _parsed())
-    assert [heads.match(request) is not None for request in requests] == [False, True, True]
+    assert [heads.match(request, _BODY_BYTES_MAX) is not None for request in requests] == [False, True, True]
 
 
 def test_forgotten_heads_go_to_the_parser() -> None:
     heads = _knowing(_request(), _parsed())
     heads.forget()
-    assert heads.match(_request()) is None
+    assert heads.match(_request(), _BODY_BYTES_MAX) is None
 
 
 @given(st.binary(max_size=200))
 def test_arbitrary_bytes_match_only_what_they_spell(data: bytes) -> None:
-    again = _knowing(_request(), _parsed()).match(data)
+    again = _knowing(_request(), _parsed()).match(data, _BODY_BYTES_MAX)
     assert again is None or data == _request(again.method.encode(), again.target)

@@ -65,6 +65,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         self._upgrading = False
         self._leftover: list[bytes] = []
         self._certificate: bytes | None = None
+        self._chain: tuple[bytes, ...] = ()
         self._paused = False
         self._deadline_s = 0.0
         self._timer: Timer | None = None
@@ -112,7 +113,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         if self._refused:
             return
         between = self._incoming is None and self._current is None and not self._ready
-        if between and (again := self._heads.match(data)) is not None:
+        if between and (again := self._heads.match(data, self._server.limits.body_bytes_max)) is not None:
             self._begin(again, False)
             return
         self._arrived.clear()
@@ -411,7 +412,8 @@ class HttpConnection(RequestReader, asyncio.Protocol):
 
     @property
     def chain(self) -> tuple[bytes, ...]:
-        return verified_chain(self._transport.get_extra_info("ssl_object"))
+        self._chain = self._chain or verified_chain(self._transport.get_extra_info("ssl_object"))
+        return self._chain
 
     async def take(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Hands over the transport, and the bytes that were read beyond the request."""
