@@ -48,6 +48,18 @@ def test_role_binding_holds_in_its_namespace_only() -> None:
     assert authorizer.authorize(pods(subresource="log"))[0] is Verdict.NO_OPINION
 
 
+def test_one_cached_decision_serves_all_names_and_keeps_them_apart() -> None:
+    objects = FakeObjects()
+    for name, rule in (("a", {"resourceNames": ["a"]}), ("b", {"resourceNames": ["a", "b"]})):
+        objects.put(rbac.CLUSTER_ROLE, role(name, resources=["pods"], **rule))
+        objects.put(rbac.CLUSTER_ROLE_BINDING, binding(name, "ClusterRole", name, {"kind": "Group", "name": "dev"}))
+    authorizer = RbacAuthorizer(objects)
+    answers = [authorizer.authorize(pods(name=name, path=f"/{name}")) for name in ("a", "c", "b", "", "a")]
+    assert [verdict is Verdict.ALLOW for verdict, _ in answers] == [True, False, True, False, True]
+    assert [reason.split('"')[1] for _, reason in answers if reason] == ["a", "b", "a"]
+    assert len(authorizer._remembered) == 1
+
+
 def test_changes_count_at_once() -> None:
     objects = FakeObjects()
     authorizer = RbacAuthorizer(objects)

@@ -1,7 +1,7 @@
 """Role-based access control, decided by an in-memory index of bindings by subject.
 
-The index follows every change. Decisions are cached until anything in RBAC changes, so that most requests cost a single
-lookup.
+The index follows every change. Decisions are cached for all object names at once, until anything in RBAC changes, so
+that most requests cost a single lookup.
 """
 
 from collections.abc import Iterator, Sequence
@@ -17,6 +17,9 @@ _REMEMBERED_MAX = 65536
 
 _Subject = tuple[str, str]
 _RoleKey = tuple[str, str]
+_Answer = tuple[Verdict, str]
+_Answers = tuple[Sequence[tuple[frozenset[str], _Answer]], _Answer]
+"""The answers for certain object names, in order, and the answer for all other names."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +49,7 @@ class RbacAuthorizer:
         self._roles: dict[_RoleKey, tuple[Rule, ...]] = {}
         self._granted: dict[str, dict[_Subject, list[Grant]]] = {}
         self._by_binding: dict[tuple[str, str], list[tuple[_Subject, Grant]]] = {}
-        self._remembered: dict[tuple[object, ...], tuple[Verdict, str]] = {}
+        self._remembered: dict[tuple[object, ...], _Answers] = {}
         self._unsubscribe = [
             objects.subscribe(rbac.CLUSTER_ROLE, self._role_changed),
             objects.subscribe(rbac.ROLE, self._role_changed),
@@ -67,16 +70,17 @@ class RbacAuthorizer:
             attributes.group,
             attributes.resource,
             attributes.subresource,
-            attributes.namespace,
-            attributes.name,
-            attributes.path,
+            attributes.namespace if attributes.resource else attributes.path,
         )
-        answer = self._remembered.get(question)
-        if answer is None:
+        answers = self._remembered.get(question)
+        if answers is None:
             if len(self._remembered) >= _REMEMBERED_MAX:
                 self._remembered.clear()
-            answer = self._remembered[question] = self._decide(attributes)
-        return answer
+            answers = self._remembered[question] = self._decide(attributes)
+        for names, answer in answers[0]:
+            if attributes.name in names:
+                return answer
+        return answers[1]
 
     def rules_for(self, user: User, namespace: str) -> Iterator[Rule]:
         """All rules that a user has in a namespace; "" gives only cluster-wide ones."""
@@ -87,13 +91,18 @@ class RbacAuthorizer:
         """A role's rules; None if the role does not exist."""
         return self._roles.get((namespace if kind == "Role" else "", name))
 
-    def _decide(self, attributes: Attributes) -> tuple[Verdict, str]:
+    def _decide(self, attributes: Attributes) -> _Answers:
         namespace = attributes.namespace if attributes.is_resource else ""
+        by_name: list[tuple[frozenset[str], _Answer]] = []
         for grant, rules in self._grants(attributes.user, namespace):
-            if any(rule.allows(attributes) for rule in rules):
-                return Verdict.ALLOW, grant.reason()
+            for rule in rules:
+                if rule.allows_some_name(attributes):
+                    allowed = Verdict.ALLOW, grant.reason()
+                    if not rule.names or not attributes.is_resource:
+                        return tuple(by_name), allowed
+                    by_name.append((rule.names, allowed))
         missing = aggregated(self.missing_roles(attributes.user, namespace))
-        return Verdict.NO_OPINION, f"RBAC: {missing[0]}" if missing else ""
+        return tuple(by_name), (Verdict.NO_OPINION, f"RBAC: {missing[0]}" if missing else "")
 
     def missing_roles(self, user: User, namespace: str) -> list[str]:
         """Missing roles that are bound to a user, in the words of the error message."""

@@ -31,13 +31,15 @@ class Rule:
         )
 
     def allows(self, asked: Attributes) -> bool:
+        return self.allows_some_name(asked) and (not self.names or not asked.is_resource or asked.name in self.names)
+
+    def allows_some_name(self, asked: Attributes) -> bool:
+        """Whether the rule allows the request if its `names` are disregarded."""
         if ALL not in self.verbs and asked.verb not in self.verbs:
             return False
         if not asked.is_resource:
             return any(path_matches(pattern, asked.path) for pattern in self.paths)
         if ALL not in self.groups and asked.group not in self.groups:
-            return False
-        if self.names and asked.name not in self.names:
             return False
         return _covers_resource(self.resources, asked.resource, asked.subresource)
 
