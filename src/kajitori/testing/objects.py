@@ -2,10 +2,10 @@
 
 import copy
 import itertools
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 
 from kajitori.api.errors import AlreadyExists, Conflict, NotFound
-from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.api.meta import Object, ObjectKey, key_of, labels_of
 from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp
 from kajitori.apiserver.requests.interfaces import Change, Watcher
@@ -54,6 +54,10 @@ class FakeObjects:
     def cached(self, resource: Resource, name: str, namespace: str = "") -> Object | None:
         return self._of(resource).get(ObjectKey(namespace, name))
 
+    def cached_labels(self, resource: Resource, name: str) -> Mapping[str, str]:
+        found = self.cached(resource, name)
+        return labels_of(found) if found else {}
+
     def cached_list(self, resource: Resource, namespace: str = "") -> Iterable[Object]:
         kind = self._of(resource)
         return [kind[key] for key in sorted(kind) if not namespace or key.namespace == namespace]
@@ -95,6 +99,7 @@ class FakeObjects:
         *,
         keep_generation: bool = False,
         origin: Origin | None = None,
+        copies: bool = False,
     ) -> None:
         await self.update(resource, name, namespace, change, keep_generation=keep_generation)
 

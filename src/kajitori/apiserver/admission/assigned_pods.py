@@ -12,9 +12,9 @@ _TOPOLOGY = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
 _OS = "kubernetes.io/os"
 
 
-def shared_labels(node: Object | None) -> dict[str, str]:
+def shared_labels(objects: Objects, node: str) -> dict[str, str]:
     """The labels that a node shares with its pods (KEP-4742)."""
-    labels = labels_of(node) if node else {}
+    labels = objects.cached_labels(core.NODE, node)
     return {key: labels[key] for key in _TOPOLOGY if key in labels}
 
 
@@ -30,7 +30,7 @@ class PodTopologyLabels(Plugin):
         if request.operation is not Operation.CREATE or request.subresource:
             return
         name, metadata = node_name(subject(request)), subject(request)["metadata"]
-        if name and (shared := shared_labels(self._objects.cached(core.NODE, name))):
+        if name and (shared := shared_labels(self._objects, name)):
             metadata["labels"] = {**(metadata.get("labels") or {}), **shared}
 
     def rests_on(self, request: AdmissionRequest) -> RestsOn:

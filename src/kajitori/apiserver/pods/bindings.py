@@ -43,17 +43,17 @@ class Bindings:
         _check(name, target)
         labels = labels_of(binding)
         if target.get("kind") == "Node":
-            labels = {**labels, **shared_labels(self._objects.cached(core.NODE, target["name"]))}
+            labels = {**labels, **shared_labels(self._objects, target["name"])}
 
         def assign(pod: Object) -> Object:
-            bind(pod, binding, labels, timestamp(self._clock.now()))
-            return pod
+            _check_unbound(pod, binding)
+            return _bound(pod, binding, labels, timestamp(self._clock.now()))
 
         if is_dry_run(context):
             assign(await self._objects.get(core.POD, name, context.namespace))
         else:
             await self._objects.change(
-                core.POD, name, context.namespace, assign, keep_generation=True, origin=context.origin()
+                core.POD, name, context.namespace, assign, keep_generation=True, origin=context.origin(), copies=True
             )
         return success(context)
 
@@ -69,8 +69,8 @@ def _check(name: str, target: Object) -> None:
         raise Invalid.of("", "Binding", name, errors)
 
 
-def bind(pod: Object, binding: Object, labels: Mapping[str, str], now: str) -> None:
-    """Assigns the pod to the binding's node. Raises Conflict if the pod cannot be bound."""
+def _check_unbound(pod: Object, binding: Object) -> None:
+    """Raises Conflict if the pod cannot be bound."""
     name, wanted_uid = name_of(pod), uid_of(binding)
 
     def conflict(why: str) -> Conflict:
@@ -91,17 +91,26 @@ def bind(pod: Object, binding: Object, labels: Mapping[str, str], now: str) -> N
         raise conflict(f'pod {name} is already assigned to node "{pod["spec"]["nodeName"]}"')
     if pod["spec"].get("schedulingGates"):
         raise conflict(f"pod {name} has non-empty .spec.schedulingGates")
-    pod["spec"]["nodeName"] = binding["target"]["name"]
+
+
+def _bound(pod: Object, binding: Object, labels: Mapping[str, str], now: str) -> Object:
+    """A copy of the pod on the binding's node."""
+    metadata, status = {**pod["metadata"]}, {**(pod.get("status") or {})}
     if annotations := binding["metadata"].get("annotations"):
-        pod["metadata"]["annotations"] = {**(pod["metadata"].get("annotations") or {}), **annotations}
+        metadata["annotations"] = {**(metadata.get("annotations") or {}), **annotations}
     if labels:
-        pod["metadata"]["labels"] = {**(pod["metadata"].get("labels") or {}), **labels}
-    status = pod.setdefault("status", {})
+        metadata["labels"] = {**(metadata.get("labels") or {}), **labels}
     # The nomination is only a hint until the pod is assigned.
     status.pop("nominatedNodeName", None)
-    conditions = status.setdefault("conditions", [])
+    conditions = status["conditions"] = [{**each} for each in status.get("conditions") or ()]
     set_condition(conditions, {"type": "PodScheduled", "status": "True", "lastProbeTime": None}, now)
     for condition in conditions:
         if condition["type"] == "PodScheduled":
             for field in ("reason", "message", "observedGeneration"):
                 condition.pop(field, None)
+    return {
+        **pod,
+        "metadata": metadata,
+        "spec": {**pod["spec"], "nodeName": binding["target"]["name"]},
+        "status": status,
+    }

@@ -38,36 +38,39 @@ def _parse_cached(method: str, path: str) -> RequestInfo:
 
 
 def _parse(method: str, path: str) -> RequestInfo:
+    return _of_resource(method, path) or RequestInfo(method.lower(), path)
+
+
+def _of_resource(method: str, path: str) -> RequestInfo | None:
     parts = path.strip("/").split("/")
     group = ""
-    outside = RequestInfo(method.lower(), path)
     if len(parts) >= 3 and parts[0] == "api":
         version, parts = parts[1], parts[2:]
     elif len(parts) >= 4 and parts[0] == "apis" and parts[1]:
         group, version, parts = parts[1], parts[2], parts[3:]
     else:
-        return outside
+        return None
     if path.startswith("//"):
-        return outside
+        return None
     verb = _VERBS.get(method, "")
     if parts[0] == "watch":
         verb, parts = "watch", parts[1:]
         if not parts:
-            return outside
+            return None
     namespace = ""
     if parts[0] == "namespaces" and len(parts) > 1:
         namespace = parts[1]
         if len(parts) > 2 and parts[2] not in _NAMESPACE_SUBRESOURCES:
             parts = parts[2:]
     if "" in parts[:3]:
-        return outside  # two slashes where a resource, a name or a subresource should stand
+        return None  # two slashes where a resource, a name or a subresource should stand
     name = parts[1] if len(parts) > 1 else ""
     if not name and verb == "get":
         verb = "list"
     elif not name and verb == "delete":
         verb = "deletecollection"
     subresource = parts[2] if len(parts) > 2 else ""
-    rest = "/".join(parts[3:]) + ("/" if path.endswith("/") and len(parts) > 3 else "")
+    rest = "/".join(parts[3:]) + ("/" if path.endswith("/") else "") if len(parts) > 3 else ""
     return RequestInfo(verb, path, group, version, parts[0], subresource, namespace, name, rest, not name)
 
 

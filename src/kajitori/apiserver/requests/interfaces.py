@@ -181,6 +181,9 @@ class Objects(Protocol):
     def cached(self, resource: Resource, name: str, namespace: str = "") -> Object | None:
         """From memory, possibly a moment old."""
 
+    def cached_labels(self, resource: Resource, name: str) -> Mapping[str, str]:
+        """The labels of a cluster-scoped object, which is not decoded for that; none if it does not exist."""
+
     def cached_list(self, resource: Resource, namespace: str = "") -> Iterable[Object]:
         """From memory, in key order; all namespaces when "" is given."""
 
@@ -212,8 +215,10 @@ class Objects(Protocol):
         *,
         keep_generation: bool = False,
         origin: Origin | None = None,
+        copies: bool = False,
     ) -> None:
-        """`update` for those who do not look at the outcome, which costs decoding it."""
+        """`update` for those who do not look at the outcome, which costs decoding it. With `copies`, `change` leaves
+        its argument as it is, and returns a new object with new metadata."""
 
     async def delete(
         self,

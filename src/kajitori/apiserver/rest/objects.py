@@ -1,6 +1,6 @@
 """The `Objects` protocol: internal access to decoded objects, without authentication and admission."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 
 import orjson
 
@@ -53,6 +53,10 @@ class ObjectStore:
             return None
         return entry.object if resource.stored_as is None else in_version(resource, entry.copy())
 
+    def cached_labels(self, resource: Resource, name: str) -> Mapping[str, str]:
+        entry = self._backend.cache.kind(resource).get(name)
+        return entry.labels if entry is not None else {}
+
     def cached_list(self, resource: Resource, namespace: str = "") -> Iterable[Object]:
         kind = self._backend.cache.kind(resource)
         if not len(kind):
@@ -98,8 +102,9 @@ class ObjectStore:
         *,
         keep_generation: bool = False,
         origin: Origin | None = None,
+        copies: bool = False,
     ) -> None:
-        await self._update(resource, name, namespace, change, keep_generation, origin)
+        await self._update(resource, name, namespace, change, keep_generation, origin, copies)
 
     async def _update(
         self,
@@ -109,6 +114,7 @@ class ObjectStore:
         change: Change,
         keep_generation: bool,
         origin: Origin | None,
+        copies: bool = False,
     ) -> bytes:
         current, fresh = cached(self._backend, resource, namespace, name), False
         write = WriteContext(SERVER, origin=origin)
@@ -119,7 +125,7 @@ class ObjectStore:
                 raise not_found(resource, name)
             old = current.decode(resource)
             try:
-                new = change(current.decode(resource))
+                new = change(old if copies else current.decode(resource))
             except StatusError:
                 if fresh:
                     raise
