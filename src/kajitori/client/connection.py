@@ -106,6 +106,9 @@ class Connection(asyncio.Protocol):
 
     async def body(self) -> bytes:
         """The whole body. Raises Disconnected."""
+        if self._complete and len(self._chunks) == 1 and not self._paused:
+            self._buffered_bytes = 0
+            return self._chunks.pop()
         pieces = []
         while self._chunks or not self._complete:
             pieces.append(await self._read())

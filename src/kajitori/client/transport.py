@@ -69,7 +69,10 @@ class Transport:
         return self._server.current()
 
     async def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Answer:
-        return await self._in_time(method, target, self._request(method, target, body, headers))
+        try:
+            return await self._deadlines.within(self._request(method, target, body, headers))
+        except TimeoutError:
+            raise self._late(method, target) from None
 
     @asynccontextmanager
     async def stream(
@@ -111,8 +114,10 @@ class Transport:
         try:
             return await self._deadlines.within(step)
         except TimeoutError:
-            limit_s = self._settings.timeout_s
-            raise Disconnected(f"{self.address}: {method} {target}: no response within {limit_s:g} s") from None
+            raise self._late(method, target) from None
+
+    def _late(self, method: str, target: str) -> Disconnected:
+        return Disconnected(f"{self.address}: {method} {target}: no response within {self._settings.timeout_s:g} s")
 
     async def _request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Answer:
         async with self._slots:

@@ -69,9 +69,11 @@ class Histogram(_Series[Durations]):
 
     def add(self, duration_s: float, *values: str, times: int = 1) -> None:
         """Add an observation with these labels; it counts `times` times."""
-        if values not in self._kept:
-            self._put(values, Durations(len(self._bounds_s)))
-        self._kept[values].add(duration_s, self._bounds_s, times)
+        found = self._kept.get(values)
+        if found is None:
+            self._put(values, found := Durations(len(self._bounds_s)))
+        found.counts[bisect_left(self._bounds_s, duration_s)] += times
+        found.sum_s += duration_s * times
 
     @property
     def family(self) -> Family:

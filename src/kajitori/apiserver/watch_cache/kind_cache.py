@@ -198,13 +198,12 @@ class KindCache:
         for by_selection in self._concerned(event):
             for selection, watchers in list(by_selection.items()):
                 if type := selection.classify(event):
-                    self.sent.count(sum(watcher.count for watcher in watchers), size)
-                    self._push(list(watchers), event, type)
+                    self._push(list(watchers), event, type, size)
         event.forget_lines()
 
-    @staticmethod
-    def _push(watchers: list[Watcher], event: CachedEvent, type: str) -> None:
+    def _push(self, watchers: list[Watcher], event: CachedEvent, type: str, size: int) -> None:
         for watcher in watchers:
+            self.sent.count(watcher.count, size)
             try:
                 watcher.push(event, type)
             except Exception:

@@ -1,6 +1,6 @@
 """Selects the objects for a list or a watch."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from kajitori.api.selectors import EVERYTHING, FieldSelector, LabelSelector
 from kajitori.apiserver.watch_cache.entry import ADDED, DELETED, MODIFIED, CachedEvent, Entry
@@ -23,6 +23,10 @@ class Selection:
     name: str = ""
     labels: LabelSelector = EVERYTHING
     fields: FieldSelector = ALL_FIELDS
+    _is_everything: bool = field(init=False, compare=False, repr=False)
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "_is_everything", not self.namespace and not self.has_selector)
 
     @property
     def has_selector(self) -> bool:
@@ -40,6 +44,8 @@ class Selection:
     def classify(self, event: CachedEvent) -> str | None:
         """The event's type for this selection: ADDED if the object enters it, DELETED if it leaves; None if the event
         does not concern it."""
+        if self._is_everything:
+            return event.type
         is_in = event.entry is not None and self.matches(event.entry)
         was_in = event.previous is not None and self.matches(event.previous)
         if is_in:
@@ -49,8 +55,8 @@ class Selection:
     def trigger(self) -> Trigger | None:
         """A field and value that every event for this selection has; None if there is no such field."""
         values = {"metadata.name": self.name, "metadata.namespace": self.namespace}
-        for field in TRIGGER_FIELDS:
-            value = values.get(field) or self.fields.required(field)
+        for path in TRIGGER_FIELDS:
+            value = values.get(path) or self.fields.required(path)
             if value is not None and value != "":
-                return (field, value)
+                return (path, value)
         return None
