@@ -1,6 +1,7 @@
 """The `Client` that connects to an API server over TLS."""
 
 from kajitori.client.acting import AccountTokens, ActingWire
+from kajitori.client.batching_wire import BatchingWire
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.measured_wire import MeasuredWire
 from kajitori.client.transport import Transport, TransportSettings
@@ -23,7 +24,7 @@ class HttpClient(WireClient):
         acts: bool = False,
     ) -> None:
         settings = settings or TransportSettings()
-        transport: Wire = Transport(access, clock, user_agent, settings)
+        transport: Wire = BatchingWire(Transport(access, clock, user_agent, settings), clock)
         if acts:
             nobody = ClusterAccess(
                 server=access.server,

@@ -57,7 +57,7 @@ class _Columns(Generic[K]):
         self._index.discard(key)
 
     def selecting(self, pod: PodView) -> list[K]:
-        return list(self._index.selecting(pod, self._namespaces))
+        return list(self._index.selecting(pod, self._namespaces)) if self.of else []
 
     def get(self, key: K) -> Column:
         """The column, extended to the table's present length."""
@@ -82,7 +82,7 @@ class _Columns(Generic[K]):
             if domains.revision == self._nodes.nodes_revision:
                 labels = self._nodes.label_column(topology_key)
                 if labels[row] != ABSENT:
-                    domains.sums[labels == labels[row]] += by
+                    np.add(domains.sums, (labels == labels[row]) * by, out=domains.sums)  # a masked += is slower
 
     def carry(self, key: K, term: Term, row: int, sign: int) -> None:
         """Count a pod with the term that came to a row or left it; a term that no pod carries any more is dropped."""
@@ -105,6 +105,11 @@ class MatchCounts:
         self._required: _Columns[AffinityTerm] = _Columns(nodes, namespaces)
         self._label_sets = LabelSets()
         nodes.on_pod(self._on_pod)
+
+    @property
+    def has_terms(self) -> bool:
+        """Whether a pod on any node has an affinity or anti-affinity term."""
+        return bool(self._anti.of or self._preferred.of or self._required.of)
 
     def matching(self, term: Term) -> Column:
         """For each node the number of pods there that the term selects."""

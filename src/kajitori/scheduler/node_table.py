@@ -6,7 +6,6 @@ and taints are turned into small whole numbers (ids), and a column of a label's 
 
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable
-from copy import copy
 from typing import Any
 
 import numpy as np
@@ -14,8 +13,9 @@ from numpy.typing import NDArray
 
 from kajitori.api.meta import Object, ObjectKey, labels_of, name_of
 from kajitori.api.pods import HostPort, amounts
-from kajitori.scheduler.pod_view import SMALL_CONTAINER, PodView
+from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.row_cache import Answer, Answers, ChangeLog, Rows
+from kajitori.scheduler.spec_view import SMALL_CONTAINER
 
 Mask = NDArray[np.bool_]
 Column = NDArray[np.int64]
@@ -239,9 +239,7 @@ class NodeTable:
 
     def relabel_pod(self, pod: PodView, document: Object) -> PodView:
         """Replace a pod's view when only its labels changed, which leaves the resource columns as they are."""
-        row, changed = self._row_of_pod[pod.uid], copy(pod)
-        changed.renew(document)
-        changed.labels = dict(labels_of(document))
+        row, changed = self._row_of_pod[pod.uid], pod.relabelled(document)
         del self.pods[row][pod.uid]
         for watcher in self._pod_watchers:
             watcher(row, pod, -1)

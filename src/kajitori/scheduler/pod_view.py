@@ -2,22 +2,17 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from functools import lru_cache
 from typing import Any
 
-import orjson
-
 from kajitori.api.meta import Object, is_deleting, labels_of, name_of, namespace_of, uid_of
-from kajitori.api.pods import Amounts, HostPort, host_ports, may_restart_all, pod_requests, spec_in_force
+from kajitori.api.pods import Amounts, HostPort
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.kit.once import once
-from kajitori.scheduler.disks import Disk, disks_of
+from kajitori.scheduler.disks import Disk
+from kajitori.scheduler.spec_view import Needs, has_container_statuses, needs_of, spec_view
 
 DEFAULT_SCHEDULER = "default-scheduler"
 """The scheduler of pods that name none."""
-
-# Requests assumed in scores for a container that has none, so that such pods spread too (upstream's util.non_zero).
-SMALL_CONTAINER = {"cpu": "100m", "memory": "200Mi"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +57,7 @@ _NO_AFFINITY = dict.fromkeys(("required_affinity", "required_anti_affinity", "pr
 _WITHOUT: tuple[tuple[str, Mapping[str, Any]], ...] = (
     ("affinity", {**_NO_AFFINITY, "node_affinity": {}, "named_nodes": None}),
     ("topologySpreadConstraints", {"spread": ()}),
-    ("volumes", {"claims": {}, "disks": (), "image_volumes": ()}),
+    ("volumes", {"claims": {}}),
 )
 """The attributes of a pod without each field. To compute them one by one takes a twentieth of a decision's time."""
 
@@ -77,6 +72,7 @@ class PodView:
         self.namespace = namespace_of(pod)
         self.labels = dict(labels_of(pod))
         self.spec: Object = pod["spec"]
+        self._of_spec = spec_view(self.spec)
         self.priority: int = self.spec.get("priority") or 0
         self.scheduler: str = self.spec.get("schedulerName") or DEFAULT_SCHEDULER
         self.deleting = is_deleting(pod)
@@ -90,11 +86,19 @@ class PodView:
         """Take another version of the document that asks for the same."""
         self.document, self.spec = pod, pod["spec"]
 
-    @once
-    def _needs(self) -> "_Needs":
-        return needs_of(self.document)
+    def relabelled(self, pod: Object) -> "PodView":
+        """A view of another version of the document, which asks for the same but has other labels."""
+        view = object.__new__(PodView)
+        vars(view).update(vars(self))
+        view.renew(pod)
+        view.labels = dict(labels_of(pod))
+        return view
 
     @once
+    def _needs(self) -> Needs:
+        return needs_of(self.document) if has_container_statuses(self.document) else self._of_spec.needs
+
+    @property
     def requests(self) -> Amounts:
         """The pod's requests. One "pod" is among them, so that the pod limit is a resource like the others."""
         return self._needs.requests
@@ -121,27 +125,24 @@ class PodView:
         """Resources counted for scores while the pod looks for a node: those of its containers alone."""
         return self._needs.asking
 
-    @once
+    @property
     def host_ports(self) -> frozenset[HostPort]:
-        return host_ports(self.spec)
+        return self._of_spec.host_ports
 
-    @once
+    @property
     def images(self) -> tuple[str, ...]:
         """One name for each container, with a tag, as nodes list them."""
-        containers = [*(self.spec.get("initContainers") or ()), *(self.spec.get("containers") or ())]
-        return tuple(sorted(_with_tag(container.get("image") or "") for container in containers))
+        return self._of_spec.images
 
-    @once
+    @property
     def image_volumes(self) -> tuple[str, ...]:
         """Names of the images that the pod mounts as volumes."""
-        mounted = (volume["image"] for volume in self.spec.get("volumes") or () if volume.get("image"))
-        return tuple(sorted(_with_tag(image.get("reference") or "") for image in mounted))
+        return self._of_spec.image_volumes
 
-    @once
+    @property
     def node_rules(self) -> str:
         """nodeSelector and required node affinity as text: equal texts allow the same nodes, and an empty one any."""
-        selector, required = self.spec.get("nodeSelector"), self.required_nodes
-        return repr((selector, required)) if selector or required else ""
+        return self._of_spec.node_rules
 
     @property
     def required_nodes(self) -> Object | None:
@@ -160,13 +161,13 @@ class PodView:
             named |= set.intersection(*(set(field.get("values") or ()) for field in fields))
         return frozenset(named) if terms else None
 
-    @once
+    @property
     def tolerations(self) -> tuple[Object, ...]:
-        return tuple(self.spec.get("tolerations") or ())
+        return self._of_spec.tolerations
 
-    @once
+    @property
     def tolerations_key(self) -> str:
-        return repr(self.tolerations) if self.tolerations else ""
+        return self._of_spec.tolerations_key
 
     def tolerates(self, key: str, value: str, effect: str) -> bool:
         return any(_tolerates(toleration, key, value, effect) for toleration in self.tolerations)
@@ -208,17 +209,14 @@ class PodView:
                 names[f"{self.name}-{volume['name']}"] = True
         return names
 
-    @once
+    @property
     def required_features(self) -> tuple[str, ...]:
         """The features that the node must declare."""
-        features = ("RestartAllContainersOnContainerExits",) if may_restart_all(self.spec) else ()
-        if self.spec.get("hostNetwork") and self.spec.get("hostUsers") is False:
-            return (*features, "UserNamespacesHostNetworkSupport")
-        return features
+        return self._of_spec.required_features
 
-    @once
+    @property
     def disks(self) -> tuple[Disk, ...]:
-        return disks_of(self.spec)
+        return self._of_spec.disks
 
     def _required(self, kind: str) -> tuple[AffinityTerm, ...]:
         terms = (self._affinity.get(kind) or {}).get("requiredDuringSchedulingIgnoredDuringExecution") or ()
@@ -263,56 +261,6 @@ class PodView:
         if extra:
             document["matchExpressions"] = [*(document.get("matchExpressions") or ()), *extra]
         return from_label_selector(document)
-
-
-@dataclass(frozen=True, slots=True)
-class _Needs:
-    requests: Amounts
-    on_node: Amounts
-    asking: Amounts
-    key: tuple[tuple[str, int], ...]
-
-
-def needs_of(pod: Object) -> _Needs:
-    """The pod's requests. The pods of one controller ask for the same, so the result is cached for all of them."""
-    spec = spec_in_force(pod) if (pod.get("status") or {}).get("containerStatuses") else pod["spec"]
-    relevant = {field: spec[field] for field in ("overhead", "resources") if spec.get(field)}
-    for field in ("containers", "initContainers"):
-        relevant[field] = [
-            {"resources": c.get("resources"), "restartPolicy": c.get("restartPolicy")} for c in spec.get(field) or ()
-        ]
-    return _needs_of(orjson.dumps(relevant))
-
-
-@lru_cache(maxsize=1024)
-def _needs_of(spec_text: bytes) -> _Needs:
-    spec = orjson.loads(spec_text)
-    plain = pod_requests({"spec": spec})
-    whole = bool((spec.get("resources") or {}).get("requests"))
-    on_node = plain
-    if missing := {name: least for name, least in SMALL_CONTAINER.items() if not whole or name not in plain}:
-        on_node = pod_requests({"spec": _at_least(missing, spec)})
-    asking = pod_requests({"spec": {**_at_least(SMALL_CONTAINER, spec), "resources": None}})
-    counted = {"cpu": on_node.get("cpu", 0), "memory": on_node.get("memory", 0)}
-    requests = {**plain, "pods": 1}
-    return _Needs(requests, counted, asking, tuple(each for each in sorted(requests.items()) if each[1] > 0))
-
-
-def _at_least(least: Mapping[str, str], spec: Object) -> Object:
-    """Add these requests to every container that does not make them itself."""
-    changed = dict(spec)
-    for field in ("containers", "initContainers"):
-        changed[field] = [_asking_at_least(least, container) for container in spec[field]]
-    return changed
-
-
-def _asking_at_least(least: Mapping[str, str], container: Object) -> Object:
-    resources = container.get("resources") or {}
-    return {**container, "resources": {**resources, "requests": {**least, **(resources.get("requests") or {})}}}
-
-
-def _with_tag(image: str) -> str:
-    return image if image.rfind(":") > image.rfind("/") else f"{image}:latest"
 
 
 def _tolerates(toleration: Object, key: str, value: str, effect: str) -> bool:

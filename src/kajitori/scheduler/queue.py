@@ -22,6 +22,7 @@ UNSCHEDULABLE_MAX_S = 300.0
 """A pod that waits for a change is tried again after this time in any case, as upstream does: a safety net."""
 WINDOW_S = 1.0
 """Back-offs that end within the same window count as equal: then the more important pod is first."""
+_NOTHING = Change(0)
 
 Rank = Callable[[PodView], float]
 Gate = Callable[[PodView], Change | None]
@@ -209,7 +210,7 @@ class SchedulingQueue:
             return None
         self._leave(uid)
         self._is_tried(uid)
-        self._deciding, self._missed = uid, Change(0)
+        self._deciding, self._missed = uid, _NOTHING
         return self._known[uid].pod
 
     def take(self, uid: str) -> PodView | None:

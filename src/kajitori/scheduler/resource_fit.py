@@ -18,7 +18,7 @@ from kajitori.scheduler.row_cache import Rows
 Amounts = tuple[tuple[str, int], ...]
 
 
-def _fits(nodes: NodeTable, resource: str, asked: int, rows: Rows | int) -> Mask:
+def _fits(nodes: NodeTable, resource: str, asked: int, rows: Rows) -> Mask:
     result: Mask = nodes.requested_of(resource)[rows] + asked <= nodes.limit_of(resource)[rows]
     return result
 
@@ -46,7 +46,10 @@ class ResourceFilter(Filter):
             return mask
 
         def at(row: int) -> bool:
-            return bool(nodes.alive[row]) and all(_fits(nodes, resource, amount, row) for resource, amount in asked)
+            for resource, amount in asked:
+                if nodes.requested_of(resource).item(row) + amount > nodes.limit_of(resource).item(row):
+                    return False
+            return nodes.alive.item(row)
 
         return nodes.remember((self.name, "filter", asked, nodes.delegated), compute, at)
 

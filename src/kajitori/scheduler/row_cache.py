@@ -14,6 +14,8 @@ LOG_MAX = 4096
 """Changed rows remembered; a reader that is further behind computes everything again."""
 ANSWERS_MAX = 256
 """Answers kept (5,000 nodes: 5 to 40 kB each); the one asked for longest ago is dropped."""
+_SINGLY_MAX = 4
+"""Up to this many changed rows, plain numbers are faster than arrays."""
 
 
 class ChangeLog:
@@ -67,11 +69,12 @@ class Answers:
         if known is None or changed is None or len(changed) > rows // 4:
             known = _Remembered(compute(ALL), log.revision)
         elif changed:
-            one = len(set(changed)) == 1
-            if one and at is not None:
-                known.answer[changed[0]] = at(changed[0])
+            distinct = set(changed)
+            if at is not None and len(distinct) <= _SINGLY_MAX:
+                for row in distinct:
+                    known.answer[row] = at(row)
             else:
-                some: Rows = slice(changed[0], changed[0] + 1) if one else np.array(changed)
+                some: Rows = slice(changed[0], changed[0] + 1) if len(distinct) == 1 else np.array(changed)
                 known.answer[some] = compute(some)
             known.revision = log.revision
         return self._keep(key, known)
@@ -79,8 +82,10 @@ class Answers:
     def whole(self, key: Hashable, log: ChangeLog, compute: Callable[[], Any]) -> Any:
         """One answer for the whole table, computed again after any change."""
         known = self._known.pop(key, None)
-        if known is None or known.revision != log.revision:
-            known = _Remembered(compute(), log.revision)
+        if known is not None and known.revision == log.revision:
+            self._known[key] = known
+            return known.answer
+        known = _Remembered(compute(), log.revision)
         return self._keep(key, known)
 
     def _keep(self, key: Hashable, known: _Remembered) -> Any:

@@ -177,7 +177,7 @@ class Scheduler:
     def _schedule(self, pod: PodView, opinions: Opinions | None = None) -> None:
         log = self._score_log(pod) if scores_log.isEnabledFor(logging.DEBUG) else None
         for attempt in self.core.schedule(pod, opinions, self._metrics.stopwatch(pod.scheduler), log):
-            self._effort += 1 + len(self._cluster.nodes) // 500 + attempt.searched // 8
+            self._effort += 1 + len(self._cluster.nodes) // 2500 + attempt.searched // 8
             self._carry_out(attempt)
 
     def _carry_out(self, attempt: Attempt) -> None:

@@ -36,14 +36,15 @@ class Scorer:
     ) -> Ranking:
         """`extenders` has their scores by node. Raises PluginError."""
         parts = self._weighted(pod, cluster, feasible)
-        total = np.where(feasible, 0.0, -np.inf)
         if log:
             for name, scores in parts.items():
-                log(name, total + scores)
+                log(name, np.where(feasible, scores, -np.inf))
         if extenders:
             parts[EXTENDERS] = np.array([extenders.get(node, 0.0) for node in cluster.nodes.names])
+        total = np.zeros(len(feasible))
         for scores in parts.values():
-            np.add(total, scores, out=total)
+            total += scores
+        total[~feasible] = -np.inf
         if log:
             log("", total)
         rows, ties = self._best(total, rng)

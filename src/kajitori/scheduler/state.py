@@ -15,10 +15,11 @@ from kajitori.scheduler.match_counts import MatchCounts
 from kajitori.scheduler.node_table import NodeTable
 from kajitori.scheduler.placements import Placements
 from kajitori.scheduler.plugins.gangs import PodGroups
-from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER, PodView, needs_of
+from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER, PodView
 from kajitori.scheduler.queue import BACKOFF, UNSCHEDULABLE_MAX_S, SchedulingQueue
 from kajitori.scheduler.queue_hints import QueueHints
 from kajitori.scheduler.records import DecisionRecords
+from kajitori.scheduler.spec_view import has_container_statuses, needs_of
 from kajitori.scheduler.storage_events import StorageEvents
 
 
@@ -205,6 +206,8 @@ def _counts_differently(pod: Object, old: Object) -> bool:
         return True
     if pod["spec"] != {**old["spec"], "nodeName": node_name(pod)}:
         return True
+    if not has_container_statuses(pod) and not has_container_statuses(old):
+        return False
     return _resources(pod) != _resources(old) and needs_of(pod) != needs_of(old)
 
 

@@ -53,15 +53,18 @@ class World:
     async def ask(
         self, identity: str, method: str, path: str, body: Any = None, *, patch: bool = False, content_type: str = ""
     ) -> Response:
-        path, _, query = path.partition("?")
-        who = self.identities[identity]
         kind = content_type or ("application/merge-patch+json" if patch else "application/json")
         content = orjson.dumps(body) if body is not None else b""
+        return await self.server._pipeline(self.request(identity, method, path, content, kind))
+
+    def request(self, identity: str, method: str, path: str, content: bytes, kind: str = "application/json") -> Request:
+        path, _, query = path.partition("?")
+        who = self.identities[identity]
         headers = {"content-type": kind, **who.headers}
         request = Request(method, path, Query(query), headers, content, certificate=who.certificate)
         chain = (who.certificate, _der(self._keys.authority)) if who.certificate and who.verified else ()
         request.connection = cast(Connection, SimpleNamespace(chain=chain, peer=self.peer))
-        return await self.server._pipeline(request)
+        return request
 
     async def make(self, path: str, body: Any) -> dict[str, Any]:
         response = await self.ask("root", "POST", path, body)

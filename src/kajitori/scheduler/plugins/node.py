@@ -138,6 +138,8 @@ class NodeAffinity(Filter, Score):
         return pod.named_nodes
 
     def filter(self, pod: PodView, cluster: Cluster) -> Mask | None:
+        if not pod.node_rules and self._required is None:
+            return None
         if pod.named_nodes == frozenset():
             raise Unschedulable("pod affinity terms conflict")
         allowed, added = required_rows(pod, cluster.nodes), self._added(cluster.nodes)

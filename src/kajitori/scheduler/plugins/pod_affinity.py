@@ -24,6 +24,8 @@ class InterPodAffinity(Filter, Score):
         self._ignores_preferences_of_others = ignores_preferences_of_others
 
     def filter(self, pod: PodView, cluster: Cluster) -> Mask | None:
+        if not (pod.required_affinity or pod.required_anti_affinity or cluster.counts.has_terms):
+            return None
         masks = (self._affinity(pod, cluster), self._anti(pod, cluster), self._kept_away(pod, cluster))
         asked = [mask for mask in masks if mask is not None]
         return np.logical_and.reduce(asked) if asked else None
@@ -82,6 +84,8 @@ class InterPodAffinity(Filter, Score):
         return mask
 
     def score(self, pod: PodView, cluster: Cluster, feasible: Mask) -> Scores | None:
+        if not (pod.preferred_affinity or cluster.counts.has_terms):
+            return None
         raw: Column | None = None
         for weight, in_domain in self._preferences(pod, cluster):
             part: Column = weight * in_domain

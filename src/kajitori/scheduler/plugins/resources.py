@@ -1,6 +1,7 @@
 """Filters by free resources, and scores by a strategy and by how evenly resources are used."""
 
 from collections.abc import Sequence
+from functools import lru_cache
 
 import numpy as np
 
@@ -19,6 +20,9 @@ from kajitori.scheduler.plugins.strategies import (
 from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.resource_fit import Amounts, ResourceFilter
 from kajitori.scheduler.row_cache import ALL, Rows
+
+_NODE_STATES_MAX = 1024
+"""Cached scores of single nodes. Equal nodes that fill with equal pods pass through the same states."""
 
 
 class ResourcesFit(ResourceFilter, Score):
@@ -43,7 +47,7 @@ class ResourcesFit(ResourceFilter, Score):
 
     def score(self, pod: PodView, cluster: Cluster, feasible: Mask) -> Scores | None:
         nodes, strategy = cluster.nodes, self._strategy
-        asked = tuple(pod.scored_ask.get(resource, 0) for resource, _ in strategy.resources)
+        asked = tuple([pod.scored_ask.get(resource, 0) for resource, _ in strategy.resources])
 
         there = [nodes.scored.get(resource, nodes.requested_of(resource)) for resource, _ in strategy.resources]
         room = [_counting(nodes, resource, more) for (resource, _), more in zip(strategy.resources, asked, strict=True)]
@@ -54,14 +58,20 @@ class ResourcesFit(ResourceFilter, Score):
             return scores
 
         def at(row: int) -> float:
-            used = [column.item(row) + more for column, more in zip(there, asked, strict=True)]
-            return float(strategy.score(used, [column.item(row) for column in room], NUMBERS))
+            return _fit_of_node(strategy, asked, *[column.item(row) for column in (*there, *room)])
 
         if nodes.delegated and _count_devices(
             cluster, feasible, [r for r, _ in strategy.resources], there, room, asked
         ):
             return compute(ALL)
         return nodes.remember((self.name, "score", strategy, asked), compute, at)
+
+
+@lru_cache(maxsize=_NODE_STATES_MAX)
+def _fit_of_node(strategy: Strategy, asked: tuple[int, ...], *amounts: int) -> float:
+    """`amounts` are the node's used resources, then its allocatable ones."""
+    used = [there + more for there, more in zip(amounts, asked, strict=False)]
+    return float(strategy.score(used, amounts[len(asked) :], NUMBERS))
 
 
 def _counting(nodes: NodeTable, resource: str, asked: int) -> Column:
@@ -98,7 +108,7 @@ class BalancedAllocation(Score):
 
     def score(self, pod: PodView, cluster: Cluster, feasible: Mask) -> Scores | None:
         nodes = cluster.nodes
-        asked = tuple(pod.requests.get(resource, 0) for resource in self._resources)
+        asked = tuple([pod.requests.get(resource, 0) for resource in self._resources])
         if not any(asked):
             return None
 
@@ -112,9 +122,7 @@ class BalancedAllocation(Score):
             return scores
 
         def at(row: int) -> float:
-            used, have = [column.item(row) for column in there], [column.item(row) for column in room]
-            then = [now + more for now, more in zip(used, asked, strict=True)]
-            return float(_improvement(_evenness(used, have, NUMBERS), _evenness(then, have, NUMBERS)))
+            return _balance_of_node(asked, *[column.item(row) for column in (*there, *room)])
 
         if nodes.delegated and _count_devices(cluster, feasible, self._resources, there, room, asked):
             return compute(ALL)
@@ -123,6 +131,14 @@ class BalancedAllocation(Score):
 
 _WITH = np.array([[0], [1]])
 """Factors for the pod's requests: the node without the pod, and with it."""
+
+
+@lru_cache(maxsize=_NODE_STATES_MAX)
+def _balance_of_node(asked: tuple[int, ...], *amounts: int) -> float:
+    """`amounts` are the node's used resources, then its allocatable ones."""
+    used, room = amounts[: len(asked)], amounts[len(asked) :]
+    then = [now + more for now, more in zip(used, asked, strict=True)]
+    return float(_improvement(_evenness(used, room, NUMBERS), _evenness(then, room, NUMBERS)))
 
 
 def _improvement(before: Number, after: Number) -> Number:

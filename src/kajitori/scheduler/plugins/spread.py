@@ -22,10 +22,14 @@ SYSTEM_DEFAULTS: list[Object] = [
 """The constraints by which upstream spreads the pods of a Service or a ReplicaSet that have none themselves."""
 
 
-def _having(keys: Sequence[str], nodes: NodeTable) -> Mask:
-    mask: Mask = nodes.alive.copy()
-    for key in keys:
-        mask &= nodes.label_column(key) != ABSENT
+def _having(keys: tuple[str, ...], nodes: NodeTable) -> Mask:
+    def compute() -> Mask:
+        mask: Mask = nodes.alive.copy()
+        for key in keys:
+            mask &= nodes.label_column(key) != ABSENT
+        return mask
+
+    mask: Mask = nodes.while_nodes_stay(("having", keys), compute)
     return mask
 
 
@@ -33,7 +37,7 @@ def _counted(pod: PodView, constraint: SpreadConstraint, keys: tuple[str, ...], 
     """The nodes whose domains count: those with all the labels in `keys` that the constraint's policies accept."""
 
     def compute() -> Mask:
-        mask = _having(keys, cluster.nodes)
+        mask = _having(keys, cluster.nodes).copy()
         if constraint.honours_affinity and (allowed := required_rows(pod, cluster.nodes)) is not None:
             mask &= allowed
         if constraint.honours_taints and (tolerated := TaintToleration().filter(pod, cluster)) is not None:
@@ -53,10 +57,9 @@ def _number_of_domains(key: str, rows: Mask, nodes: NodeTable) -> int:
 def _per_domain(constraint: SpreadConstraint, counted: Mask, cluster: Cluster) -> Column:
     """For each node the number of matching pods in its domain; pods on nodes outside `counted` are left out."""
     key = constraint.term.topology_key
-    domains = cluster.nodes.label_column(key)
-    if not (~counted & (domains != ABSENT)).any():
+    if not np.count_nonzero(_having((key,), cluster.nodes) > counted):
         return cluster.counts.in_domain(constraint.term, key)
-    return per_domain(cluster.counts.matching(constraint.term) * counted, domains)
+    return per_domain(cluster.counts.matching(constraint.term) * counted, cluster.nodes.label_column(key))
 
 
 def _skew_allows(pod: PodView, constraint: SpreadConstraint, keys: tuple[str, ...], cluster: Cluster) -> Mask:
@@ -82,20 +85,26 @@ class PodTopologySpread(Filter, Score):
 
     def __init__(self, defaults: Sequence[Object] | None = None) -> None:
         """`defaults` are constraints without a selector for pods that have none themselves; None means upstream's."""
-        self._defaults = SYSTEM_DEFAULTS if defaults is None else list(defaults)
+        given = SYSTEM_DEFAULTS if defaults is None else defaults
+        self._defaults = {
+            hard: [each for each in given if (each["whenUnsatisfiable"] == "DoNotSchedule") is hard]
+            for hard in (False, True)
+        }
         self._by_system = defaults is None
 
     def _constraints(self, pod: PodView, cluster: Cluster, *, hard: bool) -> list[SpreadConstraint]:
         if pod.spread:
             return [constraint for constraint in pod.spread if constraint.hard is hard]
-        wanted = [d for d in self._defaults if (d["whenUnsatisfiable"] == "DoNotSchedule") is hard]
+        wanted = self._defaults[hard]
         selector = cluster.default_selector(pod) if wanted else None
         return [pod.spread_constraint(default, selector) for default in wanted] if selector is not None else []
 
     def filter(self, pod: PodView, cluster: Cluster) -> Mask | None:
+        if not pod.spread and not self._defaults[True]:
+            return None
         mask: Mask | None = None
         for constraint, allowed in self._allowed(pod, cluster):
-            has = cluster.nodes.label_column(constraint.term.topology_key) != ABSENT
+            has = _having((constraint.term.topology_key,), cluster.nodes)
             mask = has & allowed if mask is None else mask & has & allowed
         return mask
 
@@ -151,20 +160,28 @@ def _crowd(
 ) -> Scores:
     """For each node the matching pods in its domain, weighted by the number of domains: a higher number is worse."""
     key, nodes = constraint.term.topology_key, cluster.nodes
+    having = _having((key,), nodes)
     if key == HOSTNAME:
         in_domain, domains = cluster.counts.matching(constraint.term), int(np.count_nonzero(qualified))
     else:
         in_domain = _per_domain(constraint, _counted(pod, constraint, keys, cluster), cluster)
-        labelled = qualified & (nodes.label_column(key) != ABSENT)
+        if np.count_nonzero(having > qualified):
+            domains = _number_of_domains(key, qualified & having, nodes)
+        else:
+            domains = nodes.while_nodes_stay(("domains", key), lambda: _number_of_domains(key, having, nodes))
         # Nodes without the label, where they count at all, form one more domain.
-        domains = _number_of_domains(key, labelled, nodes) + bool((qualified & ~labelled).any())
-    crowd = in_domain * log(domains + 2) + (constraint.max_skew - 1)
-    return np.where(nodes.label_column(key) != ABSENT, crowd, 0)
+        domains += bool(np.count_nonzero(qualified > having))
+    crowd: Scores = np.multiply(in_domain, log(domains + 2), dtype=np.float64)
+    crowd += constraint.max_skew - 1
+    crowd[~having] = 0
+    return crowd
 
 
 def _fewest_best(raw: Scores, qualified: Mask) -> Scores | None:
-    if not qualified.any():
+    among = raw[qualified]
+    if not len(among):
         return None
-    least, most = float(raw[qualified].min()), float(raw[qualified].max())
+    least, most = among.item(among.argmin()), among.item(among.argmax())
     scores = np.full(raw.shape, float(SCORE_MAX)) if most == 0 else np.floor(SCORE_MAX * (most + least - raw) / most)
-    return np.where(qualified, scores, 0)
+    scores[~qualified] = 0
+    return scores

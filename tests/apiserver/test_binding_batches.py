@@ -1,0 +1,171 @@
+"""A binding in a batch has the same outcome as one that is sent alone."""
+
+import asyncio
+
+import orjson
+import pytest
+
+from kajitori.api import core
+from kajitori.api.binding_batches import BINDINGS_MAX, PATH
+from kajitori.api.errors import Conflict, NotFound, ServiceUnavailable
+from kajitori.apiserver.batches import with_binding_batches
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.responses import json_response
+from kajitori.apiserver.requests.types import Request
+from kajitori.client.batching_wire import RETRY_S, BatchingWire
+from kajitori.client.interface import Disconnected
+from kajitori.client.verbs import WireClient
+from kajitori.client.wire import Answer
+from kajitori.kit.clock import VirtualClock
+from tests.support.apiserver.world import World, within
+
+
+def binding(name: str) -> dict:
+    return {"metadata": {"name": name}, "target": {"kind": "Node", "name": "node-2"}}
+
+
+class Link:
+    """A wire that records its targets."""
+
+    address = "the server"
+
+    def __init__(self, respond) -> None:
+        self.respond, self.targets = respond, []
+
+    async def request(self, method, target, body, headers) -> Answer:
+        self.targets.append(target)
+        return await self.respond(target, body)
+
+
+def link_to(world: World, identity: str) -> Link:
+    async def respond(target: str, body: bytes) -> Answer:
+        request = world.request(identity, "POST", target, body)
+        response = await world.server._http.application(request)
+        return Answer(response.status, {}, response.body)
+
+    return Link(respond)
+
+
+def bind(client: WireClient, name: str, namespace: str = "team"):
+    return client.create(core.POD, binding(name), namespace, name=name, subresource="binding")
+
+
+def bind_all(client: WireClient, *names: str):
+    return asyncio.gather(*(bind(client, name) for name in names), return_exceptions=True)
+
+
+def test_every_identity_gets_the_responses_of_single_requests(tmp_path):
+    async def scenario(world: World) -> None:
+        seen = set()
+        for identity in world.identities:
+            link = link_to(world, identity)
+            batched = await bind_all(WireClient(BatchingWire(link, world.clock)), "p", "none")
+            assert link.targets == [PATH]
+            assert list(map(repr, batched)) == list(map(repr, await bind_all(WireClient(link), "p", "none")))
+            seen |= {each.status_code for each in batched}
+        assert seen == {401, 403, 404, 409}
+
+        client = WireClient(BatchingWire(link_to(world, "sched"), world.clock))
+        outcomes = await asyncio.gather(
+            bind(client, "p"), bind(client, "p", "other"), bind(client, "none"), return_exceptions=True
+        )
+        assert [type(each) for each in outcomes] == [Conflict, dict, NotFound]
+        assert (await world.server.objects.get(core.POD, "p", "other"))["spec"]["nodeName"] == "node-2"
+
+    within(tmp_path, scenario)
+
+
+LINE = b"/api/v1/namespaces/team/pods/p/binding {}"
+
+
+@pytest.mark.parametrize(
+    ("query", "body"),
+    [
+        ("", b""),
+        ("", LINE + b"\n/api/v1/namespaces/team/pods/p/eviction {}"),
+        ("", b"/api/v1/namespaces/team/pods/p/exec/binding {}"),
+        ("", b"/api/v1/namespaces/team/pods/../binding {}"),
+        ("", LINE + b" " * 5000),
+        ("", b"\n".join([LINE] * (BINDINGS_MAX + 1))),
+        ("dryRun=All", LINE),
+    ],
+    ids=["empty", "eviction", "exec", "dots", "large", "many", "query"],
+)
+def test_a_batch_with_anything_else_is_rejected_whole(query, body):
+    served = []
+
+    async def application(request):
+        served.append(request)
+        return json_response({})
+
+    response = asyncio.run(with_binding_batches(application)(Request("POST", PATH, Query(query), body=body)))
+    assert (response.status, served) == (400, [])
+
+
+def scripted(batch_answer) -> Link:
+    async def respond(target: str, body: bytes) -> Answer:
+        return batch_answer(body.count(b"\n") + 1) if target == PATH else Answer(201, {}, b"{}")
+
+    return Link(respond)
+
+
+def accepting(count: int) -> Answer:
+    return Answer(200, {}, orjson.dumps([[201, "{}"]] * count))
+
+
+def test_a_lone_binding_is_sent_as_usual_and_many_are_split():
+    async def main():
+        link = scripted(accepting)
+        client = WireClient(BatchingWire(link, VirtualClock()))
+        await bind(client, "a")
+        assert await bind_all(client, *(f"p{n}" for n in range(BINDINGS_MAX + 2))) == [{}] * (BINDINGS_MAX + 2)
+        return link.targets
+
+    assert asyncio.run(main()) == ["/api/v1/namespaces/team/pods/a/binding", PATH, PATH]
+
+
+@pytest.mark.parametrize("status", [403, 404])
+def test_a_server_without_batches_gets_single_requests(status):
+    async def main():
+        link, clock = scripted(lambda _: Answer(status, {}, b"no")), VirtualClock()
+        client = WireClient(BatchingWire(link, clock))
+        for wait_s in (0, 0, RETRY_S):
+            await clock.advance(wait_s)
+            assert await bind_all(client, "a", "b") == [{}, {}]
+        return [target == PATH for target in link.targets]
+
+    assert asyncio.run(main()) == [True, False, False, False, False, True, False, False]
+
+
+def lost(count: int) -> Answer:
+    raise Disconnected("the server closed the connection")
+
+
+@pytest.mark.parametrize(
+    ("batch_answer", "error"),
+    [
+        (lost, Disconnected),
+        (lambda _: Answer(503, {}, b""), ServiceUnavailable),
+        (lambda _: Answer(200, {}, b"<html>"), Disconnected),
+        (lambda count: accepting(count - 1), Disconnected),
+    ],
+)
+def test_bindings_that_may_have_been_written_are_not_repeated(batch_answer, error):
+    async def main():
+        link = scripted(batch_answer)
+        return await bind_all(WireClient(BatchingWire(link, VirtualClock())), "a", "b"), link.targets
+
+    outcomes, targets = asyncio.run(main())
+    assert ([type(each) for each in outcomes], targets) == ([error, error], [PATH])
+
+
+def test_a_cancelled_binding_leaves_the_others_alone():
+    async def main():
+        client = WireClient(BatchingWire(scripted(accepting), VirtualClock()))
+        tasks = [asyncio.create_task(bind(client, name)) for name in "abcd"]
+        for task in tasks[:2]:
+            await asyncio.sleep(0)
+            task.cancel()
+        return await asyncio.gather(*tasks, return_exceptions=True)
+
+    assert [type(each) for each in asyncio.run(main())] == [asyncio.CancelledError] * 2 + [dict] * 2
