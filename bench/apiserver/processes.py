@@ -1,6 +1,6 @@
 """Compares an API server in one process with one that has two workers, and projects the throughput of more cores.
 
-    ./run bench processes [--count N] [--rounds N]
+    ./run bench processes [--count N] [--rounds N] [--connections N]
 
 Two parts of a request do not shrink with more workers: the work of the main process, and the work that every worker
 repeats for a write, to apply it to its cache. The second is measured in a worker that gets no requests. Each figure is
@@ -24,7 +24,6 @@ from bench.lib.cluster import cpu_s, resident_mb, running
 from bench.lib.connection import Clients, Connection, Target
 from harness.ports import free_port
 
-CONNECTIONS = 32
 CORES = (4, 8, 16)
 SERIAL_SHARE_MAX = 1 / 3
 _GET, _CREATE = "get a ConfigMap", "create Pods"
@@ -56,12 +55,12 @@ class OneWorker(Target):
         (await super().open(Connection(lambda status, size: None))).transport.close()
 
 
-async def turn(target: Target, pids: list[int], name: str, count: int) -> Turn:
+async def turn(target: Target, pids: list[int], name: str, count: int, connections: int) -> Turn:
     if name == _GET:
         count, requests = count * _GETS_PER_CREATE, [target.request("GET", f"{NAMESPACE}/configmaps/one")]
     else:
         requests = [target.request("POST", f"{NAMESPACE}/pods", orjson.dumps(pod(number))) for number in range(10)]
-    clients, left = Clients(target, CONNECTIONS), itertools.islice(itertools.cycle(requests), count)
+    clients, left = Clients(target, connections), itertools.islice(itertools.cycle(requests), count)
     before_s = [cpu_s(pid) for pid in pids]
     took_s = await clients.run(lambda: next(left, None))
     await fetch(target, "GET", _FLUSH)  # the journal's work counts
@@ -72,7 +71,9 @@ async def turn(target: Target, pids: list[int], name: str, count: int) -> Turn:
     )
 
 
-async def measure(sides: list[tuple[Target, list[int]]], count: int, rounds: int) -> dict[tuple[str, str], Turn]:
+async def measure(
+    sides: list[tuple[Target, list[int]]], count: int, rounds: int, connections: int
+) -> dict[tuple[str, str], Turn]:
     for target, _ in sides:
         for plural, obj in (("configmaps", configmap(0)), ("serviceaccounts", {})):
             name = "one" if obj else "default"
@@ -82,9 +83,9 @@ async def measure(sides: list[tuple[Target, list[int]]], count: int, rounds: int
         print(f"round {number + 1} of {rounds}", file=sys.stderr)
         for name in (_GET, _CREATE):
             for side, (target, pids) in zip(("one", "two"), sides, strict=True):
-                turns[name, side].append(await turn(target, pids, name, count))
+                turns[name, side].append(await turn(target, pids, name, count, connections))
         for _ in range(2):  # the query at the end of a turn shifts the next one to the other worker
-            found = await turn(OneWorker(sides[1][0]), sides[1][1], _CREATE, count)
+            found = await turn(OneWorker(sides[1][0]), sides[1][1], _CREATE, count, connections)
             turns[_CREATE, "first idle" if found.cpu_us[1] < found.cpu_us[2] else "second idle"].append(found)
     return {
         key: Turn(
@@ -128,6 +129,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--count", type=int, default=5000, help="creates in a turn")
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--connections", type=int, default=32, help="more of them make larger group commits")
     options = parser.parse_args()
     with ExitStack() as stack:
         sides = []
@@ -136,5 +138,5 @@ def main() -> None:
             cluster, _ = stack.enter_context(running((*flags, f"--apiserver-processes={count}")))
             sides.append((cluster.target(), [cluster.pid_of(name) for name in names]))
         idle_mb = [" + ".join(f"{resident_mb(pid):.0f}" for pid in pids) for _, pids in sides]
-        report(uvloop.run(measure(sides, options.count, options.rounds)))
+        report(uvloop.run(measure(sides, options.count, options.rounds, options.connections)))
         print(f"\nresident memory when idle: {idle_mb[0]} MB in one process, {idle_mb[1]} MB with two workers")
