@@ -2,6 +2,7 @@
 
 import asyncio
 import gzip
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -230,3 +231,17 @@ def test_what_is_being_sent_when_the_server_stops_is_not_lost() -> None:
         assert webhook.losses.count == 0
 
     asyncio.run(main())
+
+
+@pytest.mark.parametrize("compress", [False, True])
+def test_processes_share_a_log_file_and_its_rotation(tmp_path, compress):
+    files = [LogFile(tmp_path / "audit.log", Rotation(megabytes=1, compress=compress), nullcontext) for _ in range(2)]
+    lines = [b"%0299999d\n" % number for number in range(11)]
+    for number, line in enumerate(lines):
+        files[number % 2].write(line, 1_800_000_000.0 + number)
+    for file in files:
+        file.close()
+    paths = sorted(tmp_path.iterdir())
+    contents = [gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes() for path in paths]
+    assert [content.count(b"\n") for content in contents] == [3, 3, 3, 2]
+    assert b"".join(contents) == b"".join(lines)

@@ -1,7 +1,7 @@
 """A SQLite store with its host and replicas, all in the test's event loop."""
 
 import socket
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, contextmanager
 
 from kajitori.kit.link import BUFFER_BYTES
 from kajitori.storage.replica import ReplicaStorage
@@ -33,3 +33,13 @@ async def hosted(path, committed=None, buffer_bytes=BUFFER_BYTES, **options):
             await replica.close()
         await made.host.close()
         await storage.close()
+
+
+@contextmanager
+def stalled(replica):
+    """The replica receives nothing meanwhile, like a process that is busy."""
+    replica._link._transport.pause_reading()
+    try:
+        yield
+    finally:
+        replica._link._transport.resume_reading()

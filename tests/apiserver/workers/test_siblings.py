@@ -1,0 +1,179 @@
+"""Two workers of one server in one event loop, so that a test decides which of them lags behind."""
+
+import asyncio
+import socket
+from contextlib import AsyncExitStack
+
+import orjson
+import pytest
+
+from kajitori.apiserver.admission.plugin_settings import EventLimit, PluginSettings
+from kajitori.apiserver.in_process import secured_server
+from kajitori.apiserver.journal.config import JournalConfig
+from kajitori.apiserver.requests.interfaces import User
+from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.requests.types import Request
+from kajitori.apiserver.server import ApiServerConfig
+from kajitori.apiserver.siblings import Siblings, committed, shared_memory
+from kajitori.apiserver.workers.switchboard import Switchboard
+from kajitori.kit.clock import VirtualClock
+from kajitori.kit.link import Link
+from tests.support.storage.replicas import hosted, stalled
+
+ADMIN, ANN = User("root", ("system:masters",)), User("ann", ("system:authenticated",))
+DEFAULT = "/api/v1/namespaces/default"
+CHANGES = "/apis/journal.kajitori.io/v1/namespaces/default/changes"
+
+
+def request_of(method, target, document=None):
+    path, _, query = target.partition("?")
+    body = orjson.dumps(document) if document else b""
+    return Request(method, path, Query(query), {"content-type": "application/json"}, body)
+
+
+class Worker:
+    def __init__(self, secured, replica, link):
+        self.server, self.guard, self.replica, self.link = secured.server, secured.guard, replica, link
+
+    async def ask(self, method, target, document=None, user=ADMIN):
+        await self.server.cache.caught_up()
+        return await self.server.answer(request_of(method, target, document), user)
+
+    def anonymously(self, path):
+        """The way that a request takes from a connection."""
+        return asyncio.ensure_future(self.server._http.application(request_of("GET", path)))
+
+
+async def start(stack, folder, clock):
+    memory, switchboard, workers = shared_memory(2), Switchboard(clock, lambda path: ()), []
+    host = await stack.enter_async_context(hosted(folder / "db", committed(memory)))
+    for number in (1, 2):
+        links = Link(switchboard.handlers), Link({})
+        for link, end in zip(links, socket.socketpair(), strict=True):
+            await link.open(end)
+            stack.callback(link.close)
+        switchboard.add(number, links[0])
+        siblings, replica = Siblings(number, "server", memory, links[1], clock), await host.replica()
+        secured = secured_server(
+            folder / "pki",
+            clock,
+            replica,
+            config=ApiServerConfig(journal=JournalConfig(), siblings=siblings),
+            siblings=siblings,
+            plugins_on=frozenset({"EventRateLimit"}),
+            plugin_settings=PluginSettings(event_limits=(EventLimit("Server", 1, 3, 1),)),
+        )
+        workers.append(Worker(await stack.enter_async_context(secured), replica, links[1]))
+    return workers
+
+
+@pytest.fixture(scope="module")
+def play(tmp_path_factory):
+    """`play(scenario)` runs `scenario(first, second, clock)` on the module's server."""
+    stack, clock = AsyncExitStack(), VirtualClock()
+    with asyncio.Runner() as runner:
+        workers = runner.run(start(stack, tmp_path_factory.mktemp("workers"), clock))
+        yield lambda scenario: runner.run(asyncio.wait_for(scenario(*workers, clock), 100))
+        runner.run(stack.aclose())
+
+
+def test_a_lagging_worker_waits_for_a_new_crd_and_a_new_binding(play):
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
+    spec = {"group": "a.io", "scope": "Cluster", "names": {"plural": "bs", "kind": "B"}, "versions": [version]}
+    binding = {
+        "metadata": {"name": "everybody"},
+        "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
+        "subjects": [{"kind": "User", "name": "system:anonymous"}],
+    }
+
+    async def scenario(first, second, clock):
+        assert (await second.anonymously("/apis/a.io/v1/bs")).status == 403
+        with stalled(second.replica):
+            crd = {"metadata": {"name": "bs.a.io"}, "spec": spec}
+            await first.ask("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd)
+            await first.ask("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", binding)
+            listing = second.anonymously("/apis/a.io/v1/bs?resourceVersion=0")
+            await clock.advance(1)
+        assert (await listing).status == 200
+
+    play(scenario)
+
+
+def test_a_worker_that_stays_behind_rejects_requests_but_reports_its_health(play):
+    async def scenario(first, second, clock):
+        with stalled(second.replica):
+            await first.ask("POST", f"{DEFAULT}/configmaps", {"metadata": {"name": "late"}})
+            responses = [second.anonymously(path) for path in ("/version", "/livez", "/readyz")]
+            await clock.advance(4)
+            assert [(await each).status for each in responses] == [503, 200, 500]
+            assert ("Retry-After", "1") in responses[0].result().headers
+        await second.server.cache.caught_up()
+        assert (await second.anonymously("/readyz")).status == 200
+
+    play(scenario)
+
+
+def test_the_journal_names_the_authors_of_all_workers_and_checks_permissions(play):
+    async def scenario(first, second, clock):
+        await second.ask("POST", f"{DEFAULT}/configmaps", {"metadata": {"name": "mine"}})
+        query = f"{CHANGES}?resource=configmaps&name=mine"
+        responses = [await worker.ask("GET", query) for worker in (first, second)]
+        assert responses[0].body == responses[1].body
+        assert b'"root"' in responses[1].body
+        assert (await second.ask("GET", query, user=ANN)).status == 403
+        assert (await second.ask("GET", f"{CHANGES}?limit=x")).status == 400
+
+    play(scenario)
+
+
+def test_workers_share_the_limit_of_events(play):
+    event = {"metadata": {"generateName": "e-"}, "involvedObject": {"namespace": "default"}}
+
+    async def scenario(first, second, clock):
+        responses = [await worker.ask("POST", f"{DEFAULT}/events", event) for worker in (first, second) * 3]
+        assert [each.status for each in responses] == [201] * 3 + [429] * 3
+
+    play(scenario)
+
+
+def test_the_address_of_a_deleted_service_is_free_in_the_other_worker_at_once(play):
+    def service(name):
+        spec = {"type": "NodePort", "clusterIP": "10.96.0.77", "ports": [{"port": 80, "nodePort": 30077}]}
+        return {"metadata": {"name": name}, "spec": spec}
+
+    async def scenario(first, second, clock):
+        for number, worker in enumerate((first, second) * 3):
+            assert (await worker.ask("POST", f"{DEFAULT}/services", service(f"s{number}"))).status == 201
+            await worker.ask("DELETE", f"{DEFAULT}/services/s{number}")
+
+    play(scenario)
+
+
+def test_each_worker_reports_the_requests_and_seats_of_the_whole_server(play):
+    def total(text, name, part):
+        return sum(float(line.split()[-1]) for line in text.splitlines() if line.startswith(name) and part in line)
+
+    async def scenario(first, second, clock):
+        for worker in (first, second, second):
+            await worker.ask("GET", f"{DEFAULT}/limitranges")
+        for worker in (first, second):
+            text = (await worker.ask("GET", "/metrics")).body.decode()
+            assert total(text, "apiserver_request_total", "limitranges") == 3
+            assert total(text, "apiserver_storage_objects", '"namespaces"') == 4
+            assert total(text, "apiserver_flowcontrol_nominal_limit_seats", "catch-all") == 13
+
+    play(scenario)
+
+
+def test_only_the_first_worker_runs_loops_and_all_report_one_that_has_ended(play):
+    async def scenario(first, second, clock):
+        assert not second.guard._tasks and not second.server._tasks
+        check = "/livez/poststarthook/crd-informer-synced"
+        assert (await second.ask("GET", check)).status == 200
+        ended = asyncio.create_task(asyncio.sleep(0), name="custom resource definitions")
+        await ended
+        first.guard._report_end(ended)
+        assert (await second.ask("GET", check)).status == 500
+        first.guard._siblings.ended_loops = 0
+
+    play(scenario)
