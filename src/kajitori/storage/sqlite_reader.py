@@ -14,12 +14,14 @@ REPLAY_EVENTS = 500
 
 _RECORD = "SELECT key, value, created, revision, checksum FROM history"
 
-# The newest change of every key in a range at a revision, deletions left out.
+# The newest change of every key in a range at a revision, deletions left out. It walks the index in key order, so a page
+# costs no more than its own keys.
 _AT = """
-SELECT h.key, h.value, h.created, h.revision, h.checksum FROM history h JOIN (
-    SELECT max(revision) AS revision FROM history
-    WHERE key >= :first AND (:end IS NULL OR key < :end) AND revision <= :at GROUP BY key
-) newest ON newest.revision = h.revision WHERE h.value IS NOT NULL ORDER BY h.key LIMIT :limit
+SELECT h.key, h.value, h.created, h.revision, h.checksum FROM history h INDEXED BY history_by_key
+WHERE h.key >= :first AND (:end IS NULL OR h.key < :end) AND h.revision <= :at
+    AND NOT EXISTS (SELECT 1 FROM history n WHERE n.key = h.key AND n.revision > h.revision AND n.revision <= :at)
+    AND h.value IS NOT NULL
+ORDER BY h.key LIMIT :limit
 """
 # A record that `current` names but `history` lacks yields a row without a value.
 _CURRENT = """
@@ -29,13 +31,12 @@ FROM current c LEFT JOIN history h ON h.revision = c.revision
 _NOW = f"""{_CURRENT}
 WHERE c.key >= :first AND (:end IS NULL OR c.key < :end) ORDER BY c.key LIMIT :limit
 """
-_COUNT_AT = """
-SELECT count(*) FROM history h JOIN (
-    SELECT max(revision) AS revision FROM history
-    WHERE key >= :first AND (:end IS NULL OR key < :end) AND revision <= :at GROUP BY key
-) newest ON newest.revision = h.revision WHERE h.value IS NOT NULL
-"""
 _COUNT_NOW = "SELECT count(*) FROM current WHERE key >= :first AND (:end IS NULL OR key < :end)"
+# The present count, with the deletions and creations since the revision undone.
+_COUNT_AT = f"""
+SELECT ({_COUNT_NOW}) + coalesce(sum((value IS NULL) - (previous = 0)), 0) FROM history NOT INDEXED
+WHERE revision > :at AND key >= :first AND (:end IS NULL OR key < :end)
+"""  # it inserts a constant
 
 _EVENTS = """
 SELECT h.revision, h.key, h.value, h.created, h.checksum, p.revision, p.value, p.created, p.checksum
