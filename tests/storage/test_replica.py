@@ -86,3 +86,22 @@ def test_a_failed_write_and_the_end_of_the_store_reach_the_replica(tmp_path, mon
                 await replica.revision()
 
     asyncio.run(main())
+
+
+def test_events_that_the_host_could_not_read_are_fetched_later(tmp_path, monkeypatch):
+    """A group of more than 8 MiB does not fit into the host's memory of events."""
+
+    async def main():
+        async with hosted(tmp_path / "db") as host:
+            replica, reader = await host.replica(), host.storage._reader
+
+            def fails_once(prefix, after):
+                monkeypatch.undo()
+                raise Unavailable("an I/O error")
+
+            monkeypatch.setattr(reader, "events", fails_once)
+            await asyncio.gather(*(replica.commit(Put(f"/{number}", bytes(3 << 20))) for number in range(6)))
+            assert [event.key for event in await take(replica, 6)] == [f"/{number}" for number in range(6)]
+            assert reader.events is not fails_once
+
+    asyncio.run(main())

@@ -68,16 +68,26 @@ class ReplicaHost:
         link.send(self._closed or notice(EVENTS, self._sent, ()))
 
     async def _forward(self) -> None:
+        """Runs until the store ends."""
         loop = asyncio.get_running_loop()
+        while not self._closed:
+            try:
+                async for event in self._storage.watch("", self._sent):
+                    if not self._unsent:
+                        loop.call_soon(self._publish)
+                    self._unsent.append(event_row(event))
+            except StorageError:
+                self._skip()
+
+    def _skip(self) -> None:
+        """Either the store has ended, or events could not be read from its file. Then replicas fetch them later."""
+        self._publish()
         try:
-            async for event in self._storage.watch("", self._sent):
-                if not self._unsent:
-                    loop.call_soon(self._publish)
-                self._unsent.append(event_row(event))
+            self._sent = self._storage.known_revision()
         except StorageError as error:
             self._closed = notice(CLOSED, error_row(error))
-            for link in self._followers:
-                link.send(self._closed)
+        for link in self._followers:
+            self._greet(link)
 
     def _announce(self, revision: Revision) -> None:
         """A read from the file may find a commit a moment before its event exists."""

@@ -31,6 +31,8 @@ log = logging.getLogger("kajitori.app")
 
 STABLE_AFTER_S = 10.0
 """A worker that ran this long is restarted at once."""
+_EXIT_S = 5.0
+"""A worker is killed this long after it has closed its link."""
 _BACKOFF = Backoff(initial_s=0.5, max_s=10.0)
 
 
@@ -140,15 +142,17 @@ class Pool:
         link.handlers["ready"] = partial(self._take_on, number, link, connections)
         with suppress(OSError):  # a full disk must not stop the server
             write_state(self._layout, worker_name(number), PartState(process.pid, time.time(), self._restarts[number]))
-        await link.open(calls)
-        if self._host is not None and store is not None:
-            await self._host.attach(store)
-        await link.lost
-        await process_end(process.pid, STABLE_AFTER_S)
-        process.kill()
-        code = self._processes.pop(number).wait()
-        if number not in self._serving:
-            connections.close()
+        try:
+            await link.open(calls)
+            if self._host is not None and store is not None:
+                await self._host.attach(store)
+            await link.lost
+            await process_end(process.pid, _EXIT_S)
+        finally:
+            process.kill()
+            code = self._processes.pop(number).wait()
+            if number not in self._serving:
+                connections.close()
         if code < 0:
             return f"killed by signal {-code}"
         return last_words(self._errors(number)) or f"exit code {code}"
