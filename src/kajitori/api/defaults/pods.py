@@ -41,7 +41,11 @@ def _of_template(spec: Object) -> None:
 
 def default_pod(pod: Object) -> None:
     """Sets the defaults of a pod, which gets more than a template: requests from limits, host ports, service links."""
-    pod["spec"] = _of_pod(part(pod, "spec"))
+    spec = part(pod, "spec")
+    if node := spec.get("nodeName"):  # pods that differ only in their node share one cached result
+        pod["spec"] = {**_of_pod({**spec, "nodeName": "node"}), "nodeName": node}
+    else:
+        pod["spec"] = _of_pod(spec)
 
 
 @remembering_outcome(entries_max=512, bytes_max=8192)

@@ -62,7 +62,9 @@ def validate_pod(pod: Object) -> list[FieldError]:
         # the pod's name is part of the names of its ephemeral claims
         errors = list(pod_spec("spec", spec, pod["metadata"].get("name") or ""))
     else:
-        errors = _of_spec(spec)
+        # Pods that differ only in their node share one cached result.
+        has_valid_node = spec.get("nodeName") and not subdomain_errors(spec["nodeName"])
+        errors = _of_spec({**spec, "nodeName": "node"} if has_valid_node else spec)
     if not spec.get("serviceAccountName"):
         errors = [*errors, *_tokens_without_account(spec)]
     mirrored = (pod["metadata"].get("annotations") or {}).get(MIRROR)
