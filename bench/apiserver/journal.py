@@ -3,7 +3,8 @@
     ./run bench journal [--count N] [--rounds N] [--namespaces N]
 
 The journal is small, so that it evicts during the measurement. Each turn ends with a query of the journal, which makes
-the server write all entries; that time counts. The loss is the median over the pairs of turns.
+the server write all entries; that time counts. Turns of less than a second therefore write more often than a server
+does by itself. The loss is the median over the pairs of turns.
 """
 
 import argparse
@@ -110,7 +111,7 @@ def _loss(without_s: list[float], with_s: list[float]) -> float:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--count", type=int, default=2000, help="writes in a turn")
+    parser.add_argument("--count", type=int, default=5000, help="writes in a turn")
     parser.add_argument("--rounds", type=int, default=4)
     parser.add_argument("--namespaces", type=int, default=1, help="over which the writes are spread")
     options = parser.parse_args()

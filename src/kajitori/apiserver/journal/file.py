@@ -64,9 +64,12 @@ _ADD_GAPS = """INSERT INTO gaps
     FROM json_each(?) WHERE true
     ON CONFLICT DO UPDATE SET last = max(last, excluded.last), time_s = max(time_s, excluded.time_s)"""
 _OLDEST = """SELECT json_group_array(json_array(last, id, size, last_s)) FROM (
-    SELECT * FROM blocks WHERE namespace = ? AND kind = ? AND name = ? AND last > ? ORDER BY last LIMIT 256)"""
+    SELECT * FROM blocks WHERE namespace = ? AND kind = ? AND name = ? AND last > ? ORDER BY last LIMIT 32)"""
 _LANES = "SELECT json_group_array(json_array(namespace, kind, name, size)) FROM lanes"
 _BATCH_BLOCKS, _BATCH_BYTES = 256, 1 << 20
+_UNSPILLED_BYTES = 8 << 20
+_FREED_PART = 12
+"""A round of eviction reads the sizes of all lanes, so it frees this part of the journal beyond the excess."""
 
 
 class JournalFile:
@@ -102,7 +105,10 @@ class JournalFile:
             connection.pragma("page_size", page_bytes)
             connection.pragma("auto_vacuum", "INCREMENTAL")
             connection.pragma("journal_mode", "TRUNCATE" if path else "MEMORY")
+            connection.pragma("synchronous", "NORMAL")  # two fsyncs per transaction instead of three
             connection.pragma("cache_size", -512)
+            # Each spill of changed pages in the middle of a transaction costs an fsync.
+            connection.pragma("cache_spill", _UNSPILLED_BYTES // page_bytes)
             found = connection.pragma("user_version")
             if not found:
                 with connection:
@@ -196,7 +202,7 @@ class JournalFile:
             if not lanes:
                 return
             victims = _Victims(connection)
-            evict(lanes, excess + limit // 50, exists, victims.add_oldest)
+            evict(lanes, excess + limit // _FREED_PART, exists, victims.add_oldest)
             victims.delete()
 
     def scrub(self, kinds: Collection[str]) -> None:
