@@ -14,8 +14,8 @@ REPLAY_EVENTS = 500
 
 _RECORD = "SELECT key, value, created, revision, checksum FROM history"
 
-# The newest change of every key in a range at a revision, deletions left out. It walks the index in key order, so a page
-# costs no more than its own keys.
+# The newest change of every key in a range at a revision, deletions left out. It walks the index in key order, so a
+# page costs no more than its own keys.
 _AT = """
 SELECT h.key, h.value, h.created, h.revision, h.checksum FROM history h INDEXED BY history_by_key
 WHERE h.key >= :first AND (:end IS NULL OR h.key < :end) AND h.revision <= :at
