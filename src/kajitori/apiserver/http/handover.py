@@ -7,7 +7,7 @@ from contextlib import suppress
 
 
 class Handover:
-    """`serve` takes a connection over. It raises OSError if the handshake fails."""
+    """`serve` takes a connection over. It may raise OSError for one that has already ended."""
 
     def __init__(self, channel: socket.socket, serve: Callable[[socket.socket], Awaitable[object]]) -> None:
         self._channel = channel

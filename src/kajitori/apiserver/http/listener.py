@@ -77,8 +77,12 @@ class HttpServer:
         async def serve(connection: socket.socket) -> None:
             if connection.family == socket.AF_UNIX:
                 await adopt(lambda: HttpConnection(self), connection)
-            else:
-                await adopt(self._accept, connection, ssl=tls, ssl_handshake_timeout=self.limits.handshake_timeout_s)
+                return
+            served = self._accept()
+            try:
+                await adopt(lambda: served, connection, ssl=tls, ssl_handshake_timeout=self.limits.handshake_timeout_s)
+            except OSError:
+                self._shaking.discard(served)  # the error's traceback keeps it alive
 
         self._listener = Handover(channel, serve)
 
