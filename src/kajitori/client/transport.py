@@ -78,12 +78,14 @@ class Transport:
     async def stream(
         self, target: str, headers: Mapping[str, str] | None = None
     ) -> AsyncGenerator[tuple[int, AsyncIterator[bytes]], None]:
-        """Sends a GET over its own connection."""
-        connection = await self._in_time("GET", target, self._open())
+        """Sends a GET over a connection that nothing else uses afterwards. It takes a kept one if there is any: a watch
+        follows a list, and a TLS connection takes 60 kB at each end."""
+        self._check_open()
+        answer = self._idle.request(self.address, self._head("GET", target, b"", headers or {}), b"", again=True)
+        connection, status, _ = await self._in_time("GET", target, answer)
         self._streams.add(connection)
         try:
-            answer = connection.request(self._head("GET", target, b"", headers or {}), b"")
-            status, _ = await self._in_time("GET", target, answer)
+            self._check_open()
             yield status, connection.pieces()
         finally:
             self._streams.discard(connection)
@@ -132,10 +134,6 @@ class Transport:
                 raise
             self._idle.keep(connection, address)
             return answer
-
-    async def _open(self) -> Connection:
-        self._check_open()
-        return await Connection.open(self.address)
 
     def _check_open(self) -> None:
         if self._closed:
