@@ -5,7 +5,7 @@ With Python's defaults, the collector takes a sixth of the CPU time: it scans al
 
 import gc
 
-from kajitori.kit.gc_pauses import YOUNG_MAX
+from kajitori.kit.interpreter import YOUNG_MAX
 
 gc.set_threshold(YOUNG_MAX)
 

@@ -132,7 +132,8 @@ class Suite:
         self._until("kubectl get pod hog --no-headers | grep OOMKilled")
 
     def _open_files(self) -> None:
-        processes = f"$({_CONTAINERS}) $(pgrep -x envoy) $(pgrep -f '^[^ ]+ (-m |--config /var/lib/)kajitori')"
+        own = "pgrep -f '^[^ ]+ (-P -m |--config /var/lib/)kajitori'"
+        processes = f"$({_CONTAINERS}) $(pgrep -x envoy) $({own})"
         limits = f"for pid in {processes}; do prlimit -p $pid --nofile --noheadings -o SOFT; done | sort -u"
         _expect(self._run(limits), "1048576")
 

@@ -112,3 +112,22 @@ def test_a_cache_that_is_replaced_does_not_pile_up_for_one_collection() -> None:
         asyncio.run(clock.advance(COUNT_EVERY_S))
         assert looked_at() < 1_000
     """)
+
+
+def test_old_cycles_are_spared_until_the_process_has_grown() -> None:
+    run("""
+        collections.__exit__(None, None, None)
+        collections = short_collections(clock, soon.append, spared_blocks=50_000)
+        collections.__enter__()
+        old = Cycle()
+        gc.collect()
+        old_is = weakref.ref(old)
+        del old
+        soon.pop()()
+        asyncio.run(clock.advance(THOROUGH_AFTER_S + 5))
+        assert old_is() is not None
+        held = [Cycle() for _ in range(60_000)]
+        soon.pop()()
+        asyncio.run(clock.advance(THOROUGH_AFTER_S + 5))
+        assert old_is() is None
+    """)

@@ -18,6 +18,7 @@ from kajitori.cli.interface import (
     UpOptions,
     WhyOptions,
 )
+from kajitori.kit.interpreter import YOUNG_MAX
 
 if TYPE_CHECKING:
     from kajitori.cli import reports
@@ -31,7 +32,7 @@ class Kajitori:
     def up(self, options: UpOptions) -> None:
         from kajitori.app.commands.up import up
 
-        up(options)
+        up(options, in_place=True)
 
     def down(self, data_dir: Path, purge: bool, *, force: bool, yes: bool, keep_volumes: bool) -> reports.Stopped:
         from kajitori.app.commands.down import down
@@ -276,7 +277,7 @@ def main() -> None:
     if (system := sys.platform) != "linux":
         sys.exit(f"kajitori: Linux is required; {_OTHER_SYSTEMS.get(system, 'run it in a Linux virtual machine')}")
     # Imports create few cycles, and the default threshold of 700 would spend a tenth of their time looking for them.
-    gc.set_threshold(20_000)
+    gc.set_threshold(YOUNG_MAX)
     if os.geteuid() == 0:
         _find_system_programs()
     from kajitori.cli import main as cli  # only now: it imports modules that exist on Linux only

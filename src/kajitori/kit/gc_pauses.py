@@ -20,15 +20,13 @@ from functools import partial
 from typing import Any
 
 from kajitori.kit.clock import Clock, Timer
+from kajitori.kit.interpreter import YOUNG_MAX
 from kajitori.kit.old_cycles import collect_in_steps
 
 THOROUGH_AFTER_S = 120.0
 THOROUGH_SHARE_MAX = 0.005
 """The share of a core for the search of old cycles: a large process waits longer than `THOROUGH_AFTER_S`."""
 BETWEEN_STEPS_S = 0.002
-YOUNG_MAX = 20_000
-"""New objects after which Python looks for cycles among them. With its own 700 it does so at every request, which takes
-a tenth of the time; almost all objects are freed without it."""
 COUNT_EVERY_S, COUNT_AFTER_CPU_S = 1.0, 0.1
 """Python subtracts freed objects from the new ones, so it never collects while a cache is being replaced, and later
 looks at all of it at once. A busy process therefore counts its unfrozen objects itself."""
@@ -53,8 +51,9 @@ class _ShortCollections:
     """`call_soon` must be safe in any thread: Python calls `collecting` in whichever thread happens to run a
     collection."""
 
-    def __init__(self, clock: Clock, call_soon: Callable[[Callable[[], None]], object]) -> None:
+    def __init__(self, clock: Clock, call_soon: Callable[[Callable[[], None]], object], spared_blocks: int) -> None:
         self._clock = clock
+        self._search_from_blocks = sys.getallocatedblocks() + spared_blocks if spared_blocks else 0
         self._call_soon = call_soon
         self._planned = False
         self._began = _now()
@@ -106,25 +105,37 @@ class _ShortCollections:
         self._next_step = self._clock.call_later(wait_s, self._step)
 
     def _step(self) -> None:
+        if self._search_from_blocks and sys.getallocatedblocks() < self._search_from_blocks:
+            self._finish()
+            return
         if self._steps is None:
+            self._search_from_blocks = 0
             self._steps = collect_in_steps([sys.modules, asyncio.get_running_loop(), *asyncio.all_tasks()])
             self._spent_s = 0.0
         began = _now()
         is_done = next(self._steps, True)
         self._spent_s += self._paused(began)
         if is_done:
-            self._steps, self._planned = None, False
-            threading.Thread(target=give_back_memory, name="freed memory", daemon=True).start()
+            self._finish()
         else:
             self._next_step = self._clock.call_later(BETWEEN_STEPS_S, self._step)
 
+    def _finish(self) -> None:
+        self._steps, self._planned = None, False
+        threading.Thread(target=give_back_memory, name="freed memory", daemon=True).start()
+
 
 @contextmanager
-def short_collections(clock: Clock, call_soon: Callable[[Callable[[], None]], object]) -> Iterator[None]:
-    """Shortens the collections of the whole process; `call_soon` must work until the block ends."""
+def short_collections(
+    clock: Clock, call_soon: Callable[[Callable[[], None]], object], spared_blocks: int = 0
+) -> Iterator[None]:
+    """Shortens the collections of the whole process; `call_soon` must work until the block ends.
+
+    Old cycles are first searched when the process has grown by `spared_blocks` (`sys.getallocatedblocks`).
+    """
     gc.collect()
     gc.freeze()
-    collections = _ShortCollections(clock, call_soon)
+    collections = _ShortCollections(clock, call_soon, spared_blocks)
     gc.callbacks.append(collections.collecting)
     usual = gc.get_threshold()
     gc.set_threshold(YOUNG_MAX, *usual[1:])

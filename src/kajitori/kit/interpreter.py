@@ -1,6 +1,10 @@
-"""Command lines for child processes of this Python installation."""
+"""Settings of the Python interpreter, and command lines for its child processes."""
 
 import sys
+
+YOUNG_MAX = 20_000
+"""New objects after which Python looks for cycles among them. With its own 700 it does so at every request, which takes
+a tenth of the time; almost all objects are freed without it."""
 
 
 def module_command(module: str, *arguments: str) -> list[str]:

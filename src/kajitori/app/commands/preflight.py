@@ -127,6 +127,6 @@ def _ingress_runs(layout: Layout, record: ClusterRecord) -> bool:
     """Whether the Envoy of an earlier run still holds the Ingress ports."""
     if not record.nodes:
         return False
-    from kajitori.app.nodes.configurations import envoy
+    from kajitori.app.nodes.daemons import envoy_runs
 
-    return envoy(layout, record, record.node_names[0], SystemClock()).running
+    return envoy_runs(layout, record.node_names[0])

@@ -9,15 +9,22 @@ from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
 from kajitori.app.supervisor.background import start_in_background
+from kajitori.app.supervisor.forking import become, can_fork, execute_command, fork_command
 from kajitori.app.supervisor.progress import next_steps
 from kajitori.cli.console import progress, warn
 from kajitori.cli.interface import CommandError
 from kajitori.kit.interpreter import module_command
 
 
-def start(layout: Layout, record: ClusterRecord, *, detach: bool, wait: bool, service: bool = False) -> None:
+def start(
+    layout: Layout, record: ClusterRecord, *, detach: bool, wait: bool, service: bool = False, in_place: bool = False
+) -> None:
     """Start the supervisor of a prepared data directory, or become it. With `service`, or if that is installed, systemd
-    starts it. Raises CommandError."""
+    starts it. Raises CommandError.
+
+    With `in_place`, the supervisor keeps this process's modules instead of importing them again. It and the components
+    then end by raising SystemExit here, so no caller may have anything to clean up.
+    """
     unit, within_service = Service(layout), os.environ.pop(WITHIN_SERVICE, "")
     if not within_service and (service or unit.installed):
         if service:
@@ -37,10 +44,15 @@ def start(layout: Layout, record: ClusterRecord, *, detach: bool, wait: bool, se
     if others:
         quorum = f"{(len(others) + 1) // 2 + 1} of {len(others) + 1} servers"
         progress(f"waiting for a quorum: {quorum} must run (the others: {', '.join(others)})")
+    in_place = in_place and can_fork()
     if detach:
-        start_in_background(command, layout, record, wait=wait, needs_quorum=bool(others))
-    else:
-        os.execv(command[0], [*command, "--service" if within_service else "--foreground"])
+        launch = fork_command if in_place else execute_command
+        start_in_background(command, layout, record, launch=launch, wait=wait, needs_quorum=bool(others))
+        return
+    command.append("--service" if within_service else "--foreground")
+    if in_place:
+        become(command)
+    os.execv(command[0], command)
 
 
 def _halt_dropped(layout: Layout, record: ClusterRecord) -> None:
@@ -70,7 +82,7 @@ def _prepare_network(record: ClusterRecord) -> None:
 
 def _containers_run(layout: Layout, record: ClusterRecord) -> bool:
     """Whether a containerd of an earlier run is still alive, which the node agents will take over."""
-    from kajitori.app.nodes.configurations import containerd_config
+    from kajitori.app.nodes.daemons import containerd_config
     from kajitori.kit.process_identity import read_running
 
     return any(read_running(containerd_config(layout, name).pid_file) for name in record.node_names)

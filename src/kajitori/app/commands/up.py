@@ -22,7 +22,8 @@ from kajitori.cli.options.cluster import FLAG_FIELDS, STORES, Scope, in_scope
 from kajitori.cli.options.option import renewed
 
 
-def up(options: UpOptions) -> None:
+def up(options: UpOptions, *, in_place: bool = False) -> None:
+    """See `start` for `in_place`."""
     layout = Layout(options.data_dir)
     if options.service is not None:
         _change_service(layout, wanted=options.service)
@@ -35,7 +36,7 @@ def up(options: UpOptions) -> None:
         return
     _check(layout, record)
     record = _prepare(layout, before, record, secure_defaults=options.secure_defaults)
-    start(layout, record, detach=options.detach, wait=options.wait, service=bool(options.service))
+    start(layout, record, detach=options.detach, wait=options.wait, service=bool(options.service), in_place=in_place)
 
 
 def _check(layout: Layout, record: ClusterRecord) -> None:

@@ -21,6 +21,10 @@ from kajitori.kit.gc_pauses import short_collections
 Run = Callable[[ComponentOptions, asyncio.Event], Awaitable[None]]
 """Runs a component until the event is set."""
 
+SPARED_BLOCKS = 250_000
+"""About 20 MB of objects, which bounds the garbage that stays in a small component. A search for it writes to every
+object, and so copies the pages that the component shares with the supervisor and the others."""
+
 logger = logging.getLogger("kajitori.app")
 
 
@@ -103,5 +107,5 @@ async def _until_signal(run: Run, options: ComponentOptions) -> None:
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, stopping.set)
-    with short_collections(SystemClock(), loop.call_soon_threadsafe):
+    with short_collections(SystemClock(), loop.call_soon_threadsafe, SPARED_BLOCKS):
         await run(options, stopping)

@@ -8,7 +8,6 @@ import hashlib
 import os
 import re
 import subprocess
-import sys
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
@@ -16,6 +15,7 @@ from kajitori.app.state.failure import about_file, last_words
 from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 from kajitori.kit.files import replace_file
+from kajitori.kit.interpreter import module_command
 
 UNITS = Path("/etc/systemd/system")
 BOOTED = Path("/run/systemd/system")
@@ -126,7 +126,7 @@ class Service:
 
 
 def unit_text(layout: Layout) -> str:
-    command = (sys.executable, "-m", "kajitori", "up", "--data-dir", str(layout.root))
+    command = module_command("kajitori", "up", "--data-dir", str(layout.root))
     where = _escaped(str(layout.root))
     environment = re.sub(r"[][*?\\]", r"\\\g<0>", str(layout.service_environment)).replace("%", "%%")  # it is a glob
     return _TEXT.format(

@@ -3,6 +3,7 @@
 from ipaddress import ip_network
 
 from kajitori.app.host.doctor import CNI_FOLDERS, cni_folder
+from kajitori.app.nodes.daemons import containerd_config, ingress_directory
 from kajitori.app.nodes.proxy_ports import HEALTH_PORT, METRICS_PORT
 from kajitori.app.settings.proxy import read_settings
 from kajitori.app.state.cluster_network import cluster_network
@@ -15,7 +16,7 @@ from kajitori.kit.clock import Clock
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.plugins.paths import STANDARD_ROOT
 from kajitori.kubelet.pods.log_places import SYSTEM_LOGS
-from kajitori.kubelet.runtime.containerd_config import CDI_DIR, ContainerdConfig
+from kajitori.kubelet.runtime.containerd_config import CDI_DIR
 from kajitori.network.dns.service import METRICS_PORT as DNS_METRICS_PORT
 from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
 from kajitori.network.envoy.process.metrics_port import ENVOY_METRICS_PORT
@@ -25,16 +26,6 @@ from kajitori.network.gateway.controller import GatewayConfig
 from kajitori.network.ingress.controller import IngressConfig
 from kajitori.network.kernel.sysctl_record import RECORD
 from kajitori.network.podnet.cni import PodNetworkConfig
-
-
-def containerd_config(layout: Layout, node: str) -> ContainerdConfig:
-    paths = layout.node(node)
-    return ContainerdConfig(
-        root=paths.root / "containerd",
-        state=paths.runtime,
-        cni_conf_dir=paths.root / "cni",
-        cni_bin_dir=cni_folder() or CNI_FOLDERS[0],
-    )
 
 
 def kubelet_config(layout: Layout, record: ClusterRecord, node: str) -> KubeletConfig:
@@ -88,7 +79,7 @@ def _ingress_ports(record: ClusterRecord) -> ListenConfig:
 
 def ingress_config(layout: Layout, record: ClusterRecord, node: str) -> IngressConfig:
     return IngressConfig(
-        layout.node(node).root / "ingress",
+        ingress_directory(layout, node),
         _ingress_ports(record),
         reserved=_own_ports(record),
         # The first machine tells where Ingresses are served; several writers would contradict one another.

@@ -3,7 +3,8 @@
 import asyncio
 import shutil
 
-from kajitori.app.nodes.configurations import containerd_config, envoy, ingress_config, kubelet_config
+from kajitori.app.nodes.configurations import envoy, ingress_config, kubelet_config
+from kajitori.app.nodes.daemons import containerd_config
 from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, node_number

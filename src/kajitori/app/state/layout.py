@@ -176,6 +176,10 @@ class Layout:
     def log(self, part: str) -> Path:
         return self.logs / f"{part}.log"
 
+    def errors(self, part: str) -> Path:
+        """The file for a process's direct output, which is short: its records go to its log."""
+        return self.logs / f"{part}.err"
+
     def identity(self, name: str) -> Path:
         """The kubeconfig of one of the cluster's own identities."""
         return self.root / "identities" / f"{name}.kubeconfig"

@@ -1,7 +1,7 @@
 """The supervisor's program: `python -m kajitori.app.supervisor DATA_DIR`.
 
-It uses only the standard library and is a process of its own, because it stays in memory as long as the cluster runs,
-and should be small. It reports its progress to the `up` that started it, as its components report to it; in the
+Its own code uses only the standard library; it imports other packages only to share them with the components that it
+forks. It reports its progress to the `up` that started it, as its components report to it; in the
 foreground it reports to the terminal. SIGTERM ends it and all components.
 """
 
@@ -21,6 +21,7 @@ from kajitori.app.state.failure import one_line
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import lock_data_dir, lock_host
 from kajitori.app.state.record import require_record
+from kajitori.app.supervisor.first_start import import_shared
 from kajitori.app.supervisor.progress import Event, PipeReporter, Reporter, ServiceReporter, Silent, TerminalReporter
 from kajitori.app.supervisor.supervise import Patience, Supervisor
 from kajitori.app.supervisor.systemd import STOP_SCOPE, enter_own_scope, machine_is_stopping
@@ -66,12 +67,14 @@ def _run(layout: Layout, report: Reporter, options: argparse.Namespace) -> str:
     """Run the cluster. Returns the reason why it did not start; empty when it ran until it was told to stop."""
     record = require_record(layout)
     log.set_level(record.log_level)
+    import_shared()
     held = lock_data_dir(layout)
     if record.nodes:
         lock_host(layout)
     replace_file(layout.supervisor_pid, str(os.getpid()).encode())
     awaited = {part.name for part in parts_of(record)} if options.wait else {"apiserver", "etcd"}
     supervisor = Supervisor(layout, record, report, Patience(frozenset(awaited)))
+    supervisor.fork_parts()  # before `try`: each fork leaves by SystemExit
     try:
         asyncio.run(_supervise(supervisor, layout, detached=not (options.foreground or options.service)))
     finally:

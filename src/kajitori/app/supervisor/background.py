@@ -2,14 +2,15 @@
 
 import os
 import select
-import subprocess
+import signal
 import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from kajitori.app.host.processes import NOTIFY
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
+from kajitori.app.supervisor.first_start import start_part
+from kajitori.app.supervisor.forking import Launch
 from kajitori.app.supervisor.progress import Event, TerminalReporter, read_report
 from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
@@ -19,29 +20,18 @@ PATIENCE_S = 20.0
 
 
 def start_in_background(
-    command: list[str], layout: Layout, record: ClusterRecord, *, wait: bool, needs_quorum: bool = False
+    command: list[str], layout: Layout, record: ClusterRecord, *, launch: Launch, wait: bool, needs_quorum: bool = False
 ) -> None:
     """Start the supervisor in its own session. Returns when all components are ready; without `wait`, when the API
     responds, and on a machine that depends on others after some time in any case. Raises CommandError."""
-    reader, writer = os.pipe()
-    errors_path = layout.logs / "supervisor.err"
-    with errors_path.open("wb") as errors:
-        supervisor = subprocess.Popen(
-            command,
-            stdin=subprocess.DEVNULL,
-            stdout=errors,
-            stderr=errors,
-            pass_fds=(writer,),
-            env=os.environ | {NOTIFY: str(writer)},
-            start_new_session=True,
-        )
-    os.close(writer)
+    supervisor, reader = start_part("supervisor", command, layout, launch)
+    errors_path = layout.errors("supervisor")
     try:
         needs_others = needs_quorum or not record.role.is_server
         _show_until_ready(reader, layout, errors_path, PATIENCE_S if needs_others and not wait else None, wait=wait)
     except KeyboardInterrupt:
         progress("interrupted: stopping what was started")
-        supervisor.terminate()
+        supervisor.send_signal(signal.SIGTERM)
         supervisor.wait()
         raise
     finally:

@@ -8,14 +8,11 @@ import contextlib
 import logging
 import os
 import signal
-import subprocess
 import time
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 
 from kajitori.app.host.processes import (
-    NOTIFY,
     Part,
     PartState,
     command_of,
@@ -26,6 +23,8 @@ from kajitori.app.host.processes import (
 from kajitori.app.state.failure import last_words, one_line
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
+from kajitori.app.supervisor.first_start import Started, fork_parts, start_part
+from kajitori.app.supervisor.forking import Process, execute_command
 from kajitori.app.supervisor.progress import Event, Reporter
 from kajitori.app.supervisor.renewal_schedule import CertificateUpkeep, renew_in_process
 from kajitori.kit.backoff import Backoff
@@ -58,6 +57,7 @@ class Supervisor:
     def __init__(self, layout: Layout, record: ClusterRecord, report: Reporter, patience: Patience) -> None:
         self._layout = layout
         self._parts = parts_of(record)
+        self._forked: dict[str, Started] = {}
         self._kept: dict[str, asyncio.Task[None]] = {}
         self._leaving: dict[str, asyncio.Event] = {}
         """An event for each component, set when it is to end."""
@@ -80,6 +80,11 @@ class Supervisor:
     def parts(self) -> tuple[str, ...]:
         """The components that are kept running now, or are just ending."""
         return tuple(sorted(self._kept))
+
+    def fork_parts(self) -> None:
+        """Start the components as forks, before there is an event loop; `run` takes them over. Without this call, and
+        for every restart, they are executed. Raises SystemExit in each fork."""
+        self._forked = fork_parts({part.name: command_of(part, self._layout) for part in self._parts}, self._layout)
 
     def stop(self) -> None:
         self._stopping = True
@@ -189,14 +194,10 @@ class Supervisor:
 
     async def _run_once(self, part: Part, restarts: int, leaving: asyncio.Event) -> str:
         """Run the component's process once; returns the reason why it ended."""
-        reader, writer = os.pipe()
         try:
-            process = self._spawn(part, writer)
+            process, reader = self._start(part)
         except OSError as error:
-            os.close(reader)
             return f"it could not be started: {one_line(error)}"
-        finally:
-            os.close(writer)
         self._note_state(part, PartState(process.pid, time.time(), restarts))
         loop = asyncio.get_running_loop()
         exited: asyncio.Future[int] = loop.create_future()
@@ -209,7 +210,7 @@ class Supervisor:
                 await asyncio.wait({exited}, timeout=self._stop_limit_s)
                 if not exited.done():
                     logger.warning("%s did not stop within %.0f s; killing it", part.name, self._stop_limit_s)
-                    process.kill()
+                    process.send_signal(signal.SIGKILL)
             return self._cause(part, await exited)
         finally:
             loop.remove_reader(descriptor)
@@ -220,29 +221,17 @@ class Supervisor:
     def _cause(self, part: Part, code: int) -> str:
         if code == -signal.SIGKILL:
             return "killed by SIGKILL, possibly out of memory"
-        words = last_words(self._errors(part))
+        words = last_words(self._layout.errors(part.name))
         return words or (f"killed by {signal.Signals(-code).name}" if code < 0 else f"exit code {code}")
 
-    def _on_exit(self, process: subprocess.Popen[bytes], exited: asyncio.Future[int]) -> None:
+    def _on_exit(self, process: Process, exited: asyncio.Future[int]) -> None:
         if not exited.done():
             exited.set_result(process.wait())
 
-    def _errors(self, part: Part) -> Path:
-        """The file for the process's direct output, which is short: its records go to its log."""
-        return self._layout.log(part.name).with_suffix(".err")
-
-    def _spawn(self, part: Part, notify: int) -> subprocess.Popen[bytes]:
-        self._layout.logs.mkdir(parents=True, exist_ok=True)
-        with self._errors(part).open("wb") as errors:
-            return subprocess.Popen(
-                command_of(part, self._layout),
-                stdin=subprocess.DEVNULL,
-                stdout=errors,
-                stderr=errors,
-                pass_fds=(notify,),
-                env=os.environ | {NOTIFY: str(notify)},
-                start_new_session=True,
-            )
+    def _start(self, part: Part) -> Started:
+        if part.name in self._forked:
+            return self._forked.pop(part.name)
+        return start_part(part.name, command_of(part, self._layout), self._layout, execute_command)
 
     def _on_notice(self, part: Part, reader: int) -> None:
         notice = os.read(reader, 4096)

@@ -18,7 +18,7 @@ from multiprocessing.connection import Connection, wait
 from multiprocessing.process import BaseProcess
 from types import FrameType
 
-from kajitori.kit.gc_pauses import YOUNG_MAX
+from kajitori.kit.interpreter import YOUNG_MAX
 from kajitori.lab.engine.simulation import RunFailed, simulate
 from kajitori.lab.inputs.experiment import Experiment
 from kajitori.lab.inputs.policies import Policy, described

@@ -1,0 +1,141 @@
+"""Runs a `module_command` in a fork of this process, which shares the memory of the modules that are already imported.
+
+To other processes, the fork looks like the command: it has the same command line, name, session and descriptors. Where
+that is impossible, it executes the command. The caller must have no threads, event loop or signal handlers.
+"""
+
+import ctypes
+import logging
+import os
+import runpy
+import signal
+import struct
+import subprocess
+import sys
+import threading
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NoReturn, Protocol
+
+from kajitori.app.host.processes import NOTIFY
+from kajitori.kit.interpreter import module_command
+
+_PR_SET_MM, _PR_SET_MM_MAP = 35, 14
+_MEMORY_FIELDS = (26, 27, 45, 46, 47, 28, 50, 51)
+"""The fields of /proc/self/stat (proc(5)) with the bounds of code, data, heap, stack and environment."""
+_PREFIX = module_command("")[:-1]
+_THREAD_END_S = 0.05
+
+
+class Process(Protocol):
+    """A child process, with the methods of `subprocess.Popen` that its parent needs."""
+
+    @property
+    def pid(self) -> int: ...
+
+    def send_signal(self, number: int, /) -> None: ...
+
+    def wait(self) -> int: ...
+
+
+Launch = Callable[[Sequence[str], int, int], Process]
+"""`execute_command` or `fork_command`."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Fork:
+    pid: int
+
+    def send_signal(self, number: int) -> None:
+        os.kill(self.pid, number)
+
+    def wait(self) -> int:
+        return os.waitstatus_to_exitcode(os.waitpid(self.pid, 0)[1])
+
+
+def can_fork() -> bool:
+    """A fork would lack the other threads, and keep their locks. gRPC does not survive a fork even when it is idle."""
+    if not all((sys.stdin, sys.stdout, sys.stderr)):  # closed at the start, so other files have their numbers
+        return False
+    for thread in threading.enumerate():
+        if thread is not threading.current_thread():
+            thread.join(_THREAD_END_S)  # asyncio's threads that wait for child processes end shortly after those
+    return "grpc" not in sys.modules and len(list(Path("/proc/self/task").iterdir())) == 1
+
+
+def execute_command(command: Sequence[str], errors: int, notify: int) -> Process:
+    """Start the command in a new session, with its output in `errors` and with `notify` named by NOTIFY."""
+    return subprocess.Popen(
+        command,
+        stdin=subprocess.DEVNULL,
+        stdout=errors,
+        stderr=errors,
+        pass_fds=(notify,),
+        env=os.environ | {NOTIFY: str(notify)},
+        start_new_session=True,
+    )
+
+
+def fork_command(command: Sequence[str], errors: int, notify: int) -> Process:
+    """Like `execute_command`. In the child, it raises SystemExit when the command has ended, so callers must not clean
+    up on that exception."""
+    sys.stdout.flush()
+    sys.stderr.flush()
+    if pid := os.fork():
+        return _Fork(pid)
+    try:
+        os.setsid()
+        _keep_descriptors(errors, notify)
+        os.environ[NOTIFY] = str(notify)
+        become(command)
+    except (Exception, KeyboardInterrupt):
+        sys.excepthook(*sys.exc_info())
+        sys.exit(1)
+
+
+def become(command: Sequence[str]) -> NoReturn:
+    """Like `os.execv`, but keep the imported modules if possible. Raises SystemExit when the command has ended."""
+    if list(command[: len(_PREFIX)]) != _PREFIX or not _show_as(command):
+        for ignored_by_python in (signal.SIGPIPE, signal.SIGXFSZ):
+            signal.signal(ignored_by_python, signal.SIG_DFL)
+        os.execv(command[0], list(command))
+    sys.orig_argv, sys.argv = list(command), list(command[len(_PREFIX) :])
+    sys.modules.pop(f"{sys.argv[0]}.__main__", None)
+    runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)
+    sys.exit(0)
+
+
+def _keep_descriptors(errors: int, notify: int) -> None:
+    """Release the parent's files, above all its locks. Their numbers stay taken, because objects may still use them."""
+    logging.getLogger().handlers.clear()
+    null = os.open(os.devnull, os.O_RDWR)
+    for source, target in ((null, 0), (errors, 1), (errors, 2)):
+        os.dup2(source, target)
+    for descriptor in [int(path.name) for path in Path("/proc/self/fd").iterdir()]:
+        if descriptor not in (0, 1, 2, null, notify):
+            os.dup2(null, descriptor, inheritable=False)
+    os.close(null)
+    os.set_inheritable(notify, True)
+
+
+def _show_as(command: Sequence[str]) -> bool:
+    """Replace /proc/self/cmdline, by which `status`, `down` and `ps` recognize a process. Returns whether that worked.
+
+    PR_SET_MM_MAP (prctl(2)) needs no privileges, but a kernel with CONFIG_CHECKPOINT_RESTORE.
+    """
+    libc = ctypes.CDLL(None)
+    libc.malloc.restype = libc.sbrk.restype = ctypes.c_void_p
+    line = b"".join(os.fsencode(word) + b"\0" for word in command)
+    start = libc.malloc(ctypes.c_size_t(len(line)))  # the kernel reads it until the process ends
+    ctypes.memmove(start, line, len(line))
+    stat = Path("/proc/self/stat").read_bytes().rpartition(b")")[2].split()
+    *below, stack, environment, environment_end = (int(stat[number - 3]) for number in _MEMORY_FIELDS)
+    bounds = (*below, libc.sbrk(ctypes.c_ssize_t(0)), stack, start, start + len(line), environment, environment_end)
+    memory_map = struct.pack("11QPIi", *bounds, 0, 0, -1)  # without a new auxiliary vector or executable
+    if libc.prctl(_PR_SET_MM, ctypes.c_ulong(_PR_SET_MM_MAP), memory_map, *map(ctypes.c_ulong, (len(memory_map), 0))):
+        return False
+    with suppress(OSError):
+        Path("/proc/self/comm").write_text(Path(command[0]).name)
+    return Path("/proc/self/cmdline").read_bytes() == line

@@ -1,0 +1,78 @@
+"""Forks in place of commands. The parents are processes of their own, because pytest has threads."""
+
+import json
+import subprocess
+import sys
+import threading
+
+import pytest
+
+from kajitori.app.supervisor.forking import can_fork
+from kajitori.kit.interpreter import module_command
+
+CHILD = """
+import fcntl, json, os, sys
+from pathlib import Path
+os.write(int(os.environ["KAJITORI_NOTIFY_FD"]), json.dumps({
+    "command": Path("/proc/self/cmdline").read_text().split("\\0")[:-1],
+    "arguments": sys.argv[1:],
+    "own session": os.getsid(0) == os.getpid(),
+    "holds lock": any(path.resolve().name == "lock" for path in Path("/proc/self/fd").iterdir()),
+    "shares modules": "kajitori.app.supervisor.forking" in sys.modules,
+}).encode())
+raise ValueError("its last words")
+"""
+PARENT = """
+import os, sys
+from kajitori.app.supervisor import forking
+from kajitori.kit.interpreter import module_command
+if sys.argv[1] == "rejects":
+    forking._PR_SET_MM_MAP = 9999
+lock, errors, (reader, writer) = open("lock", "w"), open("errors", "w"), os.pipe()
+process = forking.fork_command(module_command("child", *sys.argv[2:]), errors.fileno(), writer)
+os.close(writer)
+print(os.read(reader, 9999).decode())
+sys.exit(40 + process.wait())
+"""
+
+
+@pytest.mark.parametrize("kernel", ["accepts", "rejects"])
+def test_a_fork_looks_like_its_command(kernel, tmp_path, monkeypatch):
+    (tmp_path / "child.py").write_text(CHILD)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    arguments = ["--data-dir", "/with space/" + "long" * 500]
+    command = [sys.executable, "-c", PARENT, kernel, *arguments]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
+    assert (done.returncode, done.stderr) == (41, "")
+    assert json.loads(done.stdout) == {
+        "command": module_command("child", *arguments),
+        "arguments": arguments,
+        "own session": True,
+        "holds lock": False,
+        "shares modules": kernel == "accepts",
+    }
+    assert (tmp_path / "errors").read_text().endswith("ValueError: its last words\n")
+
+
+def test_a_process_with_a_thread_does_not_fork():
+    end = threading.Event()
+    threading.Thread(target=end.wait).start()
+    try:
+        assert not can_fork()
+    finally:
+        end.set()
+
+
+def test_up_and_the_shared_modules_leave_a_process_fit_for_forking():
+    """They are also in every process's memory, so they include nothing that only one component needs."""
+    program = (
+        "import sys, kajitori.app.commands.up, kajitori.app.nodes.daemons, kajitori.network.podnet.host; "
+        "from kajitori.app.supervisor.first_start import can_fork, import_shared; "
+        "import_shared(); assert can_fork(); print(*sys.modules)"
+    )
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
+    assert (done.returncode, done.stderr) == (0, "")
+    loaded = set(done.stdout.split())
+    assert "kajitori.api.registry" in loaded
+    own = {"kajitori.apiserver.server", "kajitori.controllers.run", "kajitori.kubelet.kubelet"}
+    assert not loaded & {"apsw", "dns", "google.protobuf", "grpc", "jwt", "numpy", "re2", *own}
