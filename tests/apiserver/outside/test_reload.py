@@ -158,3 +158,17 @@ def test_a_file_that_is_gone_is_looked_for_again(tmp_path: Path) -> None:
         assert w.taken == [b"two"]
 
     run(tmp_path, scenario)
+
+
+@pytest.mark.parametrize(("read_after_s", "reloads"), [(-1.0, 1), (1.0, 0)])
+def test_a_file_that_changed_while_the_server_started_is_taken_up(tmp_path, read_after_s, reloads):
+    path, taken = tmp_path / "config", []
+    path.write_text("new")
+
+    async def take_up():
+        taken.append(1)
+
+    reload = Reload("the configuration", (path,), take_up)
+    reload.doubt_since(path.stat().st_ctime + read_after_s)
+    asyncio.run(reload.look())
+    assert len(taken) == reloads

@@ -29,6 +29,8 @@ LOOK_S = 60.0
 SETTLE_S = 0.2
 """Pause between the first sign of a change and the check: files that belong together are written one after the
 other."""
+_FILE_TIME_S = 0.02
+"""The times of files lag behind the clock by up to one tick of the kernel."""
 
 
 def server_id_hash() -> str:
@@ -101,6 +103,12 @@ class Reload:
         with contextlib.suppress(OSError):
             self._seen, self._content = self._stats(), self._read()
 
+    def doubt_since(self, read_s: float) -> None:
+        """The files were read at this time or later. If one has changed since, the next check takes them up again."""
+        with contextlib.suppress(OSError):
+            if any(path.stat().st_ctime >= read_s - _FILE_TIME_S for path in self.files):
+                self._seen = self._content = None
+
     def _stats(self) -> list[tuple[int, int, int]]:
         return [(found.st_mtime_ns, found.st_size, found.st_ino) for found in (path.stat() for path in self.files)]
 
@@ -151,6 +159,7 @@ class Reloader:
                 await self._clock.sleep(LOOK_S)
                 await self._look()
         with watch:
+            await self._look()
             while True:
                 timer = self._clock.call_later(LOOK_S, watch.wake)
                 await watch.wait()

@@ -57,14 +57,14 @@ async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> N
     layout = Layout(options.data_dir)
     record = require_record(layout)
     arguments = options_of(layout, record.apiserver, options.apiserver)
-    settings = read_settings(arguments)
     clock = SystemClock()
+    began_s, settings = clock.now(), read_settings(arguments)
     where, upkeep, links = _where(layout, record, options), None, None
     try:
         if (worker := this_worker()) is None:
             storage = used = await open_storage(where, clock)
         else:
-            links = WorkerLinks(worker, clock)
+            links = WorkerLinks(worker, clock, stopping)
             await links.join(Flags(arguments))
             storage, used = await links.open_storage(where)
         try:
@@ -72,7 +72,7 @@ async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> N
                 await _answering(storage, clock)
                 if links is None or links.siblings.is_first:
                     upkeep = _look_after(layout, storage, clock)
-            await _serve(layout, replace(record, apiserver=arguments), settings, used, clock, stopping, links)
+            await _serve(layout, replace(record, apiserver=arguments), settings, used, clock, stopping, links, began_s)
         finally:
             if upkeep is not None:
                 upkeep.cancel()
@@ -169,6 +169,7 @@ async def _serve(
     clock: Clock,
     stopping: asyncio.Event,
     links: WorkerLinks | None,
+    began_s: float,
 ) -> None:
     """`links` is None in a server with a single process."""
     siblings = links.siblings if links is not None else None
@@ -217,7 +218,7 @@ async def _serve(
     guard = wiring.build(config, server.objects, registry, clock)
     server.install(guard.extension)
     await guard.start()
-    tasks = [asyncio.create_task(reloads.reloader(guard, tls).run(), name="configuration reload")]
+    tasks = [asyncio.create_task(reloads.reloader(guard, tls, began_s).run(), name="configuration reload")]
     if is_first and encrypted is not None and settings.encryption_file == layout.settings / ENCRYPTION:
         tasks.append(asyncio.create_task(encrypted.renew(), name="re-encryption of stored objects"))
     if links is None:

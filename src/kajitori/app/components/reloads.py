@@ -36,8 +36,12 @@ class Reloads:
         for figures in self._figures.values():
             yield from figures.families()
 
-    def reloader(self, guard: Security, tls: ServingTls) -> Reloader:
-        return Reloader([*self._configurations(guard), *self._certificates(guard, tls)], self._clock)
+    def reloader(self, guard: Security, tls: ServingTls, read_s: float) -> Reloader:
+        """`read_s` is when this process began to read the files. Filling the cache may have taken long since."""
+        reloads = [*self._configurations(guard), *self._certificates(guard, tls)]
+        for reload in reloads:
+            reload.doubt_since(read_s)
+        return Reloader(reloads, self._clock)
 
     def _configurations(self, guard: Security) -> Iterator[Reload]:
         settings = self._settings
