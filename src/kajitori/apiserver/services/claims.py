@@ -107,19 +107,20 @@ class ServiceClaims:
     async def _take(self, claim: Claim, service: Object) -> None:
         if claim in self._returning:
             await asyncio.wait([self._returning[claim]])
-        if await self._try(claim, service):
+        if await self._create(claim, service):
             return
-        if self._returned_everywhere is not None:  # another process may just have deleted its Service
+        if self._returned_everywhere is not None:  # another process may be about to delete this claim
             await self._returned_everywhere(claim.name)
-            if await self._try(claim, service):
+            if await self._create(claim, service):
                 return
-        raise Lost(claim)
+        if not await self._is_mine(claim, service):
+            raise Lost(claim)
 
-    async def _try(self, claim: Claim, service: Object) -> bool:
+    async def _create(self, claim: Claim, service: Object) -> bool:
         try:
             await self._objects.create(claim.resource, claim.document(service))
         except AlreadyExists:
-            return await self._is_mine(claim, service)
+            return False
         return True
 
     async def _until_returned(self, name: str) -> None:
@@ -137,11 +138,7 @@ class ServiceClaims:
         if not await self._left_behind(claim, found):
             return False
         await self._delete(claim, found)
-        try:
-            await self._objects.create(claim.resource, claim.document(service))
-        except AlreadyExists:
-            return False
-        return True
+        return await self._create(claim, service)
 
     def give_back(self, service: Object, numbers: Numbers) -> None:
         """Deletes the claims in the background. A request for one of the numbers waits until that is done."""
