@@ -18,6 +18,7 @@ from kajitori.api.meta import Object, name_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.quota_reservations import Reservation, Reservations
 from kajitori.apiserver.requests.interfaces import Objects
+from kajitori.kit.clock import Clock
 
 log = logging.getLogger(__name__)
 
@@ -25,11 +26,13 @@ QUOTA_RESERVATIONS = Resource(
     group="", version="v1", kind="QuotaReservations", plural="quotareservations", namespaced=False
 )
 """An internal kind, which is not registered and so not served. The object has the namespace's name; `reservations` are
-by uid."""
+by uid, and `written` is the time of the last change."""
 
 KEPT_S = 20.0
 """How long a reservation is kept, in seconds. It is longer than the timeout of a write to etcd (10 s) plus the time
 after which etcd itself gives up (7 s)."""
+_SKEW_S = 300.0
+"""The difference between the clocks of two servers that is allowed for."""
 
 Decide = Callable[[], Reservation | None]
 """Decides by the current state of the cache and the reservations. Returns None if nothing must be reserved. Raises
@@ -51,7 +54,8 @@ class SharedReservations:
     """Batches requests: those that arrive while a namespace's reservations are being written are decided together and
     share the next write."""
 
-    def __init__(self, objects: Objects, reservations: Reservations) -> None:
+    def __init__(self, objects: Objects, reservations: Reservations, clock: Clock) -> None:
+        self._clock = clock
         self._objects = objects
         self._reservations = reservations
         self._asked: dict[str, list[_Asked]] = {}
@@ -88,6 +92,10 @@ class SharedReservations:
 
     def _changed(self, event: str, obj: Object) -> None:
         listed = {} if event == "DELETED" else obj["reservations"]
+        # The last reservations stay in the store. At a start, no event would settle those whose objects are gone.
+        is_starting, now_s = self._unsubscribe is None, self._clock.now()
+        if is_starting and now_s - obj.get("written", now_s) > KEPT_S + (_SKEW_S if self._objects.shared else 0):
+            return
         uids = {uid: Reservation.of_document(document) for uid, document in listed.items()}
         self._reservations.replace(name_of(obj), uids, KEPT_S)
 
@@ -153,13 +161,14 @@ class SharedReservations:
         return refusals, {uid: one.document() for uid, one in after.items() if before.get(uid) is not one}
 
     async def _write(self, namespace: str, version: str, listed: Object) -> None:
+        content = {"reservations": listed, "written": self._clock.now()}
         if not version:
-            await self._objects.create(QUOTA_RESERVATIONS, {"metadata": {"name": namespace}, "reservations": listed})
+            await self._objects.create(QUOTA_RESERVATIONS, {"metadata": {"name": namespace}, **content})
             return
 
         def change(current: Object) -> Object:
             if current["metadata"]["resourceVersion"] != version:
                 raise _Overtaken
-            return {**current, "reservations": listed}
+            return {**current, **content}
 
         await self._objects.update(QUOTA_RESERVATIONS, namespace, "", change)

@@ -42,7 +42,7 @@ class QuotaLedger:
         self._objects = objects
         self._registry = registry
         self._reservations = Reservations(objects, clock, self.resource_of)
-        self._shared = SharedReservations(objects, self._reservations)
+        self._shared = SharedReservations(objects, self._reservations, clock)
         self._sums = QuotaSums(objects, clock, self.resource_of)
         if objects.has_other_writers:
             self._shared.follow()
