@@ -2,7 +2,7 @@
 
 import asyncio
 import os
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 
 import pytest
 
@@ -10,6 +10,7 @@ from harness.cluster import LIMIT_S
 from kajitori.api import core
 from kajitori.api.errors import Forbidden
 from kajitori.app.host.processes import process_end, read_state
+from kajitori.client.interface import Disconnected
 from tests.support.cluster.store_load import ApiProcess
 from verify.chaos.processes import Load, kill, workers_up
 
@@ -51,7 +52,7 @@ async def history_is_linearizable(server, client, tokens):
         kill(server.layout, "apiserver-2")
         await load.more(60)
         await workers_up(client, 2)
-        assert [read_state(server.layout, name).restarts for name in WORKERS] == [0, 1]
+        assert read_state(server.layout, "apiserver-2").restarts == 1
         await load.more(60)
         tokens.write_text("other,ann,1\n")
         kill(server.layout, "apiserver-1")
@@ -60,6 +61,23 @@ async def history_is_linearizable(server, client, tokens):
         server.start()
         await load.more(60)
     assert load.faults() == []
+
+
+async def health_fails_while_the_first_worker_cannot_start(server, client, tokens):
+    async def becomes(status):
+        async with asyncio.timeout(LIMIT_S):
+            while True:
+                with suppress(Disconnected):
+                    if (await client.raw("GET", "/livez"))[0] == status:
+                        return
+                await asyncio.sleep(0.05)
+
+    hidden = tokens.rename(tokens.with_suffix(".hidden"))
+    kill(server.layout, "apiserver-1")
+    await becomes(500)
+    hidden.rename(tokens)
+    await workers_up(client, 2)
+    await becomes(200)
 
 
 async def scenario(server, tokens):
@@ -72,6 +90,7 @@ async def scenario(server, tokens):
         assert len({(await client.raw("GET", "/version"))[1]["audit-id"][:24] for client in clients}) == 2
         await quotas_are_exact(clients)
         await addresses_are_unique(clients)
+        await health_fails_while_the_first_worker_cannot_start(server, clients[0], tokens)
         await history_is_linearizable(server, clients[0], tokens)
     pids = [read_state(server.layout, name).pid for name in WORKERS]
     for pid in pids:

@@ -12,6 +12,7 @@ import random
 import socket
 import ssl
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -146,7 +147,7 @@ class ApiServer:
         self._pipeline = Pipeline(registry, clock, self.metrics, self._flow, self._dispatch)
         application = with_binding_batches(around(with_notices(self._pipeline, self.config.notices)))
         if siblings is not None:
-            application = behind_barrier(application, self.cache, siblings)
+            application = behind_barrier(application, self.cache, siblings, clock, self._store_answers)
             for path in _METRICS:
                 siblings.offer(path, partial(self._snapshot, path))
         self._http = HttpServer(application, clock, self.config.limits)
@@ -261,6 +262,11 @@ class ApiServer:
         if self.config.shutdown_delay_s:
             await self.clock.sleep(self.config.shutdown_delay_s)
         await self._http.drain(self.config.drain_s, self.config.watches_end_s)
+        if self._is_first and (siblings := self.config.siblings) is not None:
+            with suppress(StorageError, StatusError):  # the other workers' last requests still need the journal
+                await siblings.call("others stopped")
+                if self.backend.storage.known_revision() is not None:  # only etcd keeps the authors of writes
+                    await self.cache.caught_up()
         self._flow.stop()
         for kind in self.cache.kinds():
             for watcher in kind.watchers():

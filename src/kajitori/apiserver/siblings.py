@@ -29,6 +29,11 @@ def committed(memory: SharedNumbers) -> memoryview:
     return memory.values[_COMMITTED : _COMMITTED + 1]
 
 
+def end_all_loops(memory: SharedNumbers) -> None:
+    """For the main process, while the first worker cannot start."""
+    memory.values[_ENDED_LOOPS] = (1 << 64) - 1
+
+
 class Siblings:
     """`number` counts from 1. `identity` is the same for all workers, and changes with each start of the server.
     Arguments and results of calls are plain values (`kit.link`)."""
@@ -41,6 +46,8 @@ class Siblings:
         self.revisions = memory.values[_COMMITTED:]
         """The greatest is the newest revision that a client may have learned from this server."""
         self.count = len(self.revisions) - 1
+        self.restart: Callable[[], None] = lambda: None
+        """Stops this worker, which the main process then starts again."""
         self._values = memory.values
         self._link = link
         self._clock = clock

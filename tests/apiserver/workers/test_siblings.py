@@ -7,7 +7,10 @@ from contextlib import AsyncExitStack
 import orjson
 import pytest
 
+from kajitori.api import core
 from kajitori.apiserver.admission.plugin_settings import EventLimit, PluginSettings
+from kajitori.apiserver.admission.quota_sharing import KEPT_S
+from kajitori.apiserver.admission.quotas import QuotaLedger
 from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.requests.interfaces import User
@@ -52,6 +55,7 @@ async def start(stack, folder, clock):
         for link, end in zip(links, socket.socketpair(), strict=True):
             await link.open(end)
             stack.callback(link.close)
+        links[0].handlers["others stopped"] = lambda: asyncio.sleep(0)
         switchboard.add(number, links[0])
         siblings, replica = Siblings(number, "server", memory, links[1], clock), await host.replica()
         secured = secured_server(
@@ -113,6 +117,46 @@ def test_a_worker_that_stays_behind_rejects_requests_but_reports_its_health(play
     play(scenario)
 
 
+def test_a_worker_whose_cache_is_stuck_restarts(play):
+    async def scenario(first, second, clock):
+        restarts, counts = [], []
+        second.server.config.siblings.restart = lambda: restarts.append(1)
+        with stalled(second.replica):
+            await first.ask("POST", f"{DEFAULT}/configmaps", {"metadata": {"name": "later"}})
+            for _ in range(4):
+                response = second.anonymously("/version")
+                await clock.advance(4)
+                await response
+                counts.append(len(restarts))
+        assert counts == [0, 0, 0, 1]
+
+    play(scenario)
+
+
+def test_only_fresh_reservations_of_quota_count_after_a_restart(play):
+    quota = {"metadata": {"name": "few"}, "spec": {"hard": {"secrets": "2"}}}
+
+    async def scenario(first, second, clock):
+        async def used_after_a_restart():
+            await first.server.cache.caught_up()
+            ledger = QuotaLedger(first.server.objects, first.server.registry, clock)
+            used = ledger.used(first.server.objects.cached(core.RESOURCE_QUOTA, "few", "default"))
+            ledger.stop()
+            return str(used["secrets"])
+
+        await first.ask("POST", f"{DEFAULT}/resourcequotas", quota)
+        made = await asyncio.gather(
+            *(second.ask("POST", f"{DEFAULT}/secrets", {"metadata": {"name": n}}) for n in "ab")
+        )
+        assert [each.status for each in made] == [201, 201]
+        assert await used_after_a_restart() == "2"
+        await second.ask("DELETE", f"{DEFAULT}/secrets")
+        await clock.advance(KEPT_S + 1)
+        assert await used_after_a_restart() == "0"
+
+    play(scenario)
+
+
 def test_the_journal_names_the_authors_of_all_workers_and_checks_permissions(play):
     async def scenario(first, second, clock):
         await second.ask("POST", f"{DEFAULT}/configmaps", {"metadata": {"name": "mine"}})
@@ -136,15 +180,29 @@ def test_workers_share_the_limit_of_events(play):
     play(scenario)
 
 
-def test_the_address_of_a_deleted_service_is_free_in_the_other_worker_at_once(play):
+@pytest.mark.parametrize("name", ["old", "other"])
+def test_the_address_of_a_deleted_service_is_free_in_the_other_worker_at_once(play, monkeypatch, name):
     def service(name):
-        spec = {"type": "NodePort", "clusterIP": "10.96.0.77", "ports": [{"port": 80, "nodePort": 30077}]}
-        return {"metadata": {"name": name}, "spec": spec}
+        return {"metadata": {"name": name}, "spec": {"clusterIP": "10.96.0.77", "ports": [{"port": 80}]}}
 
     async def scenario(first, second, clock):
-        for number, worker in enumerate((first, second) * 3):
-            assert (await worker.ask("POST", f"{DEFAULT}/services", service(f"s{number}"))).status == 201
-            await worker.ask("DELETE", f"{DEFAULT}/services/s{number}")
+        delete = first.server.objects.delete
+
+        async def delete_late(*arguments, **options):
+            await clock.sleep(1)
+            return await delete(*arguments, **options)
+
+        assert (await first.ask("POST", f"{DEFAULT}/services", service("old"))).status == 201
+        monkeypatch.setattr(first.server.objects, "delete", delete_late)
+        await first.ask("DELETE", f"{DEFAULT}/services/old")
+        creating = asyncio.ensure_future(second.ask("POST", f"{DEFAULT}/services", service(name)))
+        for _ in range(20):  # each commit gives both workers time for their next step
+            await first.ask("POST", f"{DEFAULT}/configmaps", {"metadata": {"generateName": "step-"}})
+        assert not creating.done()
+        await clock.advance(1)
+        assert (await creating).status == 201
+        assert (await first.ask("GET", "/apis/networking.k8s.io/v1/ipaddresses/10.96.0.77")).status == 200
+        await second.ask("DELETE", f"{DEFAULT}/services/{name}")
 
     play(scenario)
 

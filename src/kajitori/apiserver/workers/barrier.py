@@ -4,7 +4,8 @@ Authentication, authorization, routing and admission all read the cache. Without
 namespace that was created through one worker could be unknown to the worker that gets the client's next request.
 """
 
-from collections.abc import AsyncIterator, Callable, Coroutine
+import logging
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from typing import Any, Protocol
 
 from kajitori.api.errors import ServiceUnavailable, Timeout
@@ -12,8 +13,14 @@ from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.responses import status_response
 from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.siblings import Siblings
+from kajitori.kit.clock import Clock
 from kajitori.storage.interface import Change, Event, Key, Revision, Storage
 
+log = logging.getLogger(__name__)
+
+STUCK_S = 10.0
+"""A worker restarts when it has rejected requests for this long at the same revision, although the store responds. It
+may lack a key that another worker encrypts with, and it would keep getting its share of the connections."""
 _Application = Callable[[Request], Coroutine[Any, Any, Response]]
 _DIAGNOSTICS = ("/healthz", "/livez", "/readyz", "/metrics")
 """These must also respond while the cache is behind."""
@@ -25,13 +32,33 @@ class _Cache(Protocol):
     async def reached(self, revision: int) -> None: ...
 
 
-def behind_barrier(application: _Application, cache: _Cache, siblings: Siblings) -> _Application:
+def behind_barrier(
+    application: _Application,
+    cache: _Cache,
+    siblings: Siblings,
+    clock: Clock,
+    store_fault: Callable[[], Awaitable[str]],
+) -> _Application:
+    """`store_fault` returns why the store does not respond, or ""."""
     revisions = siblings.revisions
+    stuck_at, stuck_since_s = 0, 0.0
+
+    async def restart_if_stuck() -> None:
+        nonlocal stuck_at, stuck_since_s
+        now_s = clock.monotonic()
+        if stuck_at != cache.revision:
+            stuck_at, stuck_since_s = cache.revision, now_s
+        elif now_s - stuck_since_s >= STUCK_S:
+            stuck_since_s = now_s
+            if not await store_fault():
+                log.error("the watch cache is stuck at revision %d; restarting this worker", stuck_at)
+                siblings.restart()
 
     async def later(request: Request, revision: Revision) -> Response:
         try:
             await cache.reached(revision)
         except Timeout:
+            await restart_if_stuck()
             behind = f"apiserver-{siblings.number} is at revision {cache.revision} of {revision}: try again"
             return status_response(ServiceUnavailable(behind, {"retryAfterSeconds": 1}))
         return await application(request)

@@ -1,5 +1,6 @@
 """Connects a worker to the main process of its API server."""
 
+import asyncio
 import hashlib
 import socket
 from pathlib import Path
@@ -34,12 +35,13 @@ _READ_ONCE = (
 class WorkerLinks:
     """The methods are called in their order."""
 
-    def __init__(self, worker: Worker, clock: Clock) -> None:
+    def __init__(self, worker: Worker, clock: Clock, stopping: asyncio.Event) -> None:
         self._worker = worker
         self._clock = clock
         self._memory = SharedNumbers(worker.memory)
         self._link = Link({})
         self.siblings = Siblings(worker.number, worker.identity, self._memory, self._link, clock)
+        self.siblings.restart = stopping.set
         self.connections = socket.socket(fileno=worker.connections)
 
     async def join(self, flags: Flags) -> None:

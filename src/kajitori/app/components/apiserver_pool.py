@@ -12,6 +12,7 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 
+from kajitori.apiserver.siblings import end_all_loops
 from kajitori.apiserver.workers.acceptor import Acceptor
 from kajitori.apiserver.workers.switchboard import Switchboard
 from kajitori.app.host.processes import NOTIFY, Part, PartState, command_of, process_end, worker_name, write_state
@@ -96,6 +97,8 @@ class Pool:
             if not has_served and not (self.ready.is_set() and self._serving):
                 self._fail(f"{worker_name(number)} exited before it was ready: {why}")
                 return
+            if number == 1 and not has_served:
+                end_all_loops(self._memory)
             self._restarts[number] += 1
             failures = 1 if self._clock.monotonic() - began_s > STABLE_AFTER_S else failures + 1
             delay_s = _BACKOFF.delay_s(failures - 1) if failures > 1 else 0.0
@@ -139,6 +142,7 @@ class Pool:
         calls, connections, store = self._spawn(number)
         process, link = self._processes[number], Link(self._switchboard.handlers)
         link.handlers |= {"join": partial(self._join, number), "bootstrapped": self._bootstrapped.wait}
+        link.handlers["others stopped"] = self._others_stopped
         link.handlers["ready"] = partial(self._take_on, number, link, connections)
         with suppress(OSError):  # a full disk must not stop the server
             write_state(self._layout, worker_name(number), PartState(process.pid, time.time(), self._restarts[number]))
@@ -163,6 +167,11 @@ class Pool:
         if changed := [name for name, digest in fingerprint.items() if self._fingerprint.get(name) != digest]:
             self._fail(f"{changed[0]} has changed, so {worker_name(number)} cannot restart alone")
         return not changed
+
+    async def _others_stopped(self) -> None:
+        """The first worker is the last to exit when the server stops."""
+        if self._stopping.is_set():
+            await asyncio.wait(self._tasks[1:])
 
     def _take_on(self, number: int, link: Link, connections: socket.socket) -> None:
         self._serving.add(number)
