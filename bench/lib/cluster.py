@@ -48,11 +48,11 @@ class Cluster:
             "PATH": f"{binaries}:{os.environ['PATH']}",
         }
 
-    def run(self, *command: str, stdin: str | None = None) -> str:
+    def run(self, *command: str, stdin: str | None = None, check: bool = True) -> str:
         result = subprocess.run(
             command, env=self._environment, capture_output=True, text=True, input=stdin, check=False
         )
-        if result.returncode:
+        if result.returncode and (check or not result.stdout):
             sys.exit(f"bench: {' '.join(command)} failed: {result.stderr.strip()}")
         return result.stdout + result.stderr
 
@@ -69,7 +69,8 @@ class Cluster:
         return subprocess.Popen(command, env=self._environment, stdout=subprocess.PIPE, text=True)
 
     def pid_of(self, part: str) -> int:
-        parts = json.loads(self.run("kajitori", "status", "-o", "json"))["parts"]
+        """Also while some nodes are not ready, when `status` fails."""
+        parts = json.loads(self.run("kajitori", "status", "-o", "json", check=False))["parts"]
         return next(int(found["pid"]) for found in parts if found["name"] == part)
 
     def pids(self) -> list[int]:
