@@ -100,9 +100,13 @@ def test_a_cache_that_is_replaced_does_not_pile_up_for_one_collection() -> None:
     run("""
         import time
         from kajitori.kit.gc_pauses import COUNT_AFTER_CPU_S, COUNT_EVERY_S, YOUNG_MAX
+        from kajitori.kit.old_cycles import LARGE_BLOCKS
 
+        ballast = list(range(LARGE_BLOCKS))
         held = [[] for _ in range(3 * YOUNG_MAX)]
         gc.collect()
+        for plan in soon:
+            plan()
         for number in range(len(held)):
             held[number] = []
         assert looked_at() >= 3 * YOUNG_MAX

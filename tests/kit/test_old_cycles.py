@@ -6,7 +6,9 @@ from textwrap import dedent
 
 PRELUDE = """
     import gc, sys, weakref
-    from kajitori.kit.old_cycles import STEP, collect_in_steps
+    from kajitori.kit.old_cycles import LARGE_BLOCKS, STEP, collect_in_steps
+
+    ballast = list(range(LARGE_BLOCKS))
 
     class Cycle:
         def __init__(self):
@@ -64,4 +66,12 @@ def test_weak_references_with_callbacks_survive_a_search() -> None:
         values = weakref.WeakValueDictionary({"dead": held.pop(0)[0], "alive": held[1][0]})
         list(steps)
         assert list(values) == ["alive"]
+    """)
+
+
+def test_a_small_process_hides_nothing() -> None:
+    run("""
+        del ballast
+        dead = weakref.ref(held.pop(0)[0])
+        assert not list(steps) and dead() is None
     """)

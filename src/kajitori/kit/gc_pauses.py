@@ -21,7 +21,7 @@ from typing import Any
 
 from kajitori.kit.clock import Clock, Timer
 from kajitori.kit.interpreter import YOUNG_MAX
-from kajitori.kit.old_cycles import collect_in_steps
+from kajitori.kit.old_cycles import collect_in_steps, is_large
 
 THOROUGH_AFTER_S = 120.0
 THOROUGH_SHARE_MAX = 0.005
@@ -29,7 +29,7 @@ THOROUGH_SHARE_MAX = 0.005
 BETWEEN_STEPS_S = 0.002
 COUNT_EVERY_S, COUNT_AFTER_CPU_S = 1.0, 0.1
 """Python subtracts freed objects from the new ones, so it never collects while a cache is being replaced, and later
-looks at all of it at once. A busy process therefore counts its unfrozen objects itself."""
+looks at all of it at once. A large process therefore counts its unfrozen objects itself."""
 LOGGED_FROM_S = 0.02
 PAUSE_MESSAGE = "longest garbage collection pause so far: %.0f ms, and %.0f ms of CPU time"
 
@@ -59,16 +59,16 @@ class _ShortCollections:
         self._began = _now()
         self._longest = (LOGGED_FROM_S, 0.0)
         self._counted_at_s = time.process_time()
-        self._counting = clock.call_later(COUNT_EVERY_S, self._count)
+        self._counting: Timer | None = None
         self._next_step: Timer | None = None
         self._steps: Generator[None, None, None] | None = None
         self._spent_s = 0.0
         """The CPU time of the last search of old cycles."""
 
     def close(self) -> None:
-        self._counting.cancel()
-        if self._next_step is not None:
-            self._next_step.cancel()
+        for timer in (self._counting, self._next_step):
+            if timer is not None:
+                timer.cancel()
         if self._steps is not None:
             self._steps.close()
 
@@ -81,6 +81,8 @@ class _ShortCollections:
         if not self._planned:
             self._planned = True
             self._call_soon(self._plan)
+        if self._counting is None and is_large():
+            self._call_soon(self._count_later)
 
     def _paused(self, began: tuple[float, float]) -> float:
         """Logs a pause that is the longest so far. Returns its CPU time."""
@@ -90,6 +92,9 @@ class _ShortCollections:
             self._longest = longest
             self._call_soon(partial(log.info, PAUSE_MESSAGE, *(each * 1e3 for each in longest)))
         return cpu_s
+
+    def _count_later(self) -> None:
+        self._counting = self._counting or self._clock.call_later(COUNT_EVERY_S, self._count)
 
     def _count(self) -> None:
         self._counting = self._clock.call_later(COUNT_EVERY_S, self._count)
@@ -122,6 +127,9 @@ class _ShortCollections:
 
     def _finish(self) -> None:
         self._steps, self._planned = None, False
+        if self._counting is not None and not is_large():
+            self._counting.cancel()
+            self._counting = None
         threading.Thread(target=give_back_memory, name="freed memory", daemon=True).start()
 
 

@@ -9,6 +9,7 @@ program runs between the steps, only costs time.
 import ctypes
 import gc
 import sys
+import types
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator
 from itertools import chain, filterfalse, islice
@@ -16,7 +17,31 @@ from typing import Any
 
 STEP = 4000
 """Objects in one step, which takes a few milliseconds."""
+LARGE_BLOCKS = 700_000
+"""Allocations up to which one collection of everything is short enough: about 50 ms."""
+IS_TESTED = (
+    sys.implementation.name == "cpython"
+    and sys.version_info[:2] <= (3, 14)
+    and getattr(sys, "_is_gil_enabled", lambda: True)()  # `_reveal` relies on the lock
+)
 _CONTAINERS = frozenset({dict, list, tuple, set, frozenset, deque})
+_CODE = frozenset(
+    {
+        type,
+        property,
+        types.BuiltinFunctionType,
+        types.CellType,
+        types.FunctionType,
+        types.GenericAlias,
+        types.GetSetDescriptorType,
+        types.MemberDescriptorType,
+        types.MethodDescriptorType,
+        types.MethodType,
+        types.ModuleType,
+        types.WrapperDescriptorType,
+    }
+)
+"""These must be tracked when they are freed, so a hidden object is referred to until it is tracked again."""
 _IMMUTABLE_TYPE, _HEAP_TYPE = 1 << 8, 1 << 9
 
 _BY_ADDRESS = ctypes.PYFUNCTYPE(None, ctypes.c_void_p)
@@ -24,11 +49,18 @@ _untrack: Callable[[int], None] = _BY_ADDRESS(("PyObject_GC_UnTrack", ctypes.pyt
 _track: Callable[[int], None] = _BY_ADDRESS(("PyObject_GC_Track", ctypes.pythonapi))
 
 
+def is_large() -> bool:
+    return sys.getallocatedblocks() > LARGE_BLOCKS
+
+
 def collect_in_steps(roots: Iterable[object]) -> Generator[None, None, None]:
-    """Yields after each step, and leaves all survivors frozen. If it is closed early, it tracks everything again."""
+    """Yields after each step, and leaves all survivors frozen. If it is closed early, it tracks everything again.
+
+    A small process, or another interpreter than the tested ones, makes one ordinary collection instead.
+    """
     hidden: list[list[object]] = []
     try:
-        if getattr(sys, "_is_gil_enabled", lambda: True)():  # `_reveal` relies on the lock
+        if IS_TESTED and is_large():
             yield from _hide_reachable(roots, hidden)
         gc.unfreeze()
         gc.collect()
@@ -43,8 +75,8 @@ def collect_in_steps(roots: Iterable[object]) -> Generator[None, None, None]:
 
 
 def _hide_reachable(roots: Iterable[object], hidden: list[list[object]]) -> Iterator[None]:
-    """Hides containers and instances of Python classes. Functions, frames and the like stay tracked, because the
-    interpreter assumes that they are; their number does not grow with the data."""
+    """Hides containers, code and instances of Python classes. Other objects stay tracked, because the interpreter or an
+    extension may assume that they are; their number does not grow with the data."""
     pending: list[Iterator[Any]] = [filter(gc.is_tracked, roots)]
     seen: set[int] = set()
     large: list[object] = []
@@ -87,9 +119,9 @@ def _hide_reachable(roots: Iterable[object], hidden: list[list[object]]) -> Iter
 
 
 def _may_hide(kind: type) -> bool:
-    """Whether all bases are containers or written in Python. A subclass of `weakref.ref` must stay tracked."""
+    """Whether all bases are known or written in Python. A subclass of `weakref.ref` must stay tracked."""
     return all(
-        base.__flags__ & (_HEAP_TYPE | _IMMUTABLE_TYPE) == _HEAP_TYPE or base in _CONTAINERS
+        base.__flags__ & (_HEAP_TYPE | _IMMUTABLE_TYPE) == _HEAP_TYPE or base in _CONTAINERS or base in _CODE
         for base in kind.__mro__[:-1]
     )
 
