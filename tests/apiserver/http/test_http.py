@@ -277,7 +277,7 @@ def test_a_large_document_is_compressed_as_it_is_streamed():
             yield bytes([letter]) * 1000
 
     async def main():
-        response = Response(stream=pieces(), compressible=True)
+        response = Response(stream=pieces(), document_bytes=1 << 30)
         assert encoding.wants_gzip(response, "gzip") and not encoding.wants_gzip(response, "")
         assert not encoding.wants_gzip(Response(stream=response.stream), "gzip")
         packed = encoding.gzipped(response)

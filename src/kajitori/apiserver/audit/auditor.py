@@ -160,7 +160,8 @@ class RequestTrail:
                 self._put(self._answered(STARTED, response))
             self._complete(self._answered(COMPLETE, response))
             return named
-        self.started(response.status)
+        if not response.document_bytes:
+            self.started(response.status)
         if named.source is not None:
             named.source = _Observed(named.source, self._streamed(response.status))
         if named.stream is not None:

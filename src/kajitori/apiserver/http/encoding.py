@@ -60,7 +60,7 @@ def chunk(data: bytes) -> bytes:
 
 
 def wants_gzip(response: Response, accept_encoding: str) -> bool:
-    is_large = len(response.body) > GZIP_MIN_BYTES or response.compressible
+    is_large = (response.document_bytes or len(response.body)) > GZIP_MIN_BYTES
     return is_large and "gzip" in accept_encoding and not _names(response, "content-encoding")
 
 

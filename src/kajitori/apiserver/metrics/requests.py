@@ -83,7 +83,7 @@ class Metrics(Figures):
         series.buckets[bisect_left(BUCKETS_S, duration_s)] += 1
         series.sum_s += duration_s
         if series.size_buckets is not None:
-            size = len(response.body)
+            size = response.document_bytes or len(response.body)
             series.size_buckets[bisect_left(SIZE_BUCKETS, size)] += 1
             series.size_sum += size
 

@@ -49,8 +49,9 @@ class Response:
     in which it is written."""
     end: bytes = b""
     """Sent after `body`: the final newline of a stored object, which is not copied for it."""
-    compressible: bool = False
-    """Whether `stream` is one large document, whose pieces may be held back to compress them."""
+    document_bytes: int = 0
+    """The approximate size of `stream` if it is one large document, which may be compressed, and not a long-running
+    response."""
 
 
 CONNECTION_TAKEN = Response(status=101)

@@ -155,7 +155,7 @@ async def list_objects(backend: Backend, context: RequestContext) -> Response:
     accept = accepted(context.headers.get("accept", ""), lists=True)
     options = list_options(context.query)
     bodies, metadata = await shown_bodies(backend, resource, selection_of(resource, context, options), options)
-    if is_streamed(bodies, accept):
+    if context.method == "GET" and is_streamed(bodies, accept):
         return streamed_list(resource, bodies, metadata)
     include = context.query.get("includeObject", "Metadata")
     size, now_s = bytes_to_render(resource, bodies, accept), backend.clock.now()

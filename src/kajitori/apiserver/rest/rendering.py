@@ -118,7 +118,7 @@ def streamed_list(resource: Resource, bodies: Sequence[bytes], metadata: Object)
                 await asyncio.sleep(0)
         yield b"".join((*piece, _CLOSING))
 
-    return Response(200, stream=pieces(), compressible=True)
+    return Response(200, stream=pieces(), document_bytes=sum(map(len, bodies)))
 
 
 def _list_kind(resource: Resource) -> str:

@@ -101,7 +101,8 @@ class KindCache:
         changed = self.resource is None or self.resource.selectable_fields is not resource.selectable_fields
         self.resource = resource
         if changed and resource.selectable_fields:
-            for entry in self._entries.values():
+            earlier = (entry for event in self._history for entry in (event.entry, event.previous) if entry is not None)
+            for entry in {*self._entries.values(), *earlier}:
                 entry.index(resource)
 
     # Reading
