@@ -326,3 +326,21 @@ def test_a_settled_deployment_writes_nothing(loops: Any) -> None:
         assert len(loops.api.calls) == calls
 
     loops.run(LOOPS, scenario)
+
+
+def test_behind_a_backlog_a_new_deployment_gets_one_status_with_its_pods(loops: Any, monkeypatch: Any) -> None:
+    monkeypatch.setattr("kajitori.controllers.deployment.controller.BACKLOG", 0)
+
+    async def scenario() -> None:
+        for number in range(60):
+            made = make_deployment(1)
+            made["metadata"] |= {"name": f"web{number}", "uid": f"d{number}"}
+            loops.api.put(DEPLOYMENT, made)
+        await loops.settle()
+        for each in loops.api.all(DEPLOYMENT):
+            assert each["metadata"]["annotations"][revisions.REVISION] == "1"
+            assert each["status"]["updatedReplicas"] == 1
+            assert condition_of(each, "Progressing")["reason"] == "ReplicaSetUpdated"
+        assert sum(call[1] == "deployments" for call in loops.api.calls if call[0] != "list") in range(60, 110)
+
+    loops.run(LOOPS, scenario)

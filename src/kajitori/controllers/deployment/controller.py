@@ -28,6 +28,9 @@ from kajitori.controllers.deployment.status import Rollout
 from kajitori.controllers.ownership import adopters, claim
 from kajitori.controllers.replicas import replicas_of
 
+BACKLOG = 100
+"""With more Deployments than this in the queue, a new one gets its first status in its second round."""
+
 
 class DeploymentController(Controller):
     name = "deployment-controller"
@@ -94,7 +97,10 @@ class DeploymentController(Controller):
         return await self._sync_status(deployment, self._current(deployment), judge_progress=False)
 
     async def _roll(self, deployment: Object, sets: list[Object]) -> float | None:
+        is_first = not sets and not deployment.get("status")
         deployment, new, old = await self._ensure_new(deployment, sets)
+        if is_first and len(self.queue) > BACKLOG:
+            return 0.0  # when its turn comes again, the pods exist, and one status replaces two
         wanted = scaling.new_replicas(deployment, [*old, new], new)
         resizes = [Resize(new, wanted)] if wanted != replicas_of(new) else scaling.shrink_old(deployment, new, old)
         await self._apply(deployment, resizes)
