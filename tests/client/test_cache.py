@@ -97,7 +97,7 @@ def test_a_handler_that_fails_does_not_harm_the_others(server, caplog):
         def broken(kind, obj, old):
             raise RuntimeError("a bug")
 
-        informer._handlers.insert(0, broken)
+        informer._handlers = ((broken, None), *informer._handlers)
         server.put(pod("a"))
         await clock.settle()
         assert heard == [("ADDED", "a")]
@@ -343,3 +343,19 @@ def test_a_cache_keeps_no_managers_of_listed_or_watched_objects_if_asked(server)
             assert ["managedFields" in informer.get(key)["metadata"] for key in (A, B)] == [False, False]
 
     asyncio.run(main())
+
+
+def test_a_handler_with_a_trait_hears_only_of_objects_that_have_or_had_it(server):
+    def node_of(obj):
+        return obj["spec"]["nodeName"]
+
+    async def story(informer, heard, clock):
+        told = []
+        informer.subscribe(lambda kind, obj, old: told.append(obj["spec"].get("nodeName")), only=(node_of, "n1"))
+        for spec in ({"nodeName": "n0"}, {"nodeName": "n1"}, {"nodeName": "n2"}, {"nodeName": "n3"}, {}):
+            server.put(pod("a", **spec))
+            await clock.settle()
+        assert told == ["n1", "n2", None]  # if the function fails, the handler decides
+        assert len(heard) == 5
+
+    scenario(server, story)

@@ -8,8 +8,7 @@ the server does not have that revision (410, or 504 for a future one). There is 
 import asyncio
 import logging
 import random
-from collections.abc import AsyncGenerator, Callable
-from itertools import chain
+from collections.abc import AsyncGenerator, Callable, Hashable
 from typing import cast
 
 from kajitori.api.errors import Expired, Gone, StatusError, Timeout
@@ -25,6 +24,9 @@ Handler = Callable[[WatchEventType, Object, Object | None], None]
 before."""
 
 Trim = Callable[[Object], Object]
+
+Trait = tuple[Callable[[Object], Hashable], Hashable]
+"""A function of an object, and a value of it. The function is called once per object for all handlers."""
 
 logger = logging.getLogger(__name__)
 
@@ -62,7 +64,8 @@ class Informer:
         self._field_selector = field_selector
         self._rng = rng
         self._store = ObjectStore()
-        self._handlers: list[Handler] = []
+        self._handlers: tuple[tuple[Handler, Trait | None], ...] = ()
+        self._traits: set[Callable[[Object], Hashable]] = set()
         self._resource_version = ""
         self._failures = 0
         self._synced = asyncio.Event()
@@ -92,16 +95,20 @@ class Informer:
     def by_index(self, name: str, value: str) -> Objects:
         return self._store.by_index(name, value)
 
-    def subscribe(self, handler: Handler, *, existing: bool = True) -> Callable[[], None]:
+    def subscribe(self, handler: Handler, *, existing: bool = True, only: Trait | None = None) -> Callable[[], None]:
         """Call `handler` with ADDED for every `existing` object, then with every change. Returns a function that ends
-        the subscription."""
+        the subscription. With `only`, a change is skipped unless the object has that trait before or after it."""
         for obj in self._store.list() if existing else ():
-            _tell(handler, WatchEventType.ADDED, obj, None)
-        self._handlers.append(handler)
+            if only is None or only[0](obj) == only[1]:
+                _tell(handler, WatchEventType.ADDED, obj, None)
+        entry = (handler, only)
+        self._handlers += (entry,)
+        if only is not None:
+            self._traits.add(only[0])
 
         def unsubscribe() -> None:
-            if handler in self._handlers:
-                self._handlers.remove(handler)
+            self._handlers = tuple(each for each in self._handlers if each is not entry)
+            self._traits = {trait[0] for _, trait in self._handlers if trait is not None}
 
         return unsubscribe
 
@@ -141,13 +148,12 @@ class Informer:
                 current[key] = self._kept(obj, self._store.get(key))
             if not (token := found.continue_token):
                 break
-        gone = [(key, None) for key in self._store if key not in current]
-        for number, (key, kept) in enumerate(chain(gone, current.items()), 1):
-            if kept is None:
-                self._remove(key, None)
-            else:
-                self._put(key, kept)
-            if number % PAGE == 0:  # the handlers of 150,000 pods take seconds, and leases must be renewed meanwhile
+        for key in [key for key in self._store if key not in current]:
+            self._remove(key, None)
+        for number, (key, obj) in enumerate(current.items(), 1):
+            self._put(key, obj)
+            # The handlers of 150,000 new pods take seconds. A relist is atomic, because readers rely on the cache.
+            if number % PAGE == 0 and not self.has_synced:
                 await asyncio.sleep(0)
         self._resource_version = found.resource_version
         self._synced.set()
@@ -206,8 +212,15 @@ class Informer:
             self._notify(WatchEventType.DELETED, final or old, old)
 
     def _notify(self, kind: WatchEventType, obj: Object, old: Object | None) -> None:
-        for handler in tuple(self._handlers):
-            _tell(handler, kind, obj, old)
+        traits: list[Trait] | None
+        try:
+            traits = [(function, function(each)) for each in (obj, old) if each for function in self._traits]
+        except Exception:
+            logger.exception("a trait of %s failed; calling all handlers", key_of(obj))
+            traits = None
+        for handler, only in self._handlers:
+            if only is None or traits is None or only in traits:
+                _tell(handler, kind, obj, old)
 
 
 def without_managers(obj: Object) -> Object:

@@ -57,7 +57,8 @@ class ObjectStore:
         self._objects[key] = obj
         _enter(self._by_namespace, (key.namespace,), key, obj)
         for name, function in self._functions.items():
-            _enter(self._indexes[name], function(obj), key, obj)
+            if values := function(obj):
+                _enter(self._indexes[name], values, key, obj)
         return old
 
     def remove(self, key: ObjectKey) -> Object | None:
@@ -70,7 +71,8 @@ class ObjectStore:
 
     def _unindex(self, key: ObjectKey, old: Object) -> None:
         for name, function in self._functions.items():
-            _leave(self._indexes[name], function(old), key)
+            if index := self._indexes[name]:  # most indexes of pods are empty
+                _leave(index, function(old), key)
 
 
 def _enter(index: dict[str, _ByKey], values: Iterable[str], key: ObjectKey, obj: Object) -> None:

@@ -9,8 +9,9 @@ from typing import Any, ClassVar, Generic, TypeVar
 
 from kajitori.api.errors import AlreadyExists, Conflict, Forbidden, NotFound, StatusError
 from kajitori.api.meta import Object, ObjectKey, controller_of, key_of, namespace_of
+from kajitori.api.pod_claims import claims_of
 from kajitori.api.resource import Resource
-from kajitori.client.informer import Handler
+from kajitori.client.informer import Handler, Informer, Trait
 from kajitori.client.interface import Disconnected, WatchEventType
 from kajitori.controllers.context import Context
 from kajitori.kit.backoff import Backoff
@@ -26,11 +27,34 @@ Keys = Callable[[Object], Iterable[ObjectKey]]
 @dataclass(frozen=True, slots=True)
 class Source:
     """A watched kind, and the keys to reconcile for each of its objects. `changed(new, old)` can filter out irrelevant
-    updates."""
+    updates. `only` is a trait without which an object has no keys; it saves the calls for all others."""
 
     resource: Resource
     keys: Keys
     changed: Callable[[Object, Object], bool] | None = None
+    only: Trait | None = None
+
+
+def _controller_kind(obj: Object) -> str:
+    owner = controller_of(obj)
+    return str(owner["kind"]) if owner else ""
+
+
+def _has_claims(pod: Object) -> bool:
+    if pod["spec"].get("resourceClaims") or "extendedResourceClaimStatus" in (pod.get("status") or ()):
+        return True
+    return next(claims_of(pod), None) is not None
+
+
+ORPHANS: Trait = (_controller_kind, "")
+"""Objects without a controller."""
+WITH_CLAIMS: Trait = (_has_claims, True)
+"""Pods with PersistentVolumeClaims, ephemeral volumes or ResourceClaims."""
+
+
+def beside(others: Informer) -> Trait:
+    """Objects in a namespace that has one of the `others`."""
+    return (lambda obj: others.count(namespace_of(obj)) > 0), True
 
 
 def own(resource: Resource, changed: Callable[[Object, Object], bool] | None = None) -> Source:
@@ -45,12 +69,18 @@ def owned(resource: Resource, kind: str, changed: Callable[[Object, Object], boo
         owner = controller_of(obj)
         return (ObjectKey(namespace_of(obj), owner["name"]),) if owner and owner["kind"] == kind else ()
 
-    return Source(resource, keys, changed)
+    return Source(resource, keys, changed, (_controller_kind, kind))
 
 
-def mapped(resource: Resource, keys: Keys, changed: Callable[[Object, Object], bool] | None = None) -> Source:
+def mapped(
+    resource: Resource,
+    keys: Keys,
+    changed: Callable[[Object, Object], bool] | None = None,
+    *,
+    only: Trait | None = None,
+) -> Source:
     """Watch objects, and reconcile the keys that `keys` returns for them."""
-    return Source(resource, keys, changed)
+    return Source(resource, keys, changed, only)
 
 
 class Loop(Generic[K]):
@@ -135,7 +165,7 @@ class Controller(Loop[ObjectKey]):
     def attach(self) -> None:
         """Subscribe to every source; called once, before the caches run."""
         for source in self.sources():
-            self.context.informer(source.resource).subscribe(self._handler(source))
+            self.context.informer(source.resource).subscribe(self._handler(source), only=source.only)
 
     def look_again(self) -> None:
         for source in self.sources():

@@ -10,7 +10,7 @@ from kajitori.api.pods import is_terminal, node_name
 from kajitori.api.resource_claims import allocated_devices, allocation_of, consumers_of, is_reserved_for
 from kajitori.api.times import parse_timestamp
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import Controller, Source, mapped
+from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, mapped
 from kajitori.controllers.nodes.eviction import disruption, with_condition
 from kajitori.controllers.resource_claims import claims_of
 
@@ -45,7 +45,9 @@ class DeviceTaintEvictionController(Controller):
 
     def sources(self) -> Iterable[Source]:
         return (
-            mapped(POD, self._if_concerned, changed=lambda new, old: node_name(new) != node_name(old)),
+            mapped(
+                POD, self._if_concerned, changed=lambda new, old: node_name(new) != node_name(old), only=WITH_CLAIMS
+            ),
             mapped(RESOURCE_CLAIM, self._pods_of_claim),
             mapped(RESOURCE_SLICE, self._pods_of_slice),
         )

@@ -13,7 +13,7 @@ from kajitori.api.selectors import LabelSelector, from_label_selector, from_labe
 from kajitori.api.times import timestamp
 from kajitori.controllers.batches import all_at_once, in_growing_batches
 from kajitori.controllers.context import BY_CONTROLLER, Context
-from kajitori.controllers.controller import Controller, Source, is_namespace_terminating, mapped, own, owned
+from kajitori.controllers.controller import ORPHANS, Controller, Source, is_namespace_terminating, mapped, own, owned
 from kajitori.controllers.ownership import adopters, claim
 from kajitori.controllers.pods import deletion_order, is_available, next_available_s, pod_from_template
 from kajitori.controllers.replicas import replicas_of
@@ -83,7 +83,7 @@ class ReplicaSetController(Controller):
         return (
             own(self.resource),
             owned(POD, self.resource.kind),
-            mapped(POD, lambda pod: adopters(self.owners, pod, self.selector_of)),
+            mapped(POD, lambda pod: adopters(self.owners, pod, self.selector_of), only=ORPHANS),
         )
 
     @staticmethod
@@ -114,16 +114,16 @@ class ReplicaSetController(Controller):
             raise error
         return next_available_s(active, owner["spec"].get("minReadySeconds") or 0, now_s)
 
-    def _neighbours(self, owner: Object, active: list[Object]) -> list[Object]:
+    def _neighbours(self, owner: Object, active: list[Object]) -> Iterable[Object]:
         """The pods of all sets with the same controller, such as those of a Deployment's other revisions."""
         deployment = controller_of(owner)
         if deployment is None:
             return active
-        return [
+        return (
             pod
             for sibling in self.owners.by_index(BY_CONTROLLER, deployment["uid"])
             for pod in self.pods.by_index(BY_CONTROLLER, uid_of(sibling))
-        ]
+        )
 
     async def _carry_out(self, owner: Object, todo: Plan) -> tuple[Object | None, Exception | None]:
         if todo.create:

@@ -22,7 +22,7 @@ from kajitori.api.meta import (
 from kajitori.api.pods import is_terminal, node_name
 from kajitori.api.resource_claims import CONSUMERS_MAX, FINALIZER, as_consumer, claim_references
 from kajitori.controllers.context import BY_CONTROLLER, Context
-from kajitori.controllers.controller import Controller, Source, mapped, own
+from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, mapped, own
 
 OF_POD = "resource.kubernetes.io/pod-claim-name"
 BY_TEMPLATE = "templates of claims of pods"
@@ -85,7 +85,7 @@ class PodClaimController(Controller):
 
     def sources(self) -> Iterable[Source]:
         return (
-            mapped(POD, lambda pod: [key_of(pod)] if claims_from_templates(pod) else []),
+            mapped(POD, lambda pod: [key_of(pod)] if claims_from_templates(pod) else [], only=WITH_CLAIMS),
             mapped(RESOURCE_CLAIM, _pod_of),
             mapped(
                 RESOURCE_CLAIM_TEMPLATE,
@@ -140,7 +140,7 @@ class ClaimReleaseController(Controller):
         self.claims = context.informer(RESOURCE_CLAIM)
 
     def sources(self) -> Iterable[Source]:
-        return (own(RESOURCE_CLAIM), mapped(POD, claims_of))
+        return (own(RESOURCE_CLAIM), mapped(POD, claims_of, only=WITH_CLAIMS))
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         claim = self.claims.get(key)

@@ -11,7 +11,7 @@ from kajitori.api.pods import phase
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.controllers.batches import all_at_once, in_growing_batches
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import Controller, Source, is_namespace_terminating, mapped, own, owned
+from kajitori.controllers.controller import ORPHANS, Controller, Source, is_namespace_terminating, mapped, own, owned
 from kajitori.controllers.daemonset.placement import make_pod
 from kajitori.controllers.daemonset.plan import plan, status_of
 from kajitori.controllers.history import POD_HASH_LABEL, History, pod_hash
@@ -54,7 +54,7 @@ class DaemonSetController(Controller):
             own(DAEMON_SET),
             owned(POD, "DaemonSet"),
             owned(CONTROLLER_REVISION, "DaemonSet"),
-            mapped(POD, lambda pod: adopters(self.sets, pod, _selector_of)),
+            mapped(POD, lambda pod: adopters(self.sets, pod, _selector_of), only=ORPHANS),
             mapped(NODE, lambda _: [key_of(s) for s in self.sets.list()], changed=_placement_changed),
         )
 

@@ -9,7 +9,7 @@ from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.api.times import parse_timestamp
 from kajitori.controllers.batches import all_at_once, in_growing_batches
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import Controller, Source, is_namespace_terminating, mapped, own, owned
+from kajitori.controllers.controller import ORPHANS, Controller, Source, is_namespace_terminating, mapped, own, owned
 from kajitori.controllers.job import indexes
 from kajitori.controllers.job.failures import Failures
 from kajitori.controllers.job.orphans import is_managed_elsewhere, release
@@ -33,7 +33,7 @@ class JobController(Controller):
         return (
             own(JOB),
             owned(POD, "Job"),
-            mapped(POD, lambda pod: adopters(self.jobs, pod, _selector_of)),
+            mapped(POD, lambda pod: adopters(self.jobs, pod, _selector_of), only=ORPHANS),
         )
 
     def look_again(self) -> None:

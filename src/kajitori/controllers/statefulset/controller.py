@@ -10,7 +10,7 @@ from kajitori.api.pods import phase
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.controllers.batches import all_at_once, in_growing_batches
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import Controller, Source, is_namespace_terminating, mapped, own, owned
+from kajitori.controllers.controller import ORPHANS, Controller, Source, is_namespace_terminating, mapped, own, owned
 from kajitori.controllers.history import POD_HASH_LABEL, REVISION_HASH_LABEL, History, template_of
 from kajitori.controllers.ownership import adopters, claim
 from kajitori.controllers.pods import next_available_s
@@ -34,7 +34,7 @@ class StatefulSetController(Controller):
             own(STATEFUL_SET),
             owned(POD, "StatefulSet"),
             owned(CONTROLLER_REVISION, "StatefulSet"),
-            mapped(POD, lambda pod: adopters(self.sets, pod, _selector_of)),
+            mapped(POD, lambda pod: adopters(self.sets, pod, _selector_of), only=ORPHANS),
             # A pod whose claim was being deleted can be created once that claim is gone.
             mapped(PERSISTENT_VOLUME_CLAIM, self._claiming, changed=lambda new, old: False),
         )

@@ -25,7 +25,7 @@ from kajitori.api.pod_claims import claims_of, used_volumes
 from kajitori.api.pods import is_terminal
 from kajitori.api.storage import CSI_DRIVER, VOLUME_ATTACHMENT
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import Controller, Source, mapped
+from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, mapped
 from kajitori.controllers.volumes.attach_events import AttachEvents
 from kajitori.controllers.volumes.attach_plan import Observed, is_exclusive, plan
 
@@ -59,7 +59,12 @@ class AttachDetachController(Controller):
 
     def sources(self) -> Iterable[Source]:
         return (
-            mapped(POD, self._of_pod, changed=lambda new, old: _claims_of_scheduled(new) != _claims_of_scheduled(old)),
+            mapped(
+                POD,
+                self._of_pod,
+                changed=lambda new, old: _claims_of_scheduled(new) != _claims_of_scheduled(old),
+                only=WITH_CLAIMS,
+            ),
             mapped(PERSISTENT_VOLUME_CLAIM, lambda claim: self._of_name(claim["spec"].get("volumeName") or "")),
             mapped(PERSISTENT_VOLUME, lambda volume: _keys([volume])),
             mapped(CSI_DRIVER, lambda driver: _keys(self.volumes.by_index(BY_DRIVER, name_of(driver)))),

@@ -9,7 +9,7 @@ from kajitori.api.pods import is_terminal, node_name
 from kajitori.api.storage import STORAGE_CLASS
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import Controller, Source, mapped, own
+from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, mapped, own
 from kajitori.controllers.volumes.free import FreeVolumes
 from kajitori.controllers.volumes.matching import (
     BIND_COMPLETED,
@@ -76,7 +76,7 @@ class ClaimBinder(Controller):
 
     def attach(self) -> None:
         self.volumes.subscribe(self.free.observe)
-        self.pods.subscribe(self._used)
+        self.pods.subscribe(self._used, only=WITH_CLAIMS)
         super().attach()
 
     def _used(self, kind: WatchEventType, pod: Object, _old: Object | None) -> None:

@@ -17,7 +17,7 @@ from kajitori.api.meta import (
     uid_of,
 )
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import Controller, Source, mapped
+from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, mapped
 
 
 def make_claims(pod: Object) -> list[Object]:
@@ -55,7 +55,12 @@ class EphemeralVolumeController(Controller):
 
     def sources(self) -> Iterable[Source]:
         return (
-            mapped(POD, lambda pod: [key_of(pod)] if make_claims(pod) else [], changed=lambda new, old: False),
+            mapped(
+                POD,
+                lambda pod: [key_of(pod)] if make_claims(pod) else [],
+                changed=lambda new, old: False,
+                only=WITH_CLAIMS,
+            ),
             mapped(PERSISTENT_VOLUME_CLAIM, _pod_of, changed=lambda new, old: False),
         )
 

@@ -11,7 +11,7 @@ from kajitori.api.pods import is_terminal, node_name
 from kajitori.api.resource import Resource
 from kajitori.api.storage import VOLUME_ATTRIBUTES_CLASS
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import Controller, Source, mapped, own
+from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, mapped, own
 
 CLAIM_FINALIZER = "kubernetes.io/pvc-protection"
 VOLUME_FINALIZER = "kubernetes.io/pv-protection"
@@ -66,7 +66,7 @@ class ClaimProtection(Protection):
     def sources(self) -> Iterable[Source]:
         return (
             own(PERSISTENT_VOLUME_CLAIM),
-            mapped(POD, claims_of, changed=lambda new, old: is_terminal(new) != is_terminal(old)),
+            mapped(POD, claims_of, changed=lambda new, old: is_terminal(new) != is_terminal(old), only=WITH_CLAIMS),
         )
 
     def in_use(self, obj: Object) -> bool:
