@@ -28,6 +28,7 @@ PLACE, CANARIES = "bench-scale", "bench-canaries"
 PROBE_EVERY_S = 0.1
 PROGRESS_EVERY_S = 10.0
 RETRY_S = 0.2
+SETTLED_S = 1.0
 
 
 def say(text: str) -> None:
@@ -41,6 +42,7 @@ class Load:
         self._target, self._client = target, client
         self._ready: dict[str, int] = {}
         self._changed = asyncio.Event()
+        self._node_changed_s = 0.0
         self.ready_nodes: set[str] = set()
         self.lost_nodes: set[str] = set()
         """Nodes that were ready, and then were not."""
@@ -58,6 +60,7 @@ class Load:
         self._changed.set()
 
     def _on_node(self, kind: WatchEventType, node: Object, _old: Object | None) -> None:
+        self._node_changed_s = time.monotonic()
         if kind is not WatchEventType.DELETED and condition_is(node, "Ready"):
             self.ready_nodes.add(name_of(node))
         elif name_of(node) in self.ready_nodes:
@@ -67,13 +70,13 @@ class Load:
         return int((await self._client.list(NAMESPACE, limit=1)).resource_version)
 
     async def prepare(self, nodes: int) -> None:
-        """Waits until the nodes are ready, and one pod has run."""
+        """Waits until the nodes are ready and no controller changes them any more, and one pod has run."""
         for name in (PLACE, CANARIES):
             await self._client.create(NAMESPACE, {"metadata": {"name": name}})
         await self._client.create(CONFIG_MAP, {"metadata": {"name": "probe"}}, PLACE)
 
         async def are_ready() -> bool:
-            return len(self.ready_nodes) >= nodes
+            return len(self.ready_nodes) >= nodes and time.monotonic() > self._node_changed_s + SETTLED_S
 
         await until(are_ready)
         await self.canary("first")
