@@ -49,6 +49,7 @@ class Link(asyncio.Protocol):
         self._buffer_bytes = buffer_bytes
         self._transport: asyncio.Transport | None = None
         self._arrived = bytearray()
+        self._unsent: list[bytes] = []
         self._numbers = itertools.count(1)
         self._pending: dict[int, asyncio.Future[Any]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
@@ -62,8 +63,15 @@ class Link(asyncio.Protocol):
             self._transport.abort()
 
     def send(self, message: bytes) -> None:
-        if self._transport is not None and not self._transport.is_closing():
-            self._transport.write(message)
+        """The messages of one turn of the event loop share a write, so the other process wakes only once."""
+        if not self._unsent:
+            self._loop.call_soon(self._flush)
+        self._unsent.append(message)
+
+    def _flush(self) -> None:
+        unsent, self._unsent = self._unsent, []
+        if unsent and self._transport is not None and not self._transport.is_closing():
+            self._transport.write(b"".join(unsent))
 
     def call(self, name: str, *arguments: Any) -> asyncio.Future[Any]:
         """Raises LinkError if the call was not sent. After a LinkError of the future, it may have had its effect."""
@@ -72,7 +80,8 @@ class Link(asyncio.Protocol):
         if len(self._pending) >= PENDING_MAX:
             raise LinkError(f"the process has not responded to {PENDING_MAX} calls")
         number = next(self._numbers)
-        self.send(_frame(_CALL, number, name, arguments))
+        self._unsent.append(_frame(_CALL, number, name, arguments))
+        self._flush()
         response = self._pending[number] = self._loop.create_future()
         return response
 
