@@ -84,9 +84,12 @@ async def measure(
         for name in (_GET, _CREATE):
             for side, (target, pids) in zip(("one", "two"), sides, strict=True):
                 turns[name, side].append(await turn(target, pids, name, count, connections))
-        for _ in range(2):  # the query at the end of a turn shifts the next one to the other worker
-            found = await turn(OneWorker(sides[1][0]), sides[1][1], _CREATE, count, connections)
-            turns[_CREATE, "first idle" if found.cpu_us[1] < found.cpu_us[2] else "second idle"].append(found)
+    # These turns come last, so that both servers had equally many objects in the comparison. The query at the end of a
+    # turn shifts the next one to the other worker.
+    print("each worker alone", file=sys.stderr)
+    for _ in range(2 * rounds):
+        found = await turn(OneWorker(sides[1][0]), sides[1][1], _CREATE, count, connections)
+        turns[_CREATE, "first idle" if found.cpu_us[1] < found.cpu_us[2] else "second idle"].append(found)
     return {
         key: Turn(
             statistics.median(each.rate for each in found),
