@@ -26,10 +26,14 @@ def script_filter(name: str) -> Resource:
 
 
 def sources(names: Iterable[str] = SCRIPTS) -> Resource:
-    """The `typed_per_filter_config` of a route configuration."""
-    return {name: {"@type": f"{_LUA}LuaPerRoute", "source_code": {"inline_string": _text(name)}} for name in names}
+    """The `typed_per_filter_config` of a route configuration. All configurations share the interpreters of a script."""
+    return {
+        name: {"@type": f"{_LUA}LuaPerRoute", "source_code": {"inline_string": _text(name)}, "shared_vm_id": name}
+        for name in names
+    }
 
 
 @cache
 def _text(name: str) -> str:
-    return (Path(__file__).parent / "lua" / f"{name}.lua").read_text()
+    """Each script begins with the functions in `common.lua`."""
+    return "\n".join((Path(__file__).parent / "lua" / f"{part}.lua").read_text() for part in ("common", name))

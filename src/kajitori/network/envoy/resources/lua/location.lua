@@ -10,12 +10,8 @@ for code in ("200 201 204 206 301 302 303 304 307 308"):gmatch("%d+") do SUCCESS
 local NOT_FOR_AUTH = {}
 for name in ([[content-length transfer-encoding connection upgrade expect te x-kajitori-upgrade x-forwarded-proto
   x-forwarded-host x-forwarded-port x-forwarded-uri x-forwarded-method x-forwarded-scheme x-original-uri x-scheme
-  forwarded]]):gmatch("%S+") do
+  forwarded x-kajitori-routes]]):gmatch("%S+") do
   NOT_FOR_AUTH[name] = true
-end
-
-local function escape(character)
-  return string.format("%%%02X", character:byte())
 end
 
 local function host_of(authority)

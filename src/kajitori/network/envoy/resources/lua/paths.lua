@@ -5,10 +5,6 @@ local function unescape(hex)
   return string.char(tonumber(hex, 16))
 end
 
-local function escape(character)
-  return string.format("%%%02X", character:byte())
-end
-
 local function without_dots(path)
   if not path:find("/.", 1, true) then return path end
   local kept, last = {}, ""
