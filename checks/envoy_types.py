@@ -22,7 +22,7 @@ ROOTS = {
     "envoy.config.cluster.v3": "Cluster",
     "envoy.config.endpoint.v3": "ClusterLoadAssignment",
     "envoy.config.listener.v3": "Listener",
-    "envoy.config.route.v3": "RouteConfiguration",
+    "envoy.config.route.v3": "RouteConfiguration ScopedRouteConfiguration",
     "envoy.extensions.transport_sockets.tls.v3": "Secret",
     "envoy.service.discovery.v3": "DeltaDiscoveryRequest DeltaDiscoveryResponse",
 }

@@ -4,12 +4,19 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.network.served import Served
-from verify.differential.echo import echo_server
-from verify.differential.envoy import local_envoy
+from tests.support.network.served import Served, serving
 
 
 @pytest.fixture(scope="module")
-def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Served]:
-    with echo_server() as first, echo_server() as second, local_envoy(tmp_path_factory.mktemp("envoy")) as envoy:
-        yield Served(envoy, {"web": [first], "other": [second], "both": [first, second]})
+def envoy_of_module(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Served]:
+    with serving(tmp_path_factory.mktemp("envoy")) as found:
+        yield found
+
+
+@pytest.fixture(params=["whole", "parts"])
+def served(request: pytest.FixtureRequest, envoy_of_module: Served, monkeypatch: pytest.MonkeyPatch) -> Served:
+    """With `parts`, the routes are split as those of a large cluster are."""
+    if request.param == "parts":
+        monkeypatch.setattr("kajitori.network.envoy.resources.parts.WHOLE_ROUTES_MAX", 0)
+        monkeypatch.setattr("kajitori.network.envoy.resources.parts.PART_ROUTES_MAX", 0)
+    return envoy_of_module

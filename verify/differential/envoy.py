@@ -39,6 +39,9 @@ class LocalEnvoy:
         self._lookup, self._resources = lookup, resources
         asyncio.run_coroutine_threadsafe(self._write(), self._loop).result()
 
+    def metrics(self) -> str:
+        return asyncio.run_coroutine_threadsafe(self._envoy.admin.metrics(), self._loop).result()
+
     async def start(self) -> None:
         self._feed.always(fallback_certificate(self._directory, lambda: self_signed(self._clock.now())))
         self._feed.write(self._resources)

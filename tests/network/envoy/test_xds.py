@@ -1,12 +1,9 @@
 """What Envoy is sent, in which order, and in which form."""
 
 import asyncio
-import contextlib
 import dataclasses
 import socket
-from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 from kajitori.kit.clock import Clock, SystemClock, VirtualClock
 from kajitori.network.envoy.process.directory import fallback_certificate, prepare
@@ -14,12 +11,13 @@ from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
 from kajitori.network.envoy.resources.certificates import self_signed
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
-from kajitori.network.envoy.xds.conversation import CLUSTERS, ENDPOINTS, KINDS, LISTENERS, ROUTES, Conversation
+from kajitori.network.envoy.xds.conversation import CLUSTERS, ENDPOINTS, KINDS, LISTENERS, ROUTES, SCOPES
 from kajitori.network.envoy.xds.encoding import decode, encode
 from kajitori.network.envoy.xds.feed import Feed
 from kajitori.network.envoy.xds.server import serving
 from kajitori.network.ingress.compiler import compile_ingress
 from tests.support.network.ingresses import RandomWorld
+from tests.support.network.xds import connected, heard, of
 
 CLUSTER = {"@type": CLUSTERS, "type": "EDS"}
 ASSIGNMENT = {"@type": ENDPOINTS}
@@ -39,44 +37,12 @@ OTHER = dataclasses.replace(
 )
 
 
-def of(resources: EnvoyResources) -> Feed:
-    feed = Feed(SystemClock())
-    feed.write(resources)
-    return feed
-
-
-async def heard(agent: Conversation, *, refuses: Sequence[str] = ()) -> list[str]:
-    """Answer as Envoy does until nothing more comes: what came, such as "+Cluster one"."""
-    found = []
-    with contextlib.suppress(TimeoutError):
-        while True:
-            response = await asyncio.wait_for(agent.say(), 0.01)
-            kind = response.kind.rpartition(".")[2]
-            found += [f"+{kind} {name}" for name in response.items] + [f"-{kind} {name}" for name in response.removed]
-            answer: dict[str, Any] = {"type_url": response.kind, "response_nonce": response.nonce}
-            if response.kind == CLUSTERS:
-                agent.hear({"type_url": ENDPOINTS, "resource_names_subscribe": list(response.items)})
-            if not set(refuses).isdisjoint(response.items):
-                answer["error_detail"] = {"message": "no"}
-            agent.hear(answer)
-    return found
-
-
-def connected(feed: Feed, known: dict[str, dict[str, str]] | None = None) -> Conversation:
-    agent = feed.converse()
-    for kind in (CLUSTERS, LISTENERS):
-        agent.hear({"type_url": kind, "initial_resource_versions": (known or {}).get(kind, {})})
-    versions = (known or {}).get(ROUTES, {})
-    agent.hear({"type_url": ROUTES, "resource_names_subscribe": ["ingress"], "initial_resource_versions": versions})
-    return agent
-
-
 def test_a_cluster_comes_before_the_routes_to_it_and_goes_after_them() -> None:
     async def scenario() -> None:
         feed = of(ONE)
         agent = connected(feed)
-        first = ["+Cluster one", "+ClusterLoadAssignment one", "+RouteConfiguration ingress", "+Listener http"]
-        assert await heard(agent) == first
+        routes = ["+ScopedRouteConfiguration ingress", "+RouteConfiguration ingress"]
+        assert await heard(agent) == ["+Cluster one", "+ClusterLoadAssignment one", *routes, "+Listener http"]
         assert feed.write(OTHER)
         change = ["+Cluster other", "+ClusterLoadAssignment other", "+RouteConfiguration ingress", "-Cluster one"]
         assert await heard(agent) == change
@@ -115,7 +81,7 @@ def test_routes_wait_for_a_cluster_without_endpoints_only_for_a_while() -> None:
     async def scenario(clock: VirtualClock) -> None:
         feed = Feed(clock)
         feed.write(ONE)
-        agent = connected(feed)
+        agent = connected(feed, {SCOPES: {"ingress": feed.present[SCOPES]["ingress"].version}})
         cluster = await agent.say()
         assert cluster.kind == CLUSTERS
         agent.hear({"type_url": CLUSTERS, "response_nonce": cluster.nonce})

@@ -9,7 +9,7 @@ from typing import cast
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from kajitori.api.core import EVENT, NAMESPACE, SECRET
+from kajitori.api.core import EVENT, NAMESPACE, SECRET, SERVICE
 from kajitori.api.errors import Invalid, StatusError
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.definitions import GATEWAY_CLASS
@@ -20,7 +20,7 @@ from kajitori.api.resource import Resource
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client
 from kajitori.kit.clock import VirtualClock
-from kajitori.network.envoy.xds.conversation import CERTIFICATES, LISTENERS
+from kajitori.network.envoy.xds.conversation import CERTIFICATES, ENDPOINTS, LISTENERS
 from kajitori.network.gateway.addresses import Pool
 from kajitori.network.gateway.controller import GatewayConfig, Gateways
 from kajitori.network.gateway.envoy_listeners import LISTENER_PREFIX
@@ -104,6 +104,21 @@ def test_a_gateway_that_cannot_be_read_stops_no_ingress(tmp_path: Path, monkeypa
         await make(plane, INGRESS, {"metadata": {"name": "i"}, "spec": {"ingressClassName": "k", "rules": [rule]}})
         assert "shop.test" in hosts(tmp_path)
         assert len(held(tmp_path)[LISTENERS]) == 3  # the Gateway stays, too
+
+    during(tmp_path, monkeypatch, scenario)
+
+
+def test_a_changed_ingress_does_not_bring_back_old_endpoints(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def scenario(plane: ControlPlane, _: Link) -> None:
+        meta = {"name": "web", "namespace": "default", "labels": {"kubernetes.io/service-name": "web"}}
+        await make(plane, SERVICE, {"metadata": dict(meta), "spec": {"ports": [{"port": 80}]}})
+        await make(plane, kinds.GATEWAY, gateway(HTTP))
+        await make(plane, kinds.HTTP_ROUTE, route("web", {"backendRefs": [{"name": "web", "port": 80}]}))
+        piece = {"addressType": "IPv4", "ports": [{"port": 80}], "endpoints": [{"addresses": ["10.244.0.9"]}]}
+        await plane.add({"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "metadata": meta, **piece})
+        await plane.virtual.advance(5)
+        await make(plane, INGRESS, {"metadata": {"name": "i"}, "spec": {"defaultBackend": BACKEND}})
+        assert "10.244.0.9" in json.dumps([item.source for item in held(tmp_path)[ENDPOINTS].values()])
 
     during(tmp_path, monkeypatch, scenario)
 

@@ -44,7 +44,7 @@ def test_tls_is_shared_by_server_name() -> None:
 
 def test_a_wildcard_takes_no_host_of_an_ingress_by_tls() -> None:
     wild = listener("https", "HTTPS", 443, "*.test")
-    own = [ingress("shop", "/", host=host) for host in ("shop.test", "b.shop.test")]
+    own = [ingress(host, "/", host=host) for host in ("shop.test", "b.shop.test")]
     found = shared(gateway(wild), others=own, http=[route("web", hostnames=["shop.test", "a.test", "*.test"])])
     (secure,) = (each for each in found.resources.listeners if each["name"] == "https")
     by_name = {name: chain for chain in secure["filter_chains"] for name in chain["filter_chain_match"]["server_names"]}

@@ -5,49 +5,74 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.meta import Object, ObjectKey
+from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import Lookup
-from kajitori.network.ingress import compiler
-from kajitori.network.ingress.compiler import Compiler, compile_ingress
+from kajitori.network.ingress import readings
+from kajitori.network.ingress.compiler import Compiler
+from kajitori.network.ingress.hosts import plan_host
+from kajitori.network.ingress.ingress_rules import route
 from tests.support.network.ingresses import WEB, WEB_SLICE, RandomWorld, ingress
 
 
 @pytest.mark.parametrize("seed", range(5))
 def test_after_any_change_it_gives_what_a_new_one_gives(seed: int) -> None:
-    rng, world = random.Random(seed), RandomWorld(seed)
+    rng, world, other = random.Random(seed), RandomWorld(seed), RandomWorld(seed + 100)
     services: dict[ObjectKey, Object | None] = {}
+    secrets: dict[ObjectKey, Object | None] = {}
+    slices: dict[ObjectKey, list[Object]] = {}
+    lookup = Lookup(
+        lambda key: services.setdefault(key, world.service(key)),
+        lambda key: slices.setdefault(key, world.slices(key)),
+        lambda key: secrets.setdefault(key, world.secret(key)),
+    )
+    ingresses, old = {key_of(one): one for one in world.ingresses(4 + 5 * seed)}, Compiler(ListenConfig())
+    for _ in range(30):
+        del ingresses[rng.choice(sorted(ingresses))]
+        (new,) = other.ingresses(1)
+        new["metadata"]["name"] = f"n{rng.randrange(8)}"
+        ingresses |= {key_of(one): one for one in (new, *other.ingresses(len(ingresses) < 4))}
+        service, secret, moved = (
+            rng.choice(sorted(found) or [ObjectKey("a", "s0")]) for found in (services, secrets, slices)
+        )
+        services[service] = world.service(ObjectKey("a", f"s{rng.randrange(8)}"))
+        secrets[secret] = world.secret(ObjectKey(secret.namespace, f"t{rng.randrange(5)}"))
+        slices[moved] = world.slices(ObjectKey("a", f"s{rng.randrange(8)}"))
+        old.move([moved], lookup)
+        rejected, changed = rng.sample(sorted(ingresses), 1), [service, secret, *([] if moved.namespace else [moved])]
+        fresh = Compiler(ListenConfig()).compile(ingresses, lookup, rejected)
+        assert old.compile(ingresses, lookup, rejected, changed) == fresh
 
-    def service(key: ObjectKey) -> Object | None:
-        return services.setdefault(key, world.service(key))
 
-    lookup, ingresses, old = Lookup(service, world.slices, world.secret), world.ingresses(30), Compiler()
-    for step in range(25):
-        number = rng.randrange(len(ingresses))
-        (ingresses[number],) = world.ingresses(1)
-        ingresses[number]["metadata"]["name"] = f"n{step}"
-        if services:
-            services[rng.choice(sorted(services))] = world.service(ObjectKey("a", f"s{rng.randrange(8)}"))
-        assert old.compile(ingresses, lookup, ListenConfig()) == compile_ingress(ingresses, lookup, ListenConfig())
+@pytest.mark.parametrize("seed", range(5))
+def test_host_by_host_the_rules_are_those_of_all_ingresses_together(seed: int) -> None:
+    """`kajitori why` orders all rules at once."""
+    world, known = RandomWorld(seed), readings.Readings()
+    lookup = Lookup(world.service, world.slices, world.secret)
+    known.update({key_of(one): one for one in world.ingresses(60)}, (), (), lookup, ListenConfig())
+    routing = route([one.reading for one in sorted(known.known.values(), key=lambda one: one.rank)])
+    for host in routing.by_host():
+        expected = tuple(rule for rule in routing.rules if rule.host == host)
+        assert plan_host(host, known.for_host(host), lookup).rules == expected
 
 
 def test_a_change_of_one_ingress_costs_no_work_on_others(monkeypatch: pytest.MonkeyPatch) -> None:
     read: list[str] = []
-    read_ingress = compiler.read_ingress
+    read_ingress = readings.read_ingress
 
     def counted(found: Object, *more: Any) -> Any:
         read.append(found["metadata"]["name"])
         return read_ingress(found, *more)
 
-    monkeypatch.setattr(compiler, "read_ingress", counted)
+    monkeypatch.setattr(readings, "read_ingress", counted)
     good = [ingress(f"i{number}", "/", host=f"{number}.test") for number in range(50)]
     broken = [ingress(f"b{number}", "/?", annotations={"proxy-body-size": "x"}) for number in range(50)]
     lookup = Lookup(lambda _: WEB, lambda _: [WEB_SLICE], lambda _: None)
-    kept = Compiler()
-    before = kept.compile([*good, *broken], lookup, ListenConfig()).routes["virtual_hosts"]
+    kept, ingresses = Compiler(ListenConfig()), {key_of(one): one for one in (*good, *broken)}
+    before = kept.compile(ingresses, lookup)
     read.clear()
-    good[7] = ingress("i7", "/new", host="7.test")
-    after = kept.compile([*good, *broken], lookup, ListenConfig()).routes["virtual_hosts"]
+    after = kept.compile(ingresses | {key_of(good[7]): ingress("i7", "/new", host="7.test")}, lookup)
     assert read == ["i7"]
-    known = {id(host) for host in before}
-    assert [host["name"] for host in after if id(host) not in known] == ["7.test"]
+    known = {id(host) for host in before.routes["virtual_hosts"]}
+    assert [host["name"] for host in after.routes["virtual_hosts"] if id(host) not in known] == ["7.test"]
+    assert after.listeners is before.listeners

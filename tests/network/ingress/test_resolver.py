@@ -42,7 +42,7 @@ def test_only_addresses_of_other_machines_are_used(addresses: list[str], expecte
     async def lookup(_: str) -> list[str]:
         return addresses
 
-    resolver = Resolver(VirtualClock(), lambda: None, lookup)
+    resolver = Resolver(VirtualClock(), lambda _: None, lookup)
     resolver.want(compiled(resolver).upstreams.values())
     asyncio.run(resolver.resolve_new())
     resources = compiled(resolver)
@@ -62,7 +62,7 @@ def test_an_auth_url_reaches_only_loopback_of_the_node_and_only_at_the_ingresss_
 
 @pytest.mark.parametrize("name", ["2130706433", "0x7f.1", "127.1"])
 def test_other_spellings_of_loopback_lead_nowhere(name: str) -> None:
-    resolver = Resolver(VirtualClock(), lambda: None, system_lookup)
+    resolver = Resolver(VirtualClock(), lambda _: None, system_lookup)
     resolver.want(compiled(resolver, name).upstreams.values())
     asyncio.run(resolver.resolve_new())
     assert resolver.addresses_of(name) == [{"endpoints": [{"addresses": ["127.0.0.1"]}]}]
@@ -81,7 +81,7 @@ def test_addresses_follow_dns_and_outlast_its_outage() -> None:
 
     async def main() -> None:
         clock, seen = VirtualClock(), []
-        resolver = Resolver(clock, lambda: seen.append(targets(compiled(resolver))), lookup)
+        resolver = Resolver(clock, lambda _: seen.append(targets(compiled(resolver))), lookup)
         (box,) = compiled(resolver).upstreams.values()
         resolver.want([replace(box, external="a-name-that-hangs.example"), box])
         task = asyncio.create_task(resolver.run())

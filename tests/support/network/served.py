@@ -1,15 +1,18 @@
 """Ingresses on a real Envoy, in front of backends that respond with the request that they got."""
 
 import base64
+import contextlib
 import ssl
+from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.ingress.compiler import compile_ingress
 from tests.support.network.ingresses import ingress
-from verify.differential.echo import LOOPBACK, Response, ask
-from verify.differential.envoy import LocalEnvoy
+from verify.differential.echo import LOOPBACK, Response, ask, echo_server
+from verify.differential.envoy import LocalEnvoy, local_envoy
 
 
 def site(
@@ -82,3 +85,9 @@ class Served:
     def moved(self, path: str = "/", **more: Any) -> tuple[int, str | None]:
         response = self.ask(path, **more)
         return response.status, response.headers["location"]
+
+
+@contextlib.contextmanager
+def serving(directory: Path) -> Iterator[Served]:
+    with echo_server() as first, echo_server() as second, local_envoy(directory) as envoy:
+        yield Served(envoy, {"web": [first], "other": [second], "both": [first, second]})

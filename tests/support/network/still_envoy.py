@@ -10,19 +10,26 @@ from typing import Any
 import pytest
 
 from kajitori.api.meta import Object
+from kajitori.network.envoy.resources import routes
 from kajitori.network.envoy.xds.conversation import (
     CERTIFICATES,
     CLUSTERS,
     ENDPOINTS,
     LISTENERS,
     ROUTES,
+    SCOPES,
     Conversation,
     Item,
     Response,
 )
 
 Held = dict[str, dict[str, Item]]
-_REFERENCES = {"route_config_name": ROUTES, "eds_cluster_config": ENDPOINTS, "sds_config": CERTIFICATES}
+_REFERENCES = {
+    "route_config_name": ROUTES,
+    "route_configuration_name": ROUTES,
+    "eds_cluster_config": ENDPOINTS,
+    "sds_config": CERTIFICATES,
+}
 
 
 class StillEnvoy:
@@ -80,7 +87,7 @@ class StillEnvoy:
         return list(self.held.get(LISTENERS, ()))
 
     async def _listen(self, agent: Conversation) -> None:
-        for kind in (CLUSTERS, LISTENERS):
+        for kind in (CLUSTERS, LISTENERS, SCOPES):
             known = {name: item.version for name, item in self.held.get(kind, {}).items()}
             agent.hear({"type_url": kind, "initial_resource_versions": known})
         for item in [item for items in self.held.values() for item in items.values()]:
@@ -128,7 +135,7 @@ def held(directory: Path) -> Held:
 
 def hosts(directory: Path) -> set[str]:
     """Returns the hosts that it serves for Ingresses."""
-    return {host["name"] for host in held(directory)[ROUTES]["ingress"].source["virtual_hosts"]}
+    return {host["name"] for host in held(directory)[ROUTES][routes.ROUTES].source["virtual_hosts"]}
 
 
 async def judge(envoy: Any, bootstrap: Object, directory: Path) -> str:

@@ -2,7 +2,7 @@
 runs Envoy."""
 
 import logging
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -22,8 +22,10 @@ from kajitori.network.envoy.control.acceptance import Acceptance
 from kajitori.network.envoy.control.events import NoticeEvents
 from kajitori.network.envoy.control.peers import OtherPlaces
 from kajitori.network.envoy.control.secrets import Secrets
+from kajitori.network.envoy.resources.clusters import moved_endpoints
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import EnvoyResources
+from kajitori.network.envoy.resources.table import merged
 from kajitori.network.gateway.addresses import Given, Pool, give, given_elsewhere
 from kajitori.network.gateway.compiler import Compiled, Compiler, compile_gateways
 from kajitori.network.gateway.envoy_listeners import LISTENER_PREFIX
@@ -189,6 +191,14 @@ class Gateways:
             self._tellings.mark()
         return shared.resources
 
+    def move(self, services: Set[ObjectKey]) -> Mapping[str, Object]:
+        """These Services have new endpoints. Returns those of the clusters that lead to them, by name."""
+        if self._served is None:
+            return {}
+        found = moved_endpoints(self._served.upstreams, services, self._slices.of)
+        self._served.endpoints |= found
+        return found
+
     def _take_changes(self) -> None:
         if self._compiled is None:
             try:
@@ -298,11 +308,11 @@ def _merged(resources: EnvoyResources, found: Compiled) -> EnvoyResources:
         resources,
         listeners=[*resources.listeners, *found.listeners.values()],
         more_routes=found.route_configurations,
-        clusters={**resources.clusters, **found.clusters},
-        endpoints={**resources.endpoints, **found.endpoints},
+        clusters=merged(resources.clusters, found.clusters),
+        endpoints=merged(resources.endpoints, found.endpoints),
         certificates={**resources.certificates, **found.certificates},
-        upstreams={**resources.upstreams, **found.upstreams},
-        services=resources.services | found.services,
+        upstreams=merged(resources.upstreams, found.upstreams),
+        services=resources.services | found.services if found.services else resources.services,
         secrets=resources.secrets | found.secrets,
     )
 

@@ -4,9 +4,11 @@ The host decides who gets a request there, and the closest name counts. Of two w
 before a Gateway, and an older Gateway before a newer one.
 """
 
+from bisect import bisect_left, insort
 from collections import defaultdict
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from operator import itemgetter
 from typing import Any
 
 from kajitori.api.meta import ObjectKey
@@ -21,6 +23,7 @@ from kajitori.network.gateway.virtual_hosts import MISDIRECTED
 Resource = dict[str, Any]
 
 _EVERY = "*"
+_NAME = itemgetter("name")
 
 
 @dataclass(slots=True)
@@ -35,6 +38,8 @@ class Shared:
 class _Door:
     """One of the two ports. A host belongs to the first one that brings it."""
 
+    of_ingresses: Sequence[Resource]
+    """Virtual hosts, sorted by name."""
     taken: set[str]
     added: dict[str, Resource] = field(default_factory=dict)
 
@@ -42,7 +47,8 @@ class _Door:
         """Add the hosts that are free. Returns whether all are."""
         is_whole = True
         for host, resource in offered:
-            if host in self.taken:
+            place = bisect_left(self.of_ingresses, host, key=_NAME)
+            if host in self.taken or host in map(_NAME, self.of_ingresses[place : place + 1]):
                 is_whole = False
             else:
                 self.taken.add(host)
@@ -53,18 +59,16 @@ class _Door:
 def share_ports(resources: EnvoyResources, found: Compiled, listen: ListenConfig) -> Shared:
     if not found.listeners:
         return Shared(resources)
-    hosts = {host["name"]: host for host in resources.routes["virtual_hosts"]}
-    last = hosts[_EVERY]
-    if _is_empty(last):
-        del hosts[_EVERY]
+    last, *named = resources.routes["virtual_hosts"]
     http, https = (next(each for each in resources.listeners if each["name"] == name) for name in ("http", "https"))
     chains = {name: chain for chain in https["filter_chains"] for name in chain["filter_chain_match"]["server_names"]}
-    of_ingresses = hosts.keys() - {_EVERY}
-    plain, secure = _Door(set(hosts)), _Door({*chains, *of_ingresses})
+    plain, secure = _Door(named, set() if _is_empty(last) else {_EVERY}), _Door(named, set(chains))
     whole = _let_in(found, {(HTTP, listen.http_port): plain, (TLS, listen.https_port): secure})
-    hosts = {_EVERY: last, **hosts, **plain.added}
-    routes = {**resources.routes, "virtual_hosts": [hosts[name] for name in sorted(hosts)], "validate_clusters": False}
-    kept = _kept(of_ingresses, chains, https["default_filter_chain"], secure.added)
+    hosts = named.copy()
+    for host in {_EVERY: last, **plain.added}.values():
+        insort(hosts, host, key=_NAME)
+    routes = {**resources.routes, "virtual_hosts": hosts, "validate_clusters": False}
+    kept = _kept(map(_NAME, named), chains, https["default_filter_chain"], secure.added)
     shared = {**https, "filter_chains": [*https["filter_chains"], *secure.added.values(), *kept]}
     others = [each for each in resources.listeners if each not in (http, https)]
     return Shared(replace(resources, routes=routes, listeners=[http, shared, *others]), whole)
@@ -99,6 +103,8 @@ def _kept(
 ) -> Iterator[Resource]:
     """The filter chains of hosts of Ingresses that a wildcard of a Gateway would take otherwise: a server name alone
     decides there, and most Ingresses have no chain for each of their hosts."""
+    if not any(name.startswith("*") for name in added):
+        return
     every = {**chains, **added}
     lost: dict[str, list[str]] = defaultdict(list)
     for host in sorted(hosts):

@@ -1,238 +1,163 @@
 """Ingresses, Services, EndpointSlices and Secrets in, Envoy's resources out. Equal input gives equal output.
 
 Each Ingress, backend and certificate is compiled by itself: one that cannot be served is left out with a notice to its
-owner, whatever is wrong with it. The parts are remembered, so a change costs the work on what it touches.
+owner, whatever is wrong with it. The results are remembered per Ingress and per host, so a change costs the work on the
+hosts that it touches.
 """
 
-import logging
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass, replace
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any, TypeVar
 
-from kajitori.api.core import SECRET
-from kajitori.api.ingresses import class_of
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.networking import DEFAULT_CERTIFICATE
-from kajitori.network.envoy.resources.certificates import Certificate, read_certificate
-from kajitori.network.envoy.resources.clusters import (
-    ServiceAt,
-    Upstream,
-    assignment,
-    cluster,
-    find_upstream,
-    why_unreachable,
-)
+from kajitori.network.envoy.resources.certificates import covers
+from kajitori.network.envoy.resources.clusters import Upstream
 from kajitori.network.envoy.resources.filters import AUTH_CLUSTER, auth_cluster
-from kajitori.network.envoy.resources.listeners import FALLBACK_CERTIFICATE, ListenConfig, listeners
+from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
-from kajitori.network.envoy.resources.notices import (
-    ANNOTATION,
-    BAD_CERTIFICATE,
-    CLOSED,
-    NO_BACKEND,
-    REFUSED,
-    Notice,
-    closed_notice,
-)
 from kajitori.network.envoy.resources.routes import Routes
-from kajitori.network.envoy.resources.rules import Reading, Routing, Rule
-from kajitori.network.envoy.resources.settings import BasicAuth
-from kajitori.network.ingress.annotations import traefik
-from kajitori.network.ingress.ingress_rules import by_age, read_ingress, read_unserved, route
-from kajitori.network.ingress.passwords import read_users
-from kajitori.network.ingress.references import References
-from kajitori.network.ingress.tls import choose_certificates, with_client_auth
-from kajitori.network.ingress.tls_passthrough import passed_hosts
-
-logger = logging.getLogger(__name__)
+from kajitori.network.envoy.resources.rules import PassedHost, Rule
+from kajitori.network.envoy.resources.settings import ClientAuth
+from kajitori.network.envoy.resources.table import merged
+from kajitori.network.ingress.hosts import Host, needs_of, plan_host
+from kajitori.network.ingress.needs import AllNeeds
+from kajitori.network.ingress.ports import Ports, compile_ports
+from kajitori.network.ingress.readings import Known, Readings
 
 Resource = dict[str, Any]
-T = TypeVar("T")
-_LONELY = "is not served: this is a canary, and no other Ingress of its namespace has a rule for the same host and path"
-_FAULT = "internal error in Kajitori; see the node agent's log"
+K = TypeVar("K")
+V = TypeVar("V")
 
-
-@dataclass(frozen=True, slots=True)
-class _Known:
-    """The reading of an Ingress, and the objects that were looked up for it."""
-
-    ingress: Object
-    references: References
-    reading: Reading
+_DEFAULT = "default backend"
+"""Stands among the hosts for the default backend of the oldest Ingress without rules."""
+_NO_HOST = Host()
 
 
 class Compiler:
-    def __init__(self) -> None:
-        self._ingresses: dict[ObjectKey, _Known] = {}
-        self._clusters: dict[str, tuple[Upstream, Resource]] = {}
-        self._endpoints: dict[str, tuple[Upstream, list[Object], Resource]] = {}
-        self._routes = Routes()
+    """After an exception its state is undefined: use a new one."""
+
+    def __init__(self, config: ListenConfig) -> None:
+        self._config = config
+        self._readings = Readings()
+        self._needs = AllNeeds()
+        self._routes = Routes(config.https_port)
+        self._hosts: dict[str, Host] = {}
+        self._with_default: dict[ObjectKey, Known] = {}
+        self._with_tls: dict[ObjectKey, Known] = {}
+        self._passed: dict[str, PassedHost] = {}
+        self._clients: dict[str, ClientAuth] = {}
+        self._ports: Ports | None = None
+        self._are_ports_stale = False
 
     def compile(
-        self, ingresses: Iterable[Object], lookup: Lookup, config: ListenConfig, rejected: Iterable[Object] = ()
+        self,
+        ingresses: Mapping[ObjectKey, Object],
+        lookup: Lookup,
+        rejected: Iterable[ObjectKey] = (),
+        changed: Collection[ObjectKey] = (),
     ) -> EnvoyResources:
-        """`rejected` are the Ingresses that Envoy does not accept."""
-        every = [self._read(ingress, lookup, config) for ingress in by_age(ingresses)]
-        self._ingresses = {key_of(known.ingress): known for known in every}
-        readings = [known.reading for known in every]
-        routing = route([*readings, *(read_unserved(ingress, "Envoy rejects it") for ingress in rejected)])
-        served = [*routing.rules, routing.default] if routing.default else list(routing.rules)
-        served += [rule.canary for rule in routing.rules if rule.canary]
-        notices = [notice for reading in readings for notice in reading.notices]
-        notices += [*routing.notices, *_missing(served, lookup)]
-        notices += [Notice(rule.owner, NO_BACKEND, f"{rule.host}{rule.path} {_LONELY}") for rule in routing.lonely]
-        passwords = {rule.owner: auth for rule in served if (auth := rule.settings.auth) and not rule.settings.canary}
-        notices += [
-            Notice(owner, CLOSED, why) for owner, auth in passwords.items() if (why := _locked(owner, auth, lookup))
-        ]
-        found = {rule.target.name: rule.target for rule in served if isinstance(rule.target, Upstream)}
-        for known in every:
-            if asked := known.references.auth_service:
-                found[asked.name] = asked
-                if why := why_unreachable(asked, lookup.slices(asked.key)):
-                    notices.append(
-                        Notice(key_of(known.ingress), CLOSED, f"requests get 500: the auth-url's host {why}")
-                    )
-        passed, complaints = passed_hosts(readings, lambda rule: _target(rule, lookup.service))
-        notices += complaints
-        found |= {host.upstream.name: host.upstream for host in passed}
-        others = frozenset(host.host for host in passed)
-        chosen = choose_certificates(routing.tls, lambda key: _read_certificate(key, lookup), others)
-        default = _read_certificate(DEFAULT_CERTIFICATE, lookup) if lookup.secret(DEFAULT_CERTIFICATE) else None
-        if isinstance(default, str):
-            said = f"it cannot be used as the default certificate: {default}"
-            notices.append(Notice(DEFAULT_CERTIFICATE, BAD_CERTIFICATE, said, SECRET.kind))
-        chosen_default = [default.resource] if isinstance(default, Certificate) else []
-        secure_hosts = others.union(*(certificate.hosts for certificate in chosen.served))
-        default_name = default.resource["name"] if isinstance(default, Certificate) else FALLBACK_CERTIFICATE
-        clients = {rule.host: one for rule in routing.rules if (one := rule.settings.client_auth) and one.ca}
-        chains = with_client_auth(
-            chosen.served, {host: clients[host] for host in clients.keys() - others}, default_name
-        )
-        upstreams = dict(sorted(found.items()))
+        """`rejected` are the Ingresses that Envoy does not accept. `changed` are the Services, Secrets, ConfigMaps and
+        external names for which `lookup` may find something else than in the last call; for endpoints see `move`."""
+        needs, stale = self._needs, self._needs.owners(changed)
+        hosts = {owner for owner in stale if isinstance(owner, str)}
+        keys = [owner for owner in stale if not isinstance(owner, str)]
+        for key, (before, after) in self._readings.update(ingresses, rejected, keys, lookup, self._config).items():
+            hosts |= self._take_ingress(key, before, after, lookup)
+        hosts = {name for name in hosts if self._plan(name, lookup)}
+        if self._ports is None:
+            hosts.add("")
+        ports, secured = self._compile_ports(lookup, changed)
+        self._compile_routes(hosts | secured, ports)
         return EnvoyResources(
-            listeners=listeners(config, chains, passed, default_name),
-            routes=self._routes.configuration(routing, secure_hosts=secure_hosts, https_port=config.https_port),
-            clusters=self._clusters_of(upstreams) | ({AUTH_CLUSTER: auth_cluster()} if passwords else {}),
-            endpoints=self._endpoints_of(upstreams, lookup),
-            certificates={**chosen.resources, **{resource["name"]: resource for resource in chosen_default}},
-            notices=sorted({*notices, *chosen.notices}),
-            secrets=frozenset(_secrets(routing, passwords)).union(*(known.references.secrets for known in every)),
-            config_maps=frozenset(key for known in every for key in known.references.config_maps),
-            services=frozenset(key for known in every for key in known.references.services),
-            passwords=passwords,
-            upstreams=upstreams,
+            listeners=ports.listeners,
+            routes=self._routes.configuration(needs.limits),
+            clusters=merged(needs.clusters, {AUTH_CLUSTER: auth_cluster()} if needs.passwords else {}),
+            endpoints=needs.endpoints.copy(),
+            certificates=ports.certificates,
+            notices=sorted(needs.notices.owners | dict.fromkeys(ports.notices)),
+            secrets=ports.secrets.union(needs.secrets.owners),
+            config_maps=needs.config_maps.keys,
+            services=needs.services.keys,
+            passwords=needs.passwords.copy(),
+            upstreams=needs.upstreams.copy(),
         )
 
-    def _read(self, ingress: Object, lookup: Lookup, config: ListenConfig) -> _Known:
-        """Objects of the cache are replaced when they change, never altered."""
-        known = self._ingresses.get(key_of(ingress))
-        if known and known.ingress is ingress and known.references.are_current(lookup):
-            return known
-        references = References(key_of(ingress).namespace, lookup, config)
-        reading = _alone(lambda found: _with_targets(found, references), ingress, _unreadable)
-        return _Known(ingress, references, reading)
+    def move(self, services: Iterable[ObjectKey], lookup: Lookup) -> dict[str, Resource]:
+        """These Services have new endpoints. Returns those of the clusters that lead to them, by name."""
+        return self._needs.move(services, lookup)
 
-    def _clusters_of(self, upstreams: dict[str, Upstream]) -> dict[str, Resource]:
-        before, self._clusters = self._clusters, {}
-        for name, upstream in upstreams.items():
-            known = before.get(name)
-            self._clusters[name] = known if known and known[0] == upstream else (upstream, cluster(upstream))
-        return {name: resource for name, (_, resource) in self._clusters.items()}
+    @property
+    def external(self) -> Iterable[Upstream]:
+        """The upstreams that are names outside the cluster."""
+        return self._needs.external.values()
 
-    def _endpoints_of(self, upstreams: dict[str, Upstream], lookup: Lookup) -> dict[str, Resource]:
-        before, self._endpoints = self._endpoints, {}
-        for name, upstream in upstreams.items():
-            known, slices = before.get(name), list(lookup.slices(upstream.key))
-            if known is None or known[0] != upstream or known[1] != slices:
-                known = upstream, slices, assignment(upstream, slices)
-            self._endpoints[name] = known
-        return {name: resource for name, (_, _, resource) in self._endpoints.items()}
+    def _take_ingress(self, key: ObjectKey, before: Known, after: Known, lookup: Lookup) -> set[str]:
+        """Returns the hosts that may have changed."""
+        self._needs.replace(key, before.needs, after.needs, lookup)
+        default = after.reading.default
+        _put(self._with_default, key, after if default and not default.settings.canary else None)
+        _put(self._with_tls, key, after if after.reading.tls else None)
+        if before.reading.tls != after.reading.tls or (after.reading.tls and before.rank != after.rank):
+            self._are_ports_stale = True
+        hosts = self._readings.hosts_of(before) | self._readings.hosts_of(after)
+        return hosts | {_DEFAULT} if default or before.reading.default else hosts
+
+    def _plan(self, name: str, lookup: Lookup) -> bool:
+        """Returns whether the rules of the host have changed."""
+        before = self._hosts.get(name, _NO_HOST)
+        if name == _DEFAULT:
+            oldest = min(self._with_default.values(), key=lambda known: known.rank, default=None)
+            rules = (oldest.reading.default,) if oldest and oldest.reading.default else ()
+            after = Host(rules, needs_of(rules, lookup))
+        else:
+            after = plan_host(name, self._readings.for_host(name), lookup)
+        _put(self._hosts, name, None if after == _NO_HOST else after)
+        _put(self._passed, name, after.passed)
+        _put(self._clients, name, after.client)
+        self._needs.replace(name, before.needs, after.needs, lookup)
+        self._are_ports_stale |= (before.passed, before.client) != (after.passed, after.client)
+        return before.rules != after.rules
+
+    def _compile_ports(self, lookup: Lookup, changed: Collection[ObjectKey]) -> tuple[Ports, set[str]]:
+        """Also returns the hosts that may have got or lost a certificate."""
+        before = self._ports
+        if (
+            before
+            and not self._are_ports_stale
+            and DEFAULT_CERTIFICATE not in changed
+            and before.secrets.isdisjoint(changed)
+        ):
+            return before, set()
+        by_rank = sorted(self._with_tls.values(), key=lambda known: known.rank)
+        entries = [entry for known in by_rank for entry in known.reading.tls]
+        self._ports = compile_ports(entries, self._passed, self._clients, lookup, self._config)
+        self._are_ports_stale = False
+        names = self._ports.secure_hosts ^ (before.secure_hosts if before else frozenset())
+        return self._ports, {host for host in self._hosts if covers(names, host)} - {_DEFAULT} if names else set()
+
+    def _compile_routes(self, hosts: set[str], ports: Ports) -> None:
+        """Each host also has the rules for every host, and the default backend."""
+        if "" in hosts or _DEFAULT in hosts:
+            hosts = {"", *hosts, *self._hosts} - {_DEFAULT}
+        common = (*self._rules(""), *self._rules(_DEFAULT))
+        for name in sorted(hosts):
+            own = self._rules(name) if name else ()
+            if own or not name:
+                self._routes.put(name, [*own, *common], has_certificate=covers(ports.secure_hosts, name))
+            else:
+                self._routes.remove(name)
+
+    def _rules(self, name: str) -> tuple[Rule, ...]:
+        return self._hosts.get(name, _NO_HOST).rules
+
+
+def _put(found: dict[K, V], key: K, value: V | None) -> None:
+    if value is None:
+        found.pop(key, None)
+    else:
+        found[key] = value
 
 
 def compile_ingress(ingresses: Iterable[Object], lookup: Lookup, config: ListenConfig) -> EnvoyResources:
     """Compile everything again."""
-    return Compiler().compile(ingresses, lookup, config)
-
-
-def _unreadable(ingress: Object) -> Reading:
-    notice = Notice(key_of(ingress), REFUSED, f"it is not served: {_FAULT}")
-    closed = _alone(lambda found: read_unserved(found, _FAULT), ingress, lambda _: Reading())
-    return replace(closed, notices=(notice,))
-
-
-def _with_targets(ingress: Object, references: References) -> Reading:
-    """Read the Ingress and find the Service behind each rule, which may have settings of its own."""
-    reading, service_at = read_ingress(ingress, references.complete), references.service
-    notices = dict.fromkeys(reading.notices)
-    for_traefik = traefik.is_for_traefik(ingress, class_of(ingress))
-
-    def settled(rule: Rule) -> Rule:
-        if rule.backend is None:
-            return rule
-        service = service_at(ObjectKey(rule.backend.namespace, rule.backend.service))
-        settings, problems = traefik.with_service(rule.settings, service)
-        notices.update(dict.fromkeys(Notice(rule.owner, ANNOTATION, problem) for problem in problems))
-        if settings.closed != rule.settings.closed:
-            notices[closed_notice(rule.owner, settings.closed)] = None
-        if for_traefik and not settings.protocol:
-            settings = replace(settings, protocol=traefik.implied_protocol(service, rule.backend.port))
-        rule = replace(rule, settings=settings)
-        target = _alone(lambda found: _target(found, service_at), rule, lambda _: f"Service: {_FAULT}")
-        return replace(rule, target=target)
-
-    rules, default = tuple(map(settled, reading.rules)), settled(reading.default) if reading.default else None
-    return replace(reading, rules=rules, default=default, notices=tuple(notices))
-
-
-def _alone(compute: Callable[[Any], T], subject: Any, instead: Callable[[Any], T]) -> T:
-    """A bug of ours affects only the object that shows it."""
-    try:
-        return compute(subject)
-    except Exception:
-        logger.exception("failed to compile an Ingress rule")
-        return instead(subject)
-
-
-def _target(rule: Rule, service_at: ServiceAt) -> Upstream | str:
-    assert rule.backend is not None
-    return find_upstream(rule.backend, service_at, rule.settings)
-
-
-def _missing(served: Iterable[Rule], lookup: Lookup) -> Iterable[Notice]:
-    for rule in served:
-        why = rule.target
-        if isinstance(why, Upstream):
-            why = why.external and why_unreachable(why, lookup.slices(why.key))
-        if why and not rule.settings.redirects and not rule.settings.closed:
-            outcome = "gets no requests as a canary" if rule.settings.canary else "responds with 503"
-            yield Notice(rule.owner, NO_BACKEND, f"{rule.host}{rule.path} {outcome}: {why}")
-
-
-def _locked(owner: ObjectKey, auth: BasicAuth, lookup: Lookup) -> str:
-    """The reason why no password can be right; "" when one may be."""
-    secret = lookup.secret(ObjectKey(owner.namespace, auth.secret))
-    try:
-        if secret is not None and read_users(secret, auth):
-            return ""
-        reason = "it has no users" if secret else lookup.why_missing(ObjectKey(owner.namespace, auth.secret))
-    except ValueError as wrong:
-        reason = str(wrong)
-    return f"access is denied to everyone: password Secret {auth.secret}: {reason}"
-
-
-def _read_certificate(key: ObjectKey, lookup: Lookup) -> Certificate | str:
-    secret = lookup.secret(key)
-    if secret is None:
-        return lookup.why_missing(key)
-    version = secret["metadata"].get("resourceVersion", "")
-    known = lookup.certificates.get(key)
-    if known is None or not version or known[0] != version:
-        read = _alone(read_certificate, secret, lambda _: _FAULT)
-        known = lookup.certificates[key] = version, read
-    return known[1]
-
-
-def _secrets(routing: Routing, passwords: dict[ObjectKey, BasicAuth]) -> Iterable[ObjectKey]:
-    yield from (entry.secret for entry in routing.tls)
-    yield from (ObjectKey(owner.namespace, auth.secret) for owner, auth in passwords.items())
+    return Compiler(config).compile({key_of(ingress): ingress for ingress in ingresses}, lookup)

@@ -2,7 +2,7 @@
 
 import asyncio
 import logging
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -26,7 +26,7 @@ from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
 from kajitori.network.envoy.process.log_rotation import keep_log_small
 from kajitori.network.envoy.process.restarts import keep_alive
 from kajitori.network.envoy.resources.certificates import Certificate, self_signed
-from kajitori.network.envoy.resources.clusters import endpoints_of
+from kajitori.network.envoy.resources.clusters import moved_endpoints, outside
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
 from kajitori.network.envoy.resources.notices import REFUSED, Notice
@@ -35,8 +35,9 @@ from kajitori.network.envoy.xds.feed import Feed
 from kajitori.network.envoy.xds.server import serving
 from kajitori.network.errors import NetworkError
 from kajitori.network.ingress.classes import class_notices
-from kajitori.network.ingress.compiler import Compiler
-from kajitori.network.ingress.ingress_rules import by_age, our_ingresses
+from kajitori.network.ingress.compiler import Compiler, compile_ingress
+from kajitori.network.ingress.ingress_rules import by_age
+from kajitori.network.ingress.own_ingresses import OwnIngresses
 from kajitori.network.ingress.password_server import Access, PasswordServer, access_in
 from kajitori.network.ingress.resolver import Resolver
 from kajitori.network.ingress.spec_hashes import SpecHashes
@@ -78,8 +79,8 @@ class IngressConfig:
 
 
 class IngressController:
-    """Pods come and go all the time, which changes only endpoints; after any other change everything is compiled
-    again."""
+    """Pods come and go all the time, which changes only endpoints; any other change goes through the
+    compiler."""
 
     def __init__(
         self,
@@ -96,40 +97,42 @@ class IngressController:
         self._clock = clock
         self._changes = Changes(clock, config.interval_s)
         self._checks = Changes(clock, config.interval_s)
-        self._ingresses = cache.informer(INGRESS)
-        self._classes = cache.informer(INGRESS_CLASS)
+        self._own = OwnIngresses(cache)
         self._services = cache.informer(SERVICE)
-        self._secrets = Secrets(cache, self._note, one_by_one=not config.reads_all_certificates)
+        self._secrets = Secrets(cache, self._note_object, one_by_one=not config.reads_all_certificates)
         self._certificates: dict[ObjectKey, tuple[str, Certificate | str]] = {}
-        self._config_maps = SingleObjects(cache, CONFIG_MAP, self._note)
+        self._config_maps = SingleObjects(cache, CONFIG_MAP, self._note_object)
         self._slices = ServiceSlices(cache)
-        self._resolver = Resolver(clock, self._note, prefers_ipv6=":" in config.listen.addresses[0])
+        self._resolver = Resolver(clock, self._note_name, prefers_ipv6=":" in config.listen.addresses[0])
         self._streams = StreamPorts(cache, clock, config.listen, config.reserved)
         self._feed = Feed(clock)
-        self._compiler = Compiler()
+        self._compiler = Compiler(config.listen)
         self.envoy = Envoy(EnvoyConfig(config.directory, config.listen, node_name=config.node_name), clock)
         self._acceptance = Acceptance(self._feed, config.directory, clock)
         self._passwords = PasswordServer(config.directory, self._access_of)
         self._status: StatusKeeper | None = None
         if own := config.status_addresses:
-            outside = config.is_outside
-            self._status = StatusKeeper(client, cache, clock, config.node_name, own, kernel, is_outside=outside)
+            name, is_outside = config.node_name, config.is_outside
+            self._status = StatusKeeper(client, cache, clock, name, own, kernel, is_outside=is_outside)
         self._refusals: Refusals[str] = Refusals()
         owners: dict[str, tuple[Resource, Callable[[ObjectKey], Object | None]]] = {
-            INGRESS.kind: (INGRESS, self._ingresses.get),
-            INGRESS_CLASS.kind: (INGRESS_CLASS, self._classes.get),
+            INGRESS.kind: (INGRESS, self._own.ingresses.get),
+            INGRESS_CLASS.kind: (INGRESS_CLASS, self._own.classes.get),
             CONFIG_MAP.kind: (CONFIG_MAP, self._streams.config_map),
             SECRET.kind: (SECRET, self._secrets.get),
         }
         events = EventRecorder(client, clock, "kajitori-ingress", config.node_name)
         self._notice_events = NoticeEvents(owners, events, clock)
         self._resources: EnvoyResources | None = None
+        self._served_streams = Streams()
         self._moved: set[ObjectKey] = set()
         """Services whose endpoints have changed."""
+        self._changed: set[ObjectKey] = set()
+        """Services, Secrets, ConfigMaps and external names that have changed since the last compilation."""
         self._whole = True
         """Whether more than endpoints may have changed."""
         self._look_at_s = float("inf")
-        """When to compile everything again even if nothing has changed."""
+        """When to compile even if nothing has changed."""
         self._rested_at_s = 0.0
         """When the pause after the last change ends."""
         self.ready = asyncio.Event()
@@ -137,12 +140,13 @@ class IngressController:
 
     async def run(self) -> None:
         """Raises AddressTaken at the start when a port is not free."""
-        written = (self._ingresses, self._classes, *self._streams.informers.values())
+        written = self._streams.informers.values()
         for informer in (*written, self._services, *self._secrets.common, self._slices.informer):
             await informer.synced()
         unsubscribe = [informer.subscribe(self._note) for informer in written]
+        unsubscribe.append(await self._own.follow(self._note, with_status=False))
         unsubscribe += [informer.subscribe(self._note_named) for informer in (self._services, *self._secrets.common)]
-        unsubscribe.append(self._slices.informer.subscribe(self._note_slice))
+        unsubscribe.append(self._slices.informer.subscribe(self._note_slice, existing=False))
         directory = self._config.directory
         prepare(directory)
         opened = frozenset(await self.envoy.opened())
@@ -184,20 +188,33 @@ class IngressController:
     async def _know_references(self) -> None:
         """Wait for the objects that are watched one by one, and for the addresses of external names. Without them,
         Envoy, which goes on serving, would lose certificates and backends for a moment."""
-        self._want(self._compile_streams().added_to(self._compile(self._ours(), self._compiler)))
+        self._changed.clear()
+        streams = self._compile_streams()
+        self._want(streams.added_to(self._compiler.compile(self._own.ours, self._lookup())))
+        self._resolver.want([*self._compiler.external, *streams.upstreams.values()])
         waits = (self._secrets.synced(), self._config_maps.synced(), self._resolver.resolve_new())
         with suppress(TimeoutError):
             await within(self._clock, _SECRETS_S, asyncio.gather(*waits))
 
     def _want(self, resources: EnvoyResources) -> None:
+        unwatched = self._secrets.left_out | self._config_maps.left_out
         self._config_maps.want(resources.config_maps)
-        self._resolver.want(resources.upstreams.values())
         all_watched = self._config.reads_all_certificates
         self._secrets.want(resources.secrets if all_watched else resources.secrets | {DEFAULT_CERTIFICATE})
+        self._changed |= unwatched ^ (self._secrets.left_out | self._config_maps.left_out)
 
     def _note(self, *_: object) -> None:
         self._whole = True
         self._changes.mark()
+
+    def _note_object(self, kind: str, found: Object, old: Object | None) -> None:
+        self._changed.add(key_of(found))
+        self._note()
+
+    def _note_name(self, name: str) -> None:
+        self._changed.add(outside(name))
+        self._moved.add(outside(name))
+        self._note()
 
     def _note_named(self, kind: str, found: Object, old: Object | None) -> None:
         """React to a Service or certificate only if an Ingress names it: clusters have thousands that none names."""
@@ -206,7 +223,7 @@ class IngressController:
         if resources is None or key in resources.services or key in resources.secrets or key == DEFAULT_CERTIFICATE:
             if self._gateways is not None:
                 self._gateways.note()
-            self._note()
+            self._note_object(kind, found, old)
 
     def _note_slice(self, kind: str, piece: Object, old: Object | None) -> None:
         self._moved |= {owner for found in (piece, old) if found and (owner := service_of(found))}
@@ -217,10 +234,10 @@ class IngressController:
         self._changes.mark_in(delay_s)
 
     async def _sync(self) -> None:
-        moved, self._moved, now_s = self._moved, set(), self._clock.monotonic()
+        now_s = self._clock.monotonic()
         due_s = max(0.0 if self._whole else self._look_at_s, self._rested_at_s)
         if self._resources is not None and self.ready.is_set() and now_s < due_s:
-            self._feed.write_endpoints(self._move(self._resources, moved))
+            self._feed.write_endpoints(self._move())
             if due_s < float("inf"):
                 self._changes.mark_in(due_s - now_s)
             return
@@ -228,38 +245,40 @@ class IngressController:
         self._write()
         assert self._resources is not None
         self._rested_at_s = now_s + (1 + _REST) * (self._clock.monotonic() - now_s)
-        about_classes = class_notices(self._ingresses.list(), list(self._classes.list()))
+        about_classes = class_notices(self._own.others.values(), list(self._own.classes.list()))
         ask_again_s = self._notice_events.report([*self._resources.notices, *self._refused(), *about_classes])
         if ask_again_s is not None:
             self._look_again_in(ask_again_s)
         self.ready.set()
 
-    def _move(self, resources: EnvoyResources, moved: Collection[ObjectKey]) -> dict[str, dict[str, Any]]:
-        """Update the endpoints of these Services. Returns the new ones by cluster."""
-        found = {}
-        for name in resources.endpoints:
-            upstream = resources.upstreams[name]
-            if not upstream.keys.isdisjoint(moved):
-                found[name] = endpoints_of(upstream, self._addresses_of)
-        resources.endpoints.update(found)
+    def _move(self) -> dict[str, dict[str, Any]]:
+        """Update the endpoints that have changed. Returns the new ones by cluster."""
+        found = self._compiler.move(self._moved, self._lookup())
+        found |= moved_endpoints(self._served_streams.upstreams, self._moved, self._addresses_of)
+        if self._gateways is not None:
+            found |= self._gateways.move(self._moved)
+        self._moved = set()
         return found
 
     def _write(self) -> None:
-        """Compile everything again, and let Envoy have what has changed."""
+        """Compile, and let Envoy have what has changed."""
         self._whole = True
-        ours = self._ours()
-        left_out = self._refusals.left_out(SpecHashes(ours))
-        kept = [ingress for ingress in ours if key_of(ingress) not in left_out]
-        rejected = [ingress for ingress in ours if key_of(ingress) in left_out]
+        self._move()
+        rejected = self._refusals.left_out(SpecHashes(self._own.ours))
         streams = self._compile_streams()
         if self._streams.retries:
             self._look_again_in(LOOK_AGAIN_S)
-        resources = streams.added_to(self._compile(kept, self._compiler, rejected))
+        # After a failure, the next attempt begins with a new compiler.
+        compiler, self._compiler = self._compiler, Compiler(self._config.listen)
+        changed, self._changed = self._changed, set()
+        resources = streams.added_to(compiler.compile(self._own.ours, self._lookup(), rejected, changed))
         self._want(resources)
+        self._resolver.want([*compiler.external, *streams.upstreams.values()])
         if self._gateways is not None:
             resources = self._gateways.added_to(resources)
-        self._resources = resources
-        self._certificates = {key: self._certificates[key] for key in resources.secrets & self._certificates.keys()}
+        self._resources, self._compiler, self._served_streams = resources, compiler, streams
+        for key in self._certificates.keys() - resources.secrets:
+            del self._certificates[key]
         self._whole = False
         if self._feed.write(resources):
             self._checks.mark()
@@ -268,7 +287,7 @@ class IngressController:
         """Find the Ingresses that Envoy rejects, and restore those that it accepts by now."""
         if self._resources is None:
             return
-        ours = self._ours()
+        ours = self._own.ours.copy()
         now_s = self._clock.monotonic()
         wishes = SpecHashes(ours)
         left_out = self._refusals.left_out(wishes)
@@ -278,7 +297,7 @@ class IngressController:
             self._note()
             return
         if kinds:
-            kept = [ingress for ingress in ours if key_of(ingress) not in left_out]
+            kept = [ingress for key, ingress in ours.items() if key not in left_out]
             refused = await self._acceptance.find_refused(by_age(kept), self._compile)
             for key, reason in refused.items():
                 self._refusals.blame(key, wishes[key], reason, now_s)
@@ -291,7 +310,7 @@ class IngressController:
                 said = "; ".join(f"{short(kind)}: {reason}" for kind, reason in self._feed.refused.items())
                 raise NetworkError(f"Envoy rejects resources that belong to no Ingress: {said}")
         for key in self._refusals.due(now_s):
-            again = [ingress for ingress in ours if key_of(ingress) not in left_out - {key}]
+            again = [ingress for other, ingress in ours.items() if other == key or other not in left_out]
             reason = await self._acceptance.refusal(self._compile(again))
             if reason:
                 self._refusals.blame(key, wishes[key], reason, now_s)
@@ -301,24 +320,22 @@ class IngressController:
         if (next_s := self._refusals.next_s()) is not None:
             self._checks.mark_in(next_s - now_s)
 
-    def _ours(self) -> list[Object]:
-        return our_ingresses(self._ingresses.list(), self._classes.list())
-
     def _refused(self) -> list[Notice]:
         said = "it is not served: Envoy rejects it: "
         return [Notice(owner, REFUSED, f"{said}{reason}") for owner, reason in self._refusals.reasons()]
 
-    def _compile(
-        self, ingresses: Iterable[Object], compiler: Compiler | None = None, rejected: Iterable[Object] = ()
-    ) -> EnvoyResources:
+    def _compile(self, ingresses: Iterable[Object]) -> EnvoyResources:
+        """For a trial: the compiler of the served Ingresses is not involved."""
+        return compile_ingress(ingresses, self._lookup(), self._config.listen)
+
+    def _lookup(self) -> Lookup:
         secrets, config_map = self._secrets, self._config_maps.get
-        lookup = Lookup(
+        return Lookup(
             self._services.get, self._addresses_of, secrets.get, secrets.why_missing, self._certificates, config_map
         )
-        return (compiler or Compiler()).compile(ingresses, lookup, self._config.listen, rejected)
 
     def _compile_streams(self) -> Streams:
-        return self._streams.compile(self._services.list(), self._services.get, self._addresses_of)
+        return self._streams.compile(self._services.list, self._services.get, self._addresses_of)
 
     def _addresses_of(self, key: ObjectKey) -> Iterable[Object]:
         return self._slices.of(key) if key.namespace else self._resolver.addresses_of(key.name)

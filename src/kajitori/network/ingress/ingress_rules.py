@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from kajitori.api.ingresses import NGINX_PREFIX, class_names, class_of
+from kajitori.api.ingresses import NGINX_PREFIX, class_of
 from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of
 from kajitori.network.envoy.resources.certificates import covers
 from kajitori.network.envoy.resources.clusters import Backend
@@ -26,13 +26,12 @@ def is_ours(ingress: Object, classes: frozenset[str]) -> bool:
     return class_of(ingress) in classes
 
 
-def our_ingresses(ingresses: Iterable[Object], classes: Iterable[Object]) -> list[Object]:
-    names = class_names(classes)
-    return [ingress for ingress in ingresses if is_ours(ingress, names)]
+def age_of(ingress: Object) -> tuple[str, ObjectKey]:
+    return ingress["metadata"].get("creationTimestamp") or "", key_of(ingress)
 
 
 def by_age(ingresses: Iterable[Object]) -> list[Object]:
-    return sorted(ingresses, key=lambda i: (i["metadata"].get("creationTimestamp") or "", key_of(i)))
+    return sorted(ingresses, key=age_of)
 
 
 def read_ingress(ingress: Object, complete: Callable[[Settings], Settings] = lambda settings: settings) -> Reading:
@@ -141,9 +140,10 @@ def _without_slash(path: str) -> str:
     return path.rstrip("/") or "/"
 
 
-def route(readings: Sequence[Reading]) -> Routing:
-    """Combine the readings of all Ingresses, given with the oldest first."""
-    every = list(with_aliases([rule for reading in readings for rule in reading.rules]))
+def route(readings: Sequence[Reading], only: str | None = None) -> Routing:
+    """Combine the readings of Ingresses, given with the oldest first, for all hosts or `only` for one."""
+    aliased = with_aliases([rule for reading in readings for rule in reading.rules])
+    every = [rule for rule in aliased if only in (None, rule.host)]
     named = {rule.host for rule in every if not rule.for_alias}
     rules = [rule for rule in every if not rule.for_alias or rule.host not in named]
     notices: list[Notice] = []

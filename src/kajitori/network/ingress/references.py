@@ -34,18 +34,14 @@ class References:
         self._namespace = namespace
         self._lookup = lookup
         self._listen = listen
-        self.services: dict[ObjectKey, Object | None] = {}
-        self.secrets: dict[ObjectKey, Object | None] = {}
-        self.config_maps: dict[ObjectKey, Object | None] = {}
+        self.services: set[ObjectKey] = set()
+        self.secrets: set[ObjectKey] = set()
+        self.config_maps: set[ObjectKey] = set()
         self.auth_service: Upstream | None = None
 
-    def are_current(self, lookup: Lookup) -> bool:
-        kinds = (self.services, lookup.service), (self.secrets, lookup.secret), (self.config_maps, lookup.config_map)
-        return all(find(key) is found for known, find in kinds for key, found in known.items())
-
     def service(self, key: ObjectKey) -> Object | None:
-        found = self.services[key] = self._lookup.service(key)
-        return found
+        self.services.add(key)
+        return self._lookup.service(key)
 
     def complete(self, settings: Settings) -> Settings:
         """The settings with the data of the objects that they name."""
@@ -64,14 +60,16 @@ class References:
 
     def _secret(self, name: str) -> Object:
         key = ObjectKey(self._namespace, name)
-        found = self.secrets[key] = self._lookup.secret(key)
+        self.secrets.add(key)
+        found = self._lookup.secret(key)
         if found is None:
             raise ValueError(f"Secret {name}: {self._lookup.why_missing(key)}")
         return found
 
     def _headers(self, name: str, read: Callable[[str], str]) -> tuple[Header, ...]:
         key = ObjectKey(self._namespace, name)
-        found = self.config_maps[key] = self._lookup.config_map(key)
+        self.config_maps.add(key)
+        found = self._lookup.config_map(key)
         if found is None:
             raise ValueError(f"ConfigMap {name}: {MISSING}")
         data = found.get("data") or {}

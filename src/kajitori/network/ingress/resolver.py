@@ -32,7 +32,7 @@ class Resolver:
     def __init__(
         self,
         clock: Clock,
-        changed: Callable[[], None],
+        changed: Callable[[str], None],
         lookup: Callable[[str], Awaitable[list[str]]] = system_lookup,
         *,
         prefers_ipv6: bool = False,
@@ -88,4 +88,4 @@ class Resolver:
             result = {"endpoints": [], "error": f"cannot be resolved: {getattr(error, 'strerror', None) or error}"}
         if name in self._wanted and result != self._results.get(name):
             self._results[name] = result
-            self._changed()
+            self._changed(name)

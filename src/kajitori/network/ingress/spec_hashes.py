@@ -2,17 +2,17 @@
 
 import hashlib
 import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 
-from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of
+from kajitori.api.meta import Object, ObjectKey, annotations_of
 
 
 class SpecHashes(Mapping[ObjectKey, str]):
     """Hashes by Ingress, made when somebody asks: few are ever rejected. The status does not count, because we write
     it."""
 
-    def __init__(self, ingresses: Iterable[Object]) -> None:
-        self._ingresses = {key_of(ingress): ingress for ingress in ingresses}
+    def __init__(self, ingresses: Mapping[ObjectKey, Object]) -> None:
+        self._ingresses = ingresses
 
     def __getitem__(self, key: ObjectKey) -> str:
         ingress = self._ingresses[key]

@@ -5,15 +5,14 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 from functools import partial
 
-from kajitori.api.meta import ObjectKey, key_of
-from kajitori.api.networking import INGRESS, INGRESS_CLASS
+from kajitori.api.meta import Object, ObjectKey
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.network.envoy.control.peers import OtherPlaces
 from kajitori.network.family import family_of
-from kajitori.network.ingress.ingress_rules import our_ingresses
+from kajitori.network.ingress.own_ingresses import OwnIngresses
 from kajitori.network.ingress.status import has_status, wanted_status, write_status
 from kajitori.network.kernel.default_route import outside_address
 from kajitori.network.kernel.monitor import KernelChanges
@@ -43,8 +42,10 @@ class StatusKeeper:
         """With `is_outside`, those by which other machines reach this one take the place of `own`, if there are any;
         `kernel` reports when they may have changed."""
         self._client = client
-        self._ingresses = cache.informer(INGRESS)
-        self._classes = cache.informer(INGRESS_CLASS)
+        self._ingresses = OwnIngresses(cache)
+        self._wanted: list[Object] = []
+        self._due: dict[ObjectKey, None] = {}
+        """Ingresses that may lack the wanted status."""
         self._others = OtherPlaces(cache, own_name)
         self._own = tuple(own)
         self._kernel = kernel
@@ -55,13 +56,15 @@ class StatusKeeper:
     async def run(self) -> None:
         """Runs until cancelled."""
         with ExitStack() as subscriptions:
-            for source in (self._ingresses, self._classes):
-                await source.synced()
-                subscriptions.callback(source.subscribe(self._changes.mark))
+            subscriptions.callback(await self._ingresses.follow(self._note, with_status=True))
             subscriptions.callback(self._others.subscribe(self._changes.mark))
             if self._kernel is not None and self._is_outside:
                 subscriptions.callback(self._kernel.subscribe(self._changes.mark))
             await self._changes.follow(self._sync, _RETRY, self._failed)
+
+    def _note(self, key: ObjectKey) -> None:
+        self._due[key] = None
+        self._changes.mark()
 
     def _failed(self, error: Exception) -> None:
         logger.warning("cannot update the addresses of Ingresses: %s; retrying", error)
@@ -72,11 +75,8 @@ class StatusKeeper:
             found = [await outside_address(family_of(address).number) for address in own]
             own = tuple(filter(None, found)) or own
         wanted = wanted_status(dict.fromkeys((*own, *await self._others.find())))
-        ours = our_ingresses(self._ingresses.list(), self._classes.list())
-        await self._writes.make(
-            {
-                key_of(ingress): partial(write_status, self._client, ingress, wanted)
-                for ingress in ours
-                if not has_status(ingress, wanted)
-            }
-        )
+        ours = self._ingresses.ours
+        keys = self._due if wanted == self._wanted else sorted(ours)
+        self._wanted = wanted
+        self._due = {key: None for key in keys if key in ours and not has_status(ours[key], wanted)}
+        await self._writes.make({key: partial(write_status, self._client, ours[key], wanted) for key in self._due})

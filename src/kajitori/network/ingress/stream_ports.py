@@ -41,7 +41,7 @@ class StreamPorts:
 
     def compile(
         self,
-        services: Iterable[Object],
+        services: Callable[[], Iterable[Object]],
         service_at: Callable[[ObjectKey], Object | None],
         slices: Callable[[ObjectKey], Iterable[Object]],
     ) -> Streams:
@@ -52,8 +52,7 @@ class StreamPorts:
         if not any(found.get("data") for found in maps.values()):
             self.opened = frozenset()
             return Streams()
-        services = list(services)
-        node_ports, balanced = _node_ports(services), _balanced_ports(services)
+        node_ports, balanced = _node_ports(services()), _balanced_ports(services())
 
         def refusal(stream: Stream) -> str:
             if whose := self._reserved.get(stream.port):

@@ -27,6 +27,7 @@ from kajitori.network.envoy.resources.listeners import extension, listener, tcp_
 from kajitori.network.envoy.resources.model import EnvoyResources
 from kajitori.network.envoy.resources.notices import PORT, Notice
 from kajitori.network.envoy.resources.settings import Settings
+from kajitori.network.envoy.resources.table import merged
 
 Resource = dict[str, Any]
 
@@ -67,10 +68,10 @@ class Streams:
         return replace(
             resources,
             listeners=[*resources.listeners, *self.listeners.values()],
-            clusters=resources.clusters | {name: cluster(upstream) for name, upstream in self.upstreams.items()},
-            endpoints=resources.endpoints | self.endpoints,
-            upstreams=resources.upstreams | self.upstreams,
-            services=resources.services | self.services,
+            clusters=merged(resources.clusters, {name: cluster(one) for name, one in self.upstreams.items()}),
+            endpoints=merged(resources.endpoints, self.endpoints),
+            upstreams=merged(resources.upstreams, self.upstreams),
+            services=resources.services | self.services if self.services else resources.services,
             notices=[*resources.notices, *self.notices],
         )
 

@@ -9,7 +9,7 @@ from kajitori.client.cache import Cache
 from kajitori.network.envoy.control.secrets import Secrets
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import Lookup
-from kajitori.network.ingress.compiler import Compiler
+from kajitori.network.ingress.compiler import compile_ingress
 from kajitori.testing.cluster import ControlPlane
 from tests.support.network.ingresses import WEB, WEB_SLICE, ingress
 
@@ -21,12 +21,12 @@ def test_the_owner_of_a_certificate_too_many_is_told_so(monkeypatch: pytest.Monk
 
     async def main() -> list[str]:
         async with ControlPlane() as plane:
-            secrets, compiler = Secrets(Cache(plane.client, plane.clock), lambda *_: None, one_by_one=True), Compiler()
+            secrets = Secrets(Cache(plane.client, plane.clock), lambda *_: None, one_by_one=True)
             lookup = Lookup(lambda _: WEB, lambda _: [WEB_SLICE], secrets.get, secrets.why_missing)
-            found = compiler.compile(ingresses, lookup, ListenConfig())
+            found = compile_ingress(ingresses, lookup, ListenConfig())
             assert found.secrets == {ObjectKey("shop", name) for name in names}
             secrets.want(found.secrets)
-            return [notice.message for notice in compiler.compile(ingresses, lookup, ListenConfig()).notices]
+            return [notice.message for notice in compile_ingress(ingresses, lookup, ListenConfig()).notices]
 
     missing, left_out = asyncio.run(main())
     assert missing == "Secret shop/a cannot be served as a certificate: it does not exist"

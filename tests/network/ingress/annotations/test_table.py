@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from kajitori.api.ingresses import named_by
+from kajitori.api.meta import key_of
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.envoy.resources.settings import Settings
@@ -168,7 +169,8 @@ def test_an_access_control_on_the_service_closes_its_paths() -> None:
 def test_the_paths_of_a_guarded_ingress_that_envoy_rejects_stay_closed() -> None:
     lookup = Lookup(lambda _: WEB, lambda _: [WEB_SLICE], lambda _: None)
     rejected = [ingress("b", "/admin", annotations={"auth-url": "http://login.test"}), ingress("c", "/other")]
-    (_, closed, *rest) = routes_of(Compiler().compile([ingress("a", "/")], lookup, ListenConfig(), rejected))
+    every = {key_of(found): found for found in (ingress("a", "/"), *rejected)}
+    (_, closed, *rest) = routes_of(Compiler(ListenConfig()).compile(every, lookup, map(key_of, rejected)))
     assert (closed["match"], closed["direct_response"]["status"]) == ({"safe_regex": {"regex": "(?i:/admin).*"}}, 503)
     assert rest == routes_of(compiled(ingress("a", "/")))
 

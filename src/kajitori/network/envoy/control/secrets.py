@@ -24,6 +24,11 @@ class Secrets:
     def get(self, key: ObjectKey) -> Object | None:
         return self._certificate(key) or self._single.get(key)
 
+    @property
+    def left_out(self) -> frozenset[ObjectKey]:
+        """Wanted Secrets that are not watched, because there are too many."""
+        return self._single.left_out
+
     def why_missing(self, key: ObjectKey) -> str:
         """The reason why `get` finds no such Secret, and the remedy."""
         if key not in self._single.left_out:

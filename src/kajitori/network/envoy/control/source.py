@@ -1,10 +1,11 @@
 """Another source of resources for the Envoy that serves Ingresses: the Gateway API."""
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping, Set
 from typing import Protocol
 
+from kajitori.api.meta import ObjectKey
 from kajitori.network.envoy.control.acceptance import Acceptance
-from kajitori.network.envoy.resources.model import EnvoyResources
+from kajitori.network.envoy.resources.model import EnvoyResources, Resource
 
 
 class Source(Protocol):
@@ -14,6 +15,9 @@ class Source(Protocol):
 
     def note(self) -> None:
         """A Service or certificate that it uses has changed."""
+
+    def move(self, services: Set[ObjectKey]) -> Mapping[str, Resource]:
+        """These Services have new endpoints. Returns those of the clusters that lead to them, by name."""
 
     def added_to(self, resources: EnvoyResources) -> EnvoyResources: ...
 

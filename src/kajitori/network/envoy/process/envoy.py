@@ -22,7 +22,8 @@ from kajitori.network.envoy.process.admin import ADMIN_SOCKET, OLD_ADMIN_SOCKET,
 from kajitori.network.envoy.process.free_ports import listen_once
 from kajitori.network.envoy.process.pid_record import RECORD_FILE, read_record, runs, write_record
 from kajitori.network.envoy.resources.clusters import FROM_AGENT
-from kajitori.network.envoy.resources.listeners import HTTP, HTTPS, ListenConfig
+from kajitori.network.envoy.resources.listeners import HTTP, HTTPS, STAT_PREFIX, TLS_STAT_PREFIX, ListenConfig
+from kajitori.network.envoy.resources.parts import PART_PREFIX
 from kajitori.network.envoy.resources.patterns import PROGRAM_SIZE_MAX
 from kajitori.network.envoy.xds import SOCKET
 from kajitori.network.errors import AddressTaken, NetworkError
@@ -93,6 +94,8 @@ def bootstrap(config: EnvoyConfig) -> dict[str, Any]:
             "max_heap_size_bytes": config.heap_bytes,
         },
     }
+    # The names of parts change with their hosts, and each would be a new time series.
+    of_parts = [{"prefix": f"http.{prefix}.rds.{PART_PREFIX}"} for prefix in (STAT_PREFIX, TLS_STAT_PREFIX)]
     return {
         "node": {"id": config.node_name, "cluster": "kajitori-ingress"},
         "admin": {"address": {"pipe": {"path": ADMIN_SOCKET, "mode": 0o600}}},
@@ -105,6 +108,7 @@ def bootstrap(config: EnvoyConfig) -> dict[str, Any]:
         },
         "layered_runtime": runtime(),
         "stats_flush_interval": "60s",
+        "stats_config": {"stats_matcher": {"exclusion_list": {"patterns": of_parts}}},
     }
 
 
@@ -112,7 +116,9 @@ def _agent() -> dict[str, Any]:
     """How Envoy asks the node agent for its resources, and again when a new agent has taken over."""
     soon = {"retry_back_off": {"base_interval": "0.1s", "max_interval": "1s"}}
     service = {"envoy_grpc": {"cluster_name": AGENT_CLUSTER, "retry_policy": soon}}
-    return {"api_type": "DELTA_GRPC", "transport_api_version": "V3", "grpc_services": [service]}
+    # Envoy's description of itself lists hundreds of extensions, and takes milliseconds to decode.
+    once = {"set_node_on_first_message_only": True}
+    return {"api_type": "DELTA_GRPC", "transport_api_version": "V3", "grpc_services": [service], **once}
 
 
 def _agent_cluster() -> dict[str, Any]:

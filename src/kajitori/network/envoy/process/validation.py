@@ -47,9 +47,12 @@ def _with_routes(listener: Resource, routes: dict[str, Resource]) -> Resource:
             for secret in transport["typed_config"]["common_tls_context"]["tls_certificate_sds_secret_configs"]:
                 del secret["sds_config"]
         settings = chain["filters"][0]["typed_config"]
-        if "rds" not in settings:
+        if "rds" in settings:
+            name = settings.pop("rds")["route_config_name"]
+        elif "scoped_routes" in settings:
+            name = settings.pop("scoped_routes")["name"]
+        else:
             continue
-        name = settings.pop("rds")["route_config_name"]
         settings["route_config"] = routes.pop(name, {"name": name})
         for log in settings["access_log"]:
             # Envoy opens the log file even for a trial.

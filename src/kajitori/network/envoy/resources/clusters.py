@@ -2,7 +2,7 @@
 
 import hashlib
 from collections import defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping, Set
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Any
@@ -49,7 +49,7 @@ RETRIES: Resource = {
     ],
     "host_selection_retry_max_attempts": 5,
 }
-"""For requests that no pod has seen. They stand in the cluster, because Envoy reads all routes again when one
+"""For requests that no pod has seen. They stand in the cluster, because Envoy reads many routes again when one
 changes."""
 
 
@@ -302,6 +302,17 @@ def endpoints_of(upstream: Upstream, slices_of: Callable[[ObjectKey], Iterable[O
             weights[address] += max(weight * unit // len(addresses), 1)
     endpoints = [_endpoint(*address) | {"load_balancing_weight": weight} for address, weight in sorted(weights.items())]
     return {**assignment(upstream, ()), "endpoints": [{"lb_endpoints": endpoints}] if endpoints else []}
+
+
+def moved_endpoints(
+    upstreams: Mapping[str, Upstream], moved: Set[ObjectKey], slices_of: Callable[[ObjectKey], Iterable[Object]]
+) -> dict[str, Resource]:
+    """The endpoints of the clusters that lead to the `moved` Services, by name."""
+    return {
+        name: endpoints_of(upstream, slices_of)
+        for name, upstream in (upstreams.items() if moved else ())
+        if upstream.key in moved or (upstream.shares and not upstream.keys.isdisjoint(moved))
+    }
 
 
 def ready_addresses(upstream: Upstream, slices: Iterable[Object]) -> Iterable[tuple[str, int]]:

@@ -12,8 +12,13 @@ Resource = dict[str, Any]
 
 _EXTENSIONS = "type.googleapis.com/envoy.extensions."
 _HTTP = f"{_EXTENSIONS}filters.http."
+_FILTER_STATE = f"{_HTTP}set_filter_state.v3."
+"""Kept apart from the type's name, and so out of `types.json`: the package xds-protos lacks `clear_route_cache`."""
 CORS, ACCESS, SESSIONS = (f"envoy.filters.http.{name}" for name in ("cors", "rbac", "stateful_session"))
 UNDERSCORES, EXTRACTS, EXEMPT, LIMITS, GATE, BODIES = "underscores", "extracts", "exempt", "limits", "gate", "bodies"
+NAMES_PART, CHOOSES_AGAIN = PART_FILTERS = ("names-part", "chooses-again")
+SCOPE = "x-kajitori-routes"
+"""Names the route configuration of a request. The listener overwrites the client's value."""
 CORS_POLICY_TYPE = f"{_HTTP}cors.v3.CorsPolicy"
 LIMITS_TYPE = f"{_HTTP}local_ratelimit.v3.LocalRateLimit"
 LIMITED = {"key": ACCESS, "path": [{"key": "exempt_shadow_effective_policy_id"}]}
@@ -43,6 +48,16 @@ def filter_chain() -> list[Resource]:
         _optional(SESSIONS, f"{_HTTP}stateful_session.v3.StatefulSession"),
         _optional(BODIES, f"{_HTTP}composite.v3.Composite"),
         _filter("envoy.filters.http.router", f"{_HTTP}router.v3.Router", suppress_envoy_headers=True),
+    ]
+
+
+def part_filters() -> list[Resource]:
+    """These go first. They have Envoy choose again, in the route configuration that has the name of the first route."""
+    change = {"header": {"key": SCOPE, "value": "%ROUTE_NAME%"}, "append_action": "OVERWRITE_IF_EXISTS_OR_ADD"}
+    mutations = {"request_mutations": [{"append": change}]}
+    return [
+        _optional(NAMES_PART, f"{_HTTP}header_mutation.v3.HeaderMutation", mutations=mutations),
+        _optional(CHOOSES_AGAIN, f"{_FILTER_STATE}Config", clear_route_cache=True),
     ]
 
 

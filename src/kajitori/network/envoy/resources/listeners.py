@@ -6,7 +6,7 @@ from typing import Any
 
 from kajitori.network.envoy.resources.access_log import access_log
 from kajitori.network.envoy.resources.clusters import BUFFER_BYTES, FROM_AGENT, HEADERS_MAX
-from kajitori.network.envoy.resources.filters import connection_filters, filter_chain
+from kajitori.network.envoy.resources.filters import SCOPE, connection_filters, filter_chain, part_filters
 from kajitori.network.envoy.resources.location import set_header
 from kajitori.network.envoy.resources.routes import ROUTES, UPGRADE
 from kajitori.network.envoy.resources.rules import PassedHost
@@ -17,7 +17,7 @@ Resource = dict[str, Any]
 HTTP, HTTPS = "http", "https"
 """The names of the two listeners."""
 FALLBACK_CERTIFICATE = "fallback"
-STAT_PREFIX = "ingress_http"
+STAT_PREFIX, TLS_STAT_PREFIX = "ingress_http", "ingress_https"
 MORE_PREFIX = "gateway"
 """The prefix of Envoy's figures for listeners with route configurations of their own."""
 _EXTENSIONS = "type.googleapis.com/envoy.extensions."
@@ -34,6 +34,12 @@ _TRUST = "x-kajitori-trust"
 """Tells `lua/location.lua` against which CA the connection's client certificate was verified."""
 _OFFERS_OF_TLS = {"prefix": "TLS/", "ignore_case": True}
 """Some clients offer this upgrade with ordinary requests (RFC 2817)."""
+_SCOPED_ROUTES = {
+    "name": ROUTES,
+    "scope_key_builder": {"fragments": [{"header_value_extractor": {"name": SCOPE, "index": 0}}]},
+    "rds_config_source": FROM_AGENT,
+    "scoped_rds": {"scoped_rds_config_source": FROM_AGENT},
+}
 _UNAVAILABLE = "503: no pod of the backend Service responds (%RESPONSE_CODE_DETAILS%)\n"
 
 
@@ -106,7 +112,7 @@ def _tls_chain(certificate: ServerCertificate) -> Resource:
     chain: Resource = {
         "name": f"{certificate.name} {certificate.hosts[0]}" if client else certificate.name,
         "transport_socket": socket,
-        "filters": [http_manager("ingress_https", ROUTES, client.fingerprint if client else "")],
+        "filters": [http_manager(TLS_STAT_PREFIX, ROUTES, client.fingerprint if client else "")],
     }
     if certificate.hosts:
         chain["filter_chain_match"] = {"server_names": list(certificate.hosts)}
@@ -147,12 +153,14 @@ def _passing_chain(passed: PassedHost) -> Resource:
 
 
 def http_manager(stat_prefix: str, routes_name: str, trust: str = "") -> Resource:
-    """The filter that speaks HTTP; its routes are a resource of their own."""
+    """The filter that speaks HTTP; its routes are a resource of their own. Those of the Ingresses may come in parts."""
+    has_parts = routes_name == ROUTES
+    rds = {"route_config_name": routes_name, "config_source": FROM_AGENT}
     return extension(
         "envoy.filters.network.http_connection_manager",
         "filters.network.http_connection_manager.v3.HttpConnectionManager",
         stat_prefix=stat_prefix,
-        rds={"route_config_name": routes_name, "config_source": FROM_AGENT},
+        **({"scoped_routes": _SCOPED_ROUTES} if has_parts else {"rds": rds}),
         use_remote_address=True,
         normalize_path=True,
         strip_trailing_host_dot=True,
@@ -165,17 +173,17 @@ def http_manager(stat_prefix: str, routes_name: str, trust: str = "") -> Resourc
             "default_host_for_http_10": "localhost",
             "ignore_http_11_upgrade": [_OFFERS_OF_TLS],
         },
-        early_header_mutation_extensions=[_early_changes(trust)],
+        early_header_mutation_extensions=[_early_changes(trust, has_parts=has_parts)],
         upgrade_configs=[{"upgrade_type": "any"}],
         stream_idle_timeout=_STREAM_IDLE_TIMEOUT,
         request_headers_timeout=_HEADERS_TIMEOUT,
-        http_filters=filter_chain(),
+        http_filters=[*(part_filters() if has_parts else ()), *filter_chain()],
         access_log=[access_log()],
         local_reply_config={"mappers": [_unavailable()]},
     )
 
 
-def _early_changes(trust: str) -> Resource:
+def _early_changes(trust: str, *, has_parts: bool) -> Resource:
     """Envoy rejects an upgrade to a protocol that it has no name for. So every one is called `any` until the route
     restores the header."""
     changes: list[Resource] = [
@@ -183,6 +191,7 @@ def _early_changes(trust: str) -> Resource:
         {"append": set_header(UPGRADE, "%REQ(UPGRADE)%")},
         {"append": set_header("upgrade", "any") | {"append_action": "OVERWRITE_IF_EXISTS"}},
         {"append": set_header(_TRUST, trust)} if trust else {"remove": _TRUST},
+        *([{"append": set_header(SCOPE, ROUTES)}] if has_parts else ()),
     ]
     return extension("early", "http.early_header_mutation.header_mutation.v3.HeaderMutation", mutations=changes)
 

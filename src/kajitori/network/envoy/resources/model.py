@@ -1,6 +1,6 @@
 """What Envoy needs to serve Ingresses and Gateways, and where their compilers find other objects."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -22,8 +22,8 @@ class EnvoyResources:
 
     listeners: list[Resource]
     routes: Resource
-    clusters: dict[str, Resource]
-    endpoints: dict[str, Resource]
+    clusters: Mapping[str, Resource]
+    endpoints: Mapping[str, Resource]
     certificates: dict[str, Resource]
     notices: list[Notice] = field(default_factory=list)
     secrets: frozenset[ObjectKey] = frozenset()
@@ -31,9 +31,9 @@ class EnvoyResources:
     config_maps: frozenset[ObjectKey] = frozenset()
     services: frozenset[ObjectKey] = frozenset()
     """Services that were looked up, whether found or not."""
-    passwords: dict[ObjectKey, BasicAuth] = field(default_factory=dict)
+    passwords: Mapping[ObjectKey, BasicAuth] = field(default_factory=dict)
     """Ingresses that ask for a password."""
-    upstreams: dict[str, Upstream] = field(default_factory=dict)
+    upstreams: Mapping[str, Upstream] = field(default_factory=dict)
     """The Service port behind each cluster."""
     more_routes: dict[str, Resource] = field(default_factory=dict)
     """Route configurations of Gateways by name."""

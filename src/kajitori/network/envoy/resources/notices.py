@@ -2,7 +2,7 @@
 a problem lasts."""
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from typing import NamedTuple
 
 from kajitori.api.meta import ObjectKey
 
@@ -20,8 +20,7 @@ PATIENCE_S = 3.0
 """Objects are often created one after another: a problem that is solved within this time is not reported."""
 
 
-@dataclass(frozen=True, slots=True, order=True)
-class Notice:
+class Notice(NamedTuple):
     """`reason` is one CamelCase word, `message` a sentence with the remedy."""
 
     owner: ObjectKey

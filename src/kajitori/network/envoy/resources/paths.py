@@ -16,6 +16,8 @@ Resource = dict[str, Any]
 _UNESCAPED = "/!$&'()*+,:;=@[]?#"
 _FIRST_PASS = {"filter": STATE, "path": [{"key": "uri"}], "value": {"present_match": True}, "invert": True}
 _MALFORMED = {"status": 400, "body": {"inline_string": "400: the path of this request is malformed\n"}}
+UNUSUAL_PATHS = [{"name": ":path", "string_match": {"contains": sign}} for sign in ("//", "%")]
+"""A path that meets neither condition is canonical."""
 REWRITES = {"rewrites": True}
 """The metadata of a route whose action changes the path: it works on the canonical one."""
 
@@ -39,9 +41,7 @@ def normalizing_routes(routes: Sequence[Resource], *, decodes: bool) -> list[Res
         "metadata": {"filter_metadata": {PATHS: {"normalize": "decode" if decodes else "merge"}}},
         "typed_per_filter_config": dict.fromkeys(sorted(used), ENABLED),
     }
-    conditions = [
-        {"name": ":path", "string_match": {"contains": sign}} for sign in (("//", "%") if decodes else ("//",))
-    ]
+    conditions = UNUSUAL_PATHS if decodes else UNUSUAL_PATHS[:1]
     return [
         {"match": {"prefix": "/", "headers": [one], "dynamic_metadata": [_FIRST_PASS]}, **common} for one in conditions
     ]

@@ -4,12 +4,13 @@ The token buckets belong to the route configuration, so that all hosts and paths
 `burst + 1` tokens that fills continuously admits the same requests as nginx's `limit_req ... burst=N nodelay`.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from typing import Any
 
 from kajitori.api.meta import ObjectKey
 from kajitori.network.envoy.resources.filters import LIMITED, LIMITS_TYPE
 from kajitori.network.envoy.resources.settings import RateLimit
+from kajitori.network.envoy.resources.table import Table, changed_keys
 
 Resource = dict[str, Any]
 
@@ -35,13 +36,50 @@ def route_limits(owner: ObjectKey, limit: RateLimit) -> list[Resource]:
     return [{"actions": [{"generic_key": {"descriptor_value": zone}}, *client]} for zone, _, _ in zones]
 
 
-def buckets(limits: Mapping[ObjectKey, RateLimit]) -> Resource:
-    descriptors = []
-    for owner, limit in sorted(limits.items()):
-        client = [{"key": "remote_address"}, *([{"key": "client", "value": "limited"}] if limit.exempt else ())]
-        for zone, count, seconds in _zones(owner, limit):
-            bucket = _bucket(count * limit.burst_multiplier + 1, count, seconds)
-            descriptors.append({"entries": [{"key": "generic_key", "value": zone}, *client], "token_bucket": bucket})
+def zones_of(route: Resource) -> list[str]:
+    """The names of the limits that apply to a route."""
+    return [
+        one["actions"][0]["generic_key"]["descriptor_value"] for one in route.get("route", {}).get("rate_limits", ())
+    ]
+
+
+def descriptors_by_zone(buckets: Resource) -> dict[str, Resource]:
+    return {descriptor["entries"][0]["value"]: descriptor for descriptor in buckets["descriptors"]}
+
+
+class Buckets:
+    """Builds the filter's configuration, and remembers the descriptors of each Ingress."""
+
+    def __init__(self) -> None:
+        self._limits = Table[ObjectKey, RateLimit]()
+        self._descriptors: dict[ObjectKey, list[Resource]] = {}
+        self._resource = _buckets([])
+
+    def of(self, limits: Table[ObjectKey, RateLimit]) -> Resource:
+        changed = [key for key in changed_keys(self._limits, limits) if self._limits.get(key) != limits.get(key)]
+        self._limits = limits.copy()
+        for owner in changed:
+            if limit := limits.get(owner):
+                self._descriptors[owner] = _descriptors(owner, limit)
+            else:
+                del self._descriptors[owner]
+        if changed:
+            self._resource = _buckets([one for owner in sorted(self._descriptors) for one in self._descriptors[owner]])
+        return self._resource
+
+
+def _descriptors(owner: ObjectKey, limit: RateLimit) -> list[Resource]:
+    client = [{"key": "remote_address"}, *([{"key": "client", "value": "limited"}] if limit.exempt else ())]
+    return [
+        {
+            "entries": [{"key": "generic_key", "value": zone}, *client],
+            "token_bucket": _bucket(count * limit.burst_multiplier + 1, count, seconds),
+        }
+        for zone, count, seconds in _zones(owner, limit)
+    ]
+
+
+def _buckets(descriptors: list[Resource]) -> Resource:
     return {
         "@type": LIMITS_TYPE,
         "stat_prefix": "ingress",

@@ -1,30 +1,34 @@
 """Routing as an Envoy route configuration (envoy.config.route.v3.RouteConfiguration)."""
 
 import re
-from dataclasses import dataclass, replace
+from bisect import bisect_left
+from dataclasses import replace
 from typing import Any
 
+from kajitori.api.meta import ObjectKey
 from kajitori.network.envoy.resources import cors
 from kajitori.network.envoy.resources.canary import conditions, shares
-from kajitori.network.envoy.resources.certificates import covers
 from kajitori.network.envoy.resources.clusters import Upstream
-from kajitori.network.envoy.resources.filters import LIMITS
+from kajitori.network.envoy.resources.filters import LIMITS, SCOPE
 from kajitori.network.envoy.resources.location import Location, redirect_of, set_header
 from kajitori.network.envoy.resources.paths import canonical, normalizing_routes
 from kajitori.network.envoy.resources.patterns import path_pattern
-from kajitori.network.envoy.resources.rate_limits import buckets
-from kajitori.network.envoy.resources.rules import ACME, Routing, Rule
+from kajitori.network.envoy.resources.rate_limits import Buckets
+from kajitori.network.envoy.resources.rules import ACME, Rule
 from kajitori.network.envoy.resources.scripts import DISABLED, SCRIPTS, sources
+from kajitori.network.envoy.resources.settings import RateLimit
+from kajitori.network.envoy.resources.table import Table
 
 Resource = dict[str, Any]
 
-ROUTES = "ingress"
+ROUTES = "ingresses"
+"""Not `ingress`, which an Envoy of an earlier release follows until it is replaced: it cannot use parts."""
 NOT_FOUND = "404: no Ingress has a rule for this host and path\n"
 # Requests with a method that may be repeated (RFC 9110, 9.2.2) are sent again even when the connection breaks
 # meanwhile.
 _IDEMPOTENT = {"name": ":method", "string_match": {"safe_regex": {"regex": "GET|HEAD|OPTIONS|PUT|DELETE"}}}
-_EVERYTHING = {"prefix": "/"}
-_PLAIN_HTTP = {"name": "x-forwarded-proto", "string_match": {"exact": "http"}}
+EVERYTHING = {"prefix": "/"}
+PLAIN_HTTP = {"name": "x-forwarded-proto", "string_match": {"exact": "http"}}
 _HIDDEN_SLASH = {"safe_regex": {"regex": ".*%2[fF].*"}}
 """An application may take /admin%2Fusers for a path below /admin, whose password Envoy would not ask for. If the same
 people may use all paths, it is passed on unchanged, for package registries and others that need it."""
@@ -56,55 +60,57 @@ def route_configuration(name: str, virtual_hosts: list[Resource], filters: Resou
         "most_specific_header_mutations_wins": True,
         "virtual_hosts": virtual_hosts,
         # CGI programs take the header Proxy for their HTTP proxy (httpoxy).
-        "request_headers_to_remove": ["proxy"],
+        "request_headers_to_remove": ["proxy", SCOPE],
         "request_headers_to_add": [*(set_header(*header) for header in FORWARDED.items()), upgrade],
         "typed_per_filter_config": filters,
     }
 
 
-@dataclass(frozen=True, slots=True)
-class _Known:
-    rules: list[Rule]
-    has_certificate: bool
-    resource: Resource
-
-
 class Routes:
-    """Compiles the route configuration of all Ingresses, and remembers the part of each host. Equal input gives equal
-    output."""
+    """The route configuration of all Ingresses, changed host by host. Equal input gives equal output."""
 
-    def __init__(self) -> None:
-        self._known: dict[str, _Known] = {}
+    def __init__(self, https_port: int) -> None:
+        self._https_port = https_port
+        self._names: list[str] = []
+        self._hosts: list[Resource] = []
+        """In the order of `_names`, which are sorted."""
+        self._compilers: dict[str, _HostCompiler] = {}
+        self._buckets = Buckets()
 
-    def configuration(
-        self, routing: Routing, *, secure_hosts: frozenset[str] = frozenset(), https_port: int = 443
-    ) -> Resource:
-        """`secure_hosts` have a certificate."""
-        known, self._known = self._known, {}
-        last = [routing.default] if routing.default else []
-        for host, named in routing.by_host().items():
-            rules, has_certificate = [*named, *last], covers(secure_hosts, host)
-            found = known.get(host)
-            # Lists compare their elements by identity first, so an equal host costs next to nothing.
-            if found is None or found.has_certificate != has_certificate or found.rules != rules:
-                compiler = _HostCompiler(host, has_certificate=has_certificate, https_port=https_port)
-                found = _Known(rules, has_certificate, compiler.virtual_host(rules))
-            self._known[host] = found
-        limits = {rule.owner: limit for rule in (*routing.rules, *last) if (limit := rule.settings.rate_limit)}
-        filters = sources() | ({LIMITS: buckets(limits)} if limits else {})
-        return route_configuration(ROUTES, [found.resource for found in self._known.values()], filters)
+    def put(self, host: str, rules: list[Rule], *, has_certificate: bool) -> None:
+        """`host` is "" for all that have no rules of their own."""
+        compiler = self._compilers.get(host)
+        if compiler is None or compiler.has_certificate != has_certificate:
+            compiler = _HostCompiler(host, has_certificate=has_certificate, https_port=self._https_port)
+        self.remove(host)
+        self._compilers[host], place = compiler, bisect_left(self._names, host)
+        self._names.insert(place, host)
+        self._hosts.insert(place, compiler.virtual_host(rules))
+
+    def remove(self, host: str) -> None:
+        if self._compilers.pop(host, None):
+            place = bisect_left(self._names, host)
+            del self._names[place], self._hosts[place]
+
+    def configuration(self, limits: Table[ObjectKey, RateLimit]) -> Resource:
+        """`limits` are those of the rules, by Ingress."""
+        filters = sources() | ({LIMITS: self._buckets.of(limits)} if limits else {})
+        return route_configuration(ROUTES, self._hosts.copy(), filters)
 
 
 class _HostCompiler:
     def __init__(self, host: str, *, has_certificate: bool, https_port: int) -> None:
         self._host = host
-        self._has_certificate = has_certificate
+        self.has_certificate = has_certificate
         self._https_port = https_port
+        self._known: dict[int, tuple[Rule, list[Resource]]] = {}
+        """The routes of each rule by its identity; the rule is held so that nothing else gets the same one."""
 
     def virtual_host(self, rules: list[Rule]) -> Resource:
-        routes = [*self._app_root(rules), *(route for rule in rules for route in self._routes(rule))]
-        if not routes or routes[-1]["match"] != _EVERYTHING:
-            routes.append({"match": _EVERYTHING, "direct_response": _direct(404, NOT_FOUND)})
+        self._known = {id(rule): self._known.get(id(rule)) or (rule, self._routes(rule)) for rule in rules}
+        routes = [*self._app_root(rules), *(route for _, own in self._known.values() for route in own)]
+        if not routes or routes[-1]["match"] != EVERYTHING:
+            routes.append({"match": EVERYTHING, "direct_response": direct(404, NOT_FOUND)})
         routes[:0] = normalizing_routes(routes, decodes=True)
         if len({rule.settings.guards for rule in rules}) > 1:
             said = "400: %2F is not accepted in the paths of this host, because their access controls differ\n"
@@ -133,14 +139,14 @@ class _HostCompiler:
         if self._needs_https(rule):
             port = f":{self._https_port}" if self._https_port != 443 else ""
             wanted = {"to": f"https://${{host}}{port}${{request_uri}}", "strips_slash": settings.strips_trailing_slash}
-            found.append({"match": _with(match, _PLAIN_HTTP), **Location(rule).redirect(308, **wanted)})
+            found.append({"match": _with(match, PLAIN_HTTP), **Location(rule).redirect(308, **wanted)})
         target = rule.target
         if isinstance(target, str):
             return [*found, _answer(match, 503, f"503: {target}\n")]
         if settings.body_bytes_max:
             too_long = {"start": settings.body_bytes_max + 1, "end": _INT64_MAX}
             condition = {"name": "content-length", "range_match": too_long}
-            response = Location(rule).respond(_direct(413, "413: the request body is too large\n"))
+            response = Location(rule).respond(direct(413, "413: the request body is too large\n"))
             found.append({"match": _with(match, condition), **response})
         fields = Location(rule).forward()
         for headers, backends in _backends(rule, target):
@@ -151,11 +157,11 @@ class _HostCompiler:
         settings = rule.settings
         if settings.client_auth and settings.client_auth.mode == "on" and not rule.written.startswith(ACME):
             return True
-        return settings.force_https_redirect or (settings.https_redirect and (self._has_certificate or rule.has_tls))
+        return settings.force_https_redirect or (settings.https_redirect and (self.has_certificate or rule.has_tls))
 
 
 def _answer(match: Resource, status: int, body: str) -> Resource:
-    return {"match": match, "direct_response": _direct(status, body)}
+    return {"match": match, "direct_response": direct(status, body)}
 
 
 def _with(match: Resource, *headers: Resource) -> Resource:
@@ -201,5 +207,5 @@ def _backends(rule: Rule, target: Upstream) -> list[tuple[list[Resource], Resour
     return [*found, ([], {"weighted_clusters": weighted} if weighted else main)]
 
 
-def _direct(status: int, body: str) -> Resource:
+def direct(status: int, body: str) -> Resource:
     return {"status": status, "body": {"inline_string": body}}

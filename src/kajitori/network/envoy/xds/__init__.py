@@ -1,7 +1,7 @@
 """Envoy's resources, served to it as changes (delta xDS) over a socket that only root can reach.
 
-`feed` has the resources, `conversation` decides what to send and when, `encoding` writes protobuf, and `server` speaks
-gRPC.
+`feed` has the resources, `conversation` decides what to send and when, `encoding` and `route_encoding` write
+protobuf, and `server` speaks gRPC.
 """
 
 SOCKET = "agent.sock"

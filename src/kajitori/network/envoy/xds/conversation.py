@@ -2,7 +2,8 @@
 
 The order matters. Clusters and their endpoints come first, then the routes and listeners that refer to them; a cluster
 is removed only after the last reference. So a change never sends a request to a cluster that Envoy does not know.
-Further changes wait until Envoy has answered, and then go together.
+Likewise the parts of a route configuration (`resources/parts.py`) come before the index that names them, and are
+removed after the last such index. Further changes wait until Envoy has answered, and then go together.
 """
 
 import asyncio
@@ -16,10 +17,11 @@ from kajitori.network.envoy.xds.encoding import TYPE_PREFIX
 CLUSTERS = f"{TYPE_PREFIX}envoy.config.cluster.v3.Cluster"
 ENDPOINTS = f"{TYPE_PREFIX}envoy.config.endpoint.v3.ClusterLoadAssignment"
 CERTIFICATES = f"{TYPE_PREFIX}envoy.extensions.transport_sockets.tls.v3.Secret"
+SCOPES = f"{TYPE_PREFIX}envoy.config.route.v3.ScopedRouteConfiguration"
 ROUTES = f"{TYPE_PREFIX}envoy.config.route.v3.RouteConfiguration"
 LISTENERS = f"{TYPE_PREFIX}envoy.config.listener.v3.Listener"
-KINDS = (CLUSTERS, ENDPOINTS, CERTIFICATES, ROUTES, LISTENERS)
-ALL_WANTED = frozenset({CLUSTERS, LISTENERS})
+KINDS = (CLUSTERS, ENDPOINTS, CERTIFICATES, SCOPES, ROUTES, LISTENERS)
+ALL_WANTED = frozenset({CLUSTERS, SCOPES, LISTENERS})
 """Envoy asks for all of these, and for others by name."""
 _WARMING_S = 5.0
 """How long routes wait for the endpoints of new clusters."""
@@ -32,6 +34,8 @@ class Item:
     source: Mapping[str, Any]
     body: bytes
     version: str
+    parts: frozenset[str] = frozenset()
+    """The route configurations that Envoy must have before this one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,8 +55,12 @@ class Conversation:
         self._due: dict[str, dict[str, None]] = {kind: {} for kind in KINDS}
         self._waiting: set[str] = set()
         """Kinds of which an Envoy that starts awaits a response, even an empty one."""
-        self._gone: dict[str, None] = {}
-        """Clusters to remove once nothing refers to them."""
+        self._gone: dict[str, dict[str, None]] = {SCOPES: {}, CLUSTERS: {}}
+        """Resources to remove once nothing refers to them."""
+        self._held: set[str] = set()
+        """Route configurations of which Envoy has a version."""
+        self._unused: set[str] = set()
+        """Scopes that no index has named since they were sent."""
         self._unanswered: dict[str, Response] = {}
         self._warming: set[str] = set()
         """Clusters that wait for their endpoints in Envoy."""
@@ -103,10 +111,14 @@ class Conversation:
             self._take_answer(sent, request.get("error_detail"))
         is_first = kind not in self._wanted
         wanted = self._wanted.setdefault(kind, set())
-        wanted.difference_update(request.get("resource_names_unsubscribe", ()))
+        dropped = request.get("resource_names_unsubscribe", ())
+        wanted.difference_update(dropped)
         asked = request.get("resource_names_subscribe", ())
         wanted.update(asked)
         known = request.get("initial_resource_versions", {})
+        if kind == ROUTES:
+            self._held.difference_update(dropped)
+            self._held.update(known)
         if is_first and kind in ALL_WANTED:
             if not known:
                 self._waiting.add(kind)
@@ -130,8 +142,8 @@ class Conversation:
 
     def _owe(self, kind: str, names: Iterable[str]) -> None:
         for name in names:
-            is_gone = kind == CLUSTERS and name not in self._present[kind]
-            (self._gone if is_gone else self._due[kind])[name] = None
+            is_gone = kind in self._gone and name not in self._present[kind]
+            (self._gone if is_gone else self._due)[kind][name] = None
 
     def _take_answer(self, sent: Response, error: Mapping[str, Any] | None) -> None:
         names = (*sent.items, *sent.removed)
@@ -139,23 +151,43 @@ class Conversation:
             self._refused[sent.kind].pop(name, None)
         if error:
             self._refused[sent.kind].update(dict.fromkeys(names, error.get("message", "")))
+        elif sent.kind == ROUTES:
+            self._held.update(self._wanted[ROUTES].intersection(sent.items))
         if error or sent.kind == ENDPOINTS:
             self._warming.difference_update(names)
 
     def _next(self) -> Response | None:
+        early = self._early()
         for kind in KINDS:
             if kind == ROUTES and (self._warming or not self._unanswered.keys().isdisjoint((CLUSTERS, ENDPOINTS))):
                 return None
+            if kind == LISTENERS and early and not self.refused:
+                break
+            kept = early if kind == ROUTES else {}
+            names = [name for name in self._to_send(kind) if name not in kept]
             # Envoy answers to a new cluster only when it has the endpoints.
-            if kind not in self._unanswered and ((names := self._to_send(kind)) or kind in self._waiting):
-                self._due[kind].clear()
+            if kind not in self._unanswered and (names or kind in self._waiting):
+                self._due[kind] = kept
                 return self._respond(kind, names)
-        gone = [name for name in self._gone if name not in self._present[CLUSTERS]]
-        # An Envoy that connects again may have older routes to them, and asks for clusters first.
-        if not gone or self._unanswered or ROUTES not in self._wanted:
+        # An Envoy that connects again may have older routes, and asks for clusters and scopes first.
+        if self._unanswered or ROUTES not in self._wanted:
             return None
-        self._gone.clear()
-        return self._respond(CLUSTERS, gone)
+        return self._removal(has_index=not early and self._present[SCOPES].keys().isdisjoint(self._refused[ROUTES]))
+
+    def _early(self) -> dict[str, None]:
+        """The route configurations that are due, but of which Envoy lacks a part."""
+        present = self._present[ROUTES]
+        return {name: None for name in self._to_send(ROUTES) if name in present and present[name].parts - self._held}
+
+    def _removal(self, *, has_index: bool) -> Response | None:
+        """Until Envoy has the newest routes of the Ingresses, older ones may lead to what is gone."""
+        for kind, names in self._gone.items():
+            free = [name for name in names if has_index or (kind == SCOPES and name in self._unused)]
+            for name in free:
+                del names[name]
+            if gone := [name for name in free if name not in self._present[kind]]:
+                return self._respond(kind, gone)
+        return None
 
     def _to_send(self, kind: str) -> list[str]:
         wanted = self._wanted.get(kind)
@@ -176,5 +208,11 @@ class Conversation:
             self._warming.update(followed)
             # Envoy waits for the endpoints of a changed cluster, though it does not ask for them again.
             self._due[ENDPOINTS].update(dict.fromkeys(followed))
+        elif kind == SCOPES:
+            self._unused.update(items.keys() - self._held)
+            for names_in_envoy in (self._unused, self._held, self._wanted.get(ROUTES, set())):
+                names_in_envoy.difference_update(response.removed)
+        elif kind == ROUTES:
+            self._unused.difference_update(*(item.parts for item in items.values()))
         self._unanswered[kind] = response
         return response

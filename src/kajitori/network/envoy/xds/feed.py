@@ -7,6 +7,8 @@ from typing import Any
 
 from kajitori.kit.clock import Clock
 from kajitori.network.envoy.resources.model import EnvoyResources
+from kajitori.network.envoy.resources.parts import Parts
+from kajitori.network.envoy.resources.table import changed_keys, merged
 from kajitori.network.envoy.xds.conversation import (
     ALL_WANTED,
     CERTIFICATES,
@@ -15,15 +17,19 @@ from kajitori.network.envoy.xds.conversation import (
     KINDS,
     LISTENERS,
     ROUTES,
+    SCOPES,
     Conversation,
     Item,
 )
-from kajitori.network.envoy.xds.encoding import TYPE_PREFIX, any_of, encode, encode_any, field
+from kajitori.network.envoy.xds.encoding import encode_any
+from kajitori.network.envoy.xds.route_encoding import RouteEncoder
 
 logger = logging.getLogger(__name__)
 
 Resource = dict[str, Any]
-_Hosts = dict[int, tuple[Resource, bytes]]
+_Named = Mapping[str, frozenset[str]]
+"""The parts that each index names."""
+_NO_PARTS: _Named = {}
 
 
 class Feed:
@@ -33,9 +39,10 @@ class Feed:
         self._clock = clock
         self._always: dict[str, Resource] = {}
         self.present: dict[str, dict[str, Item]] = {kind: {} for kind in KINDS}
-        self._hosts: dict[str, _Hosts] = {}
-        """The encoded virtual hosts of each route configuration, by the identity of the host, which is held so that
-        nothing else gets the same one."""
+        self._written: dict[str, Mapping[str, Resource]] = {kind: {} for kind in KINDS}
+        """The resources of the last `write`."""
+        self._routes = RouteEncoder()
+        self._parts = Parts()
         self._conversations: list[Conversation] = []
         """The last one counts. There are two while one Envoy takes the place of another."""
         self._again = False
@@ -73,13 +80,15 @@ class Feed:
 
     def write(self, resources: EnvoyResources) -> bool:
         """Make these the resources that Envoy is to have. Returns whether anything has changed."""
-        routes = {resources.routes["name"]: resources.routes, **resources.more_routes}
-        self._hosts = {name: hosts for name, hosts in self._hosts.items() if name in routes}
+        index, parts, scopes = self._parts.split(resources.routes)
+        routes = {index["name"]: index, **parts, **resources.more_routes}
+        self._routes.keep(routes)
         changes = [
             self._replace(CLUSTERS, resources.clusters),
             self._replace(ENDPOINTS, resources.endpoints),
             self._replace(CERTIFICATES, {**self._always, **resources.certificates}),
-            self._replace(ROUTES, routes),
+            self._replace(SCOPES, scopes),
+            self._replace(ROUTES, routes, {index["name"]: frozenset(parts)}),
             self._replace(LISTENERS, {listener["name"]: listener for listener in resources.listeners}),
         ]
         if self._again:
@@ -90,30 +99,32 @@ class Feed:
 
     def write_endpoints(self, endpoints: Mapping[str, Resource]) -> None:
         """Change the endpoints of these clusters alone."""
-        self._put(ENDPOINTS, endpoints)
+        self._put(ENDPOINTS, {name: found for name, found in endpoints.items() if name in self.present[ENDPOINTS]})
 
-    def _replace(self, kind: str, resources: Mapping[str, Resource]) -> bool:
-        present = self.present[kind]
-        gone = [name for name in present if name not in resources]
+    def _replace(self, kind: str, resources: Mapping[str, Resource], parts: _Named = _NO_PARTS) -> bool:
+        names = sorted(changed_keys(self._written[kind], resources))
+        self._written[kind] = merged(resources, {})
+        gone = [name for name in names if name not in resources and name in self.present[kind]]
         for name in gone:
-            del present[name]
+            del self.present[kind][name]
         if gone and kind in ALL_WANTED:  # Envoy forgets others by itself, once nothing refers to them.
             self._note(kind, gone)
-        return self._put(kind, resources) or bool(gone)
+        return self._put(kind, {name: resources[name] for name in names if name in resources}, parts) or bool(gone)
 
-    def _put(self, kind: str, resources: Mapping[str, Resource]) -> bool:
+    def _put(self, kind: str, resources: Mapping[str, Resource], parts: _Named = _NO_PARTS) -> bool:
         present, changed = self.present[kind], []
         for name, resource in resources.items():
             before = present.get(name)
-            if before and before.source is resource:
+            if before and before.source == resource:
+                present[name] = Item(resource, before.body, before.version, before.parts)
                 continue
             try:
-                body = self._encoded(name, resource)
+                body = self._routes.encode(resource) if kind == ROUTES else encode_any(resource)
             except KeyError as missing:
                 logger.error("%s is not updated (internal error): types.json lacks %s", name, missing)
                 continue
             version = hashlib.blake2b(body, digest_size=8).hexdigest()
-            present[name] = Item(resource, body, version)
+            present[name] = Item(resource, body, version, parts.get(name, frozenset()))
             if before is None or before.version != version:
                 changed.append(name)
         if changed:
@@ -123,24 +134,3 @@ class Feed:
     def _note(self, kind: str, names: list[str]) -> None:
         for conversation in self._going_on():
             conversation.note(kind, names)
-
-    def _encoded(self, name: str, resource: Resource) -> bytes:
-        """The routes of all hosts are one resource, of which a change touches few parts."""
-        hosts = resource.get("virtual_hosts")
-        if hosts is None:
-            return encode_any(resource)
-        before = self._hosts.get(name, {})
-        after = self._hosts[name] = {id(host): before.get(id(host)) or (host, _host(host)) for host in hosts}
-        rest = {key: value for key, value in resource.items() if key != "virtual_hosts"}
-        kind = ROUTES.removeprefix(TYPE_PREFIX)
-        return any_of(ROUTES, b"".join([encode(kind, rest), *(body for _, body in after.values())]))
-
-
-def _host(host: Resource) -> bytes:
-    """Nothing for a host that cannot be encoded: it shall not keep changes of the others from Envoy."""
-    try:
-        body = encode("envoy.config.route.v3.VirtualHost", host)
-    except KeyError as missing:
-        logger.error("%s is not served (internal error): types.json lacks %s", host["name"], missing)
-        return b""
-    return field(ROUTES.removeprefix(TYPE_PREFIX), "virtual_hosts", body)
