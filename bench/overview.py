@@ -45,9 +45,11 @@ def _measure_node(arguments: argparse.Namespace) -> None:
     for figure in measure_start(arguments.rounds):
         print(figure.row(), flush=True)
     with running(()) as (cluster, _):
-        for figure in measure_idle(cluster):
-            print(figure.row(), flush=True)
         for figure in measure_pods(cluster, arguments.pods):
+            print(figure.row(), flush=True)
+        cluster.kubectl("delete", "pods", "--all")
+        print(f"leaving the cluster idle for {arguments.idle:.0f} s", flush=True)
+        for figure in measure_idle(cluster, arguments.idle):
             print(figure.row(), flush=True)
 
 
@@ -65,6 +67,7 @@ def main() -> None:
     )
     parser.add_argument("--rounds", type=int, default=3, help="starts, failures or loads to measure (default 3)")
     parser.add_argument("--pods", type=int, default=10, help="pods to time (default 10)")
+    parser.add_argument("--idle", type=float, default=180.0, help="idle seconds before memory is read (default 180)")
     parser.add_argument("--connections", type=int, default=32, help="clients at a time (default 32)")
     parser.add_argument("--seconds", type=float, default=5.0, help="how long each kind of load lasts (default 5)")
     arguments = parser.parse_args()

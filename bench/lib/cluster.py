@@ -5,6 +5,7 @@ import os
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -56,6 +57,17 @@ class Cluster:
             sys.exit(f"bench: {' '.join(command)} failed: {result.stderr.strip()}")
         return result.stdout + result.stderr
 
+    def up(self, options: tuple[str, ...]) -> dict[str, float]:
+        """The times that `up` prints itself leave out its checks and the certificates, so its lines are timed here."""
+        command, began_s = ("kajitori", "up", "--detach", "--wait", *options), time.perf_counter()
+        with subprocess.Popen(
+            command, env=self._environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+        ) as process:
+            lines = [(line, time.perf_counter() - began_s) for line in process.stdout or ()]
+        if process.returncode:
+            sys.exit(f"bench: {' '.join(command)} failed: {''.join(line for line, _ in lines).strip()}")
+        return {line.partition(" ")[0]: seconds for line, seconds in lines if " ready after " in line}
+
     def kubectl(self, *arguments: str, stdin: str | None = None) -> str:
         return self.run("kajitori", "kubectl", *arguments, stdin=stdin)
 
@@ -63,10 +75,6 @@ class Cluster:
         """The API server's address with an administrator's token."""
         server = self.kubectl("config", "view", "-o", "jsonpath={.clusters[0].cluster.server}")
         return Target(server, administrator_token(self.kubectl))
-
-    def watch(self, *arguments: str) -> subprocess.Popen[str]:
-        command = ["kajitori", "kubectl", "get", *arguments, "--watch", "-o", "json"]
-        return subprocess.Popen(command, env=self._environment, stdout=subprocess.PIPE, text=True)
 
     def pid_of(self, part: str) -> int:
         """Also while some nodes are not ready, when `status` fails."""
@@ -81,20 +89,14 @@ class Cluster:
 
 @contextmanager
 def running(options: tuple[str, ...]) -> Iterator[tuple[Cluster, dict[str, float]]]:
-    """A new cluster, and the seconds after which each part was ready."""
+    """A new cluster, and for each part the seconds from the start of the command `up` until it was ready."""
     with tempfile.TemporaryDirectory(prefix="kajitori-bench-") as folder:
         cluster = Cluster(Path(folder) / "data")
+        ready = cluster.up(options)
         try:
-            progress = cluster.run("kajitori", "up", "--detach", "--wait", *options)
-            ready = {}
-            for line in progress.splitlines():
-                if " ready after " in line:
-                    name, _, seconds = line.partition(" ready after ")
-                    ready[name] = float(seconds.removesuffix(" s"))
             yield cluster, ready
         finally:
-            if cluster.data_dir.exists():
-                cluster.run("kajitori", "down", "--purge")
+            cluster.run("kajitori", "down", "--purge")
 
 
 def cpu_s(pid: int) -> float:
@@ -113,3 +115,9 @@ def resident_mb(pid: int) -> float:
 def peak_mb(pid: int) -> float:
     """The largest resident set size since the process started, in MB."""
     return int(Path(f"/proc/{pid}/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024
+
+
+def proportional_mb(pid: int) -> float:
+    """The proportional set size (PSS) in MB, including swap. A page that n processes share counts 1/n for each."""
+    lines = Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()
+    return sum(int(line.split()[1]) for line in lines if line.startswith(("Pss:", "SwapPss:"))) / 1024
