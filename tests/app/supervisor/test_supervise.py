@@ -180,12 +180,13 @@ def test_it_gives_up_on_a_part_that_keeps_dying_and_says_why(tmp_path: Path, mon
         os.kill(int(harness.state("a")["pid"]), 0)
 
 
+@pytest.mark.parametrize(("number", "name"), [(signal.SIGABRT, "SIGABRT"), (40, "signal 40")])
 def test_a_killed_part_that_said_nothing_is_described_by_its_signal(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, number: int, name: str
 ) -> None:
-    harness = _Harness(tmp_path, monkeypatch, {"a": "import os, signal; os.kill(os.getpid(), signal.SIGABRT)"})
+    harness = _Harness(tmp_path, monkeypatch, {"a": f"import os; os.kill(os.getpid(), {number:d})"})
     _run(harness)
-    assert "killed by SIGABRT" in harness.supervisor.failure
+    assert f"killed by {name}" in harness.supervisor.failure
 
 
 def test_a_state_that_cannot_be_noted_ends_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -222,7 +222,7 @@ class Supervisor:
         if code == -signal.SIGKILL:
             return "killed by SIGKILL, possibly out of memory"
         words = last_words(self._layout.errors(part.name))
-        return words or (f"killed by {signal.Signals(-code).name}" if code < 0 else f"exit code {code}")
+        return words or (f"killed by {_signal_name(-code)}" if code < 0 else f"exit code {code}")
 
     def _on_exit(self, process: Process, exited: asyncio.Future[int]) -> None:
         if not exited.done():
@@ -256,6 +256,11 @@ class Supervisor:
     def _note_again(self, part: Part, state: PartState) -> None:
         if self._states.get(part.name) is state and part.name in self._kept:
             self._note_state(part, state)
+
+
+def _signal_name(number: int) -> str:
+    """Most real-time signals have none."""
+    return next((known.name for known in signal.Signals if known == number), f"signal {number}")
 
 
 async def _ended_before(leaving: asyncio.Event, exited: asyncio.Future[int]) -> bool:
