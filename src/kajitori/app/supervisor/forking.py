@@ -12,7 +12,7 @@ import signal
 import struct
 import subprocess
 import sys
-import threading
+import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -26,7 +26,7 @@ _PR_SET_MM, _PR_SET_MM_MAP = 35, 14
 _MEMORY_FIELDS = (26, 27, 45, 46, 47, 28, 50, 51)
 """The fields of /proc/self/stat (proc(5)) with the bounds of code, data, heap, stack and environment."""
 _PREFIX = module_command("")[:-1]
-_THREAD_END_S = 0.05
+_LOOK_S, _LOOKS_MAX = 0.002, 50
 
 
 class Process(Protocol):
@@ -57,12 +57,15 @@ class _Fork:
 
 def can_fork() -> bool:
     """A fork would lack the other threads, and keep their locks. gRPC does not survive a fork even when it is idle."""
+    if "grpc" in sys.modules:
+        return False
     if not all((sys.stdin, sys.stdout, sys.stderr)):  # closed at the start, so other files have their numbers
         return False
-    for thread in threading.enumerate():
-        if thread is not threading.current_thread():
-            thread.join(_THREAD_END_S)  # asyncio's threads that wait for child processes end shortly after those
-    return "grpc" not in sys.modules and len(list(Path("/proc/self/task").iterdir())) == 1
+    for _ in range(_LOOKS_MAX):  # the kernel lists a thread for a moment after Python has joined it
+        if len(list(Path("/proc/self/task").iterdir())) == 1:
+            return True
+        time.sleep(_LOOK_S)
+    return False
 
 
 def execute_command(command: Sequence[str], errors: int, notify: int) -> Process:
