@@ -8,6 +8,7 @@ from typing import NamedTuple
 import orjson
 
 from kajitori.kit.clock import Clock
+from kajitori.kit.kept_json import dumps_to_keep
 
 _TEXT_MAX, _MUTATORS_MAX = 256, 16
 _SERVER = "system:apiserver"
@@ -56,7 +57,7 @@ class Notes:
 
     def of(self, origin: Origin | None) -> bytes:
         if origin is None:
-            return orjson.dumps((_SERVER, "", "", "", "", (), self._now_s(), None, self.process))
+            return dumps_to_keep((_SERVER, "", "", "", "", (), self._now_s(), None, self.process))
         fields = (
             origin.user[:_TEXT_MAX],
             origin.verb,
@@ -69,9 +70,9 @@ class Notes:
             self.process,
         )
         try:
-            return orjson.dumps(fields)
+            return dumps_to_keep(fields)
         except orjson.JSONEncodeError:  # a name from an identity provider with half of a surrogate pair
-            return orjson.dumps([f.encode(errors="replace").decode() if isinstance(f, str) else f for f in fields])
+            return dumps_to_keep([f.encode(errors="replace").decode() if isinstance(f, str) else f for f in fields])
 
 
 def read_note(note: str) -> Note:

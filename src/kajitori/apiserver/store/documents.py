@@ -13,6 +13,7 @@ import orjson
 from kajitori.api.errors import RequestEntityTooLarge
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
+from kajitori.kit.kept_json import dumps_to_keep
 from kajitori.storage.interface import Unavailable
 
 ROOT = "/registry/"
@@ -55,9 +56,9 @@ def encode(resource: Resource, obj: Object) -> bytes:
     metadata = obj["metadata"]
     metadata.pop("resourceVersion", None)
     document = {"kind": resource.kind, "apiVersion": resource.api_version, "metadata": metadata, **obj}
-    value = orjson.dumps(document)
+    value = dumps_to_keep(document)
     if resource.schema is not None and _WHOLE.search(value):
-        value = orjson.dumps(_with_whole_numbers(document))
+        value = dumps_to_keep(_with_whole_numbers(document))
     if len(value) > STORED_BYTES_MAX:
         if metadata.pop("managedFields", None):
             return encode(resource, obj)
