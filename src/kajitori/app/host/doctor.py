@@ -7,6 +7,7 @@ import platform
 import re
 import shutil
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from kajitori.app.host import kernel_checks
@@ -28,25 +29,31 @@ ETCD_MIN = (3, 4)
 GLIBC_MIN = (2, 31)
 PYTHON_PACKAGES = ("grpc", "google.protobuf", "dns", "envoy")
 """Python modules that the extra `node` installs."""
+_PROGRAMS = (
+    ("containerd", ("containerd", "--version"), CONTAINERD_MIN, "containerd"),
+    ("ctr", ("ctr", "--version"), CONTAINERD_MIN, "containerd"),
+    ("runc", ("runc", "--version"), RUNC_MIN, "runc"),
+    ("nft", ("nft", "--version"), NFT_MIN, "nftables"),
+    ("ip", ("ip", "-Version"), IP_MIN, "iproute2"),
+    ("iptables", ("iptables", "--version"), IPTABLES_MIN, "iptables"),
+)
 
 
 def node_findings(data_dir: Path) -> list[Finding]:
-    """The results of all checks."""
-    containerd = _program("containerd", ("containerd", "--version"), CONTAINERD_MIN, "containerd")
+    """The results of all checks. Those that run programs do so in parallel, because every `up` waits for them."""
+    with ThreadPoolExecutor() as pool:
+        nftables, firewall = pool.submit(kernel_checks.nftables), pool.submit(_firewall)
+        containerd, *programs = pool.map(lambda program: _program(*program), _PROGRAMS)
     return [
         kernel_checks.privileges(),
         containerd,
-        _program("ctr", ("ctr", "--version"), CONTAINERD_MIN, "containerd"),
-        _program("runc", ("runc", "--version"), RUNC_MIN, "runc"),
-        _program("nft", ("nft", "--version"), NFT_MIN, "nftables"),
-        _program("ip", ("ip", "-Version"), IP_MIN, "iproute2"),
-        _program("iptables", ("iptables", "--version"), IPTABLES_MIN, "iptables"),
+        *programs,
         _cni(),
         _python_packages(),
         kernel_checks.version(platform.release()),
         kernel_checks.bridge_netfilter(),
-        kernel_checks.nftables(),
-        _firewall(),
+        nftables.result(),
+        firewall.result(),
         kernel_checks.overlayfs(data_dir),
         kernel_checks.cgroups(),
         kernel_checks.security_module(containerd.version),

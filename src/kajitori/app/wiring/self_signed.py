@@ -1,6 +1,6 @@
 """A self-signed certificate for the health and metrics ports of a process.
 
-A child process makes it: cryptography would otherwise stay in memory for good, and takes 9 MB.
+Unless cryptography is loaded already, a child process makes it: the library would stay in memory, and takes 9 MB.
 """
 
 import subprocess
@@ -15,6 +15,8 @@ from kajitori.kit.interpreter import module_command
 @cache
 def certificate_with_key() -> bytes:
     """Both in PEM. Raises CommandError."""
+    if "cryptography" in sys.modules:
+        return _create()
     command = module_command(__name__)
     made = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False)
     if made.returncode:
@@ -23,8 +25,12 @@ def certificate_with_key() -> bytes:
     return made.stdout
 
 
-if __name__ == "__main__":
+def _create() -> bytes:
     from kajitori.apiserver.authn.pki import create_authority
 
     pair = create_authority("localhost", time.time())
-    sys.stdout.buffer.write(pair.certificate + b"\n" + pair.key)
+    return pair.certificate + b"\n" + pair.key
+
+
+if __name__ == "__main__":
+    sys.stdout.buffer.write(_create())
