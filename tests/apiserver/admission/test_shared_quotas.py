@@ -248,3 +248,18 @@ def test_a_dry_run_reserves_nothing():
         assert (await world.a.client.raw("POST", path, body))[0] == 403
 
     run(scenario)
+
+
+def test_large_amounts_are_reserved_exactly():
+    async def scenario(world):
+        await world.quota(**{"requests.storage": "1000Ti"})
+
+        def claim(server, name):
+            spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "500Ti"}}}
+            obj = {"metadata": {"name": name, "namespace": "default"}, "spec": spec}
+            return server.client.create(PERSISTENT_VOLUME_CLAIM, obj)
+
+        creates = [claim(server, f"c{n}") for n, server in enumerate((world.a, world.b) * 2)]
+        assert admitted(await asyncio.gather(*creates, return_exceptions=True)) == 2
+
+    run(scenario)

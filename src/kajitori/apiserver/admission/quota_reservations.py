@@ -25,14 +25,15 @@ class Reservation:
     settled: bool = False
 
     def document(self) -> Object:
-        usage = {quota: {name: list(amount) for name, amount in of.items()} for quota, of in self.usage.items()}
+        usage = {quota: {name: _stored(amount) for name, amount in of.items()} for quota, of in self.usage.items()}
         return {"kind": list(self.kind), "insteadOf": self.instead_of, "usage": usage, "owner": self.owner}
 
     @classmethod
     def of_document(cls, document: Object) -> "Reservation":
         group, plural = document["kind"]
         usage = {
-            quota: {name: Quantity(*amount) for name, amount in of.items()} for quota, of in document["usage"].items()
+            quota: {name: Quantity(int(nanos), family) for name, (nanos, family) in of.items()}
+            for quota, of in document["usage"].items()
         }
         return cls((group, plural), document["insteadOf"], usage, document.get("owner", ""))
 
@@ -113,6 +114,11 @@ class Reservations:
         # Registered first, because subscribing calls back immediately.
         self._followed[kind] = lambda: None
         self._followed[kind] = self._objects.subscribe(resource, changed)
+
+
+def _stored(amount: Quantity) -> list[int | str]:
+    """JSON numbers have 64 bits here, which is 8.6Gi in billionths. Servers of earlier releases read only numbers."""
+    return [amount.nanos if abs(amount.nanos) < 1 << 63 else str(amount.nanos), amount.family]
 
 
 def _most(one: Mapping[str, Usage], other: Mapping[str, Usage]) -> dict[str, Usage]:
