@@ -12,6 +12,7 @@ import asyncio
 import itertools
 import statistics
 import sys
+import time
 from collections import defaultdict
 from contextlib import ExitStack
 from typing import NamedTuple
@@ -38,37 +39,42 @@ class Turn(NamedTuple):
     cpu_us: list[float]
 
 
-class OneWorker(Target):
-    """Workers get connections in turn. With an unused connection after each, all requests reach the same worker."""
+class Prepared(Target):
+    """Begins the measurement when all connections are open, so that it contains no handshakes. Workers get connections
+    in turn: with `one_worker`, an unused connection follows each one, and all requests reach the same worker."""
 
-    def __init__(self, target: Target) -> None:
+    def __init__(self, target: Target, pids: list[int], connections: int, *, one_worker: bool) -> None:
         vars(self).update(vars(target))
-        self._opening = asyncio.Lock()
+        self._pids = pids
+        self._one_worker = one_worker
+        self._opening, self._all_open = asyncio.Lock(), asyncio.Barrier(connections)
+        self.began_s, self.used_s = 0.0, list[float]()
 
     async def open(self, connection: Connection) -> Connection:
         async with self._opening:
             await super().open(connection)
-            await self.skip()
+            if self._one_worker:
+                (await super().open(Connection(lambda status, size: None))).transport.close()
+            self.began_s, self.used_s = time.perf_counter(), [cpu_s(pid) for pid in self._pids]
+        await self._all_open.wait()
         return connection
 
-    async def skip(self) -> None:
-        (await super().open(Connection(lambda status, size: None))).transport.close()
 
-
-async def turn(target: Target, pids: list[int], name: str, count: int, connections: int) -> Turn:
+async def turn(
+    target: Target, pids: list[int], name: str, count: int, connections: int, *, one_worker: bool = False
+) -> Turn:
     if name == _GET:
         count, requests = count * _GETS_PER_CREATE, [target.request("GET", f"{NAMESPACE}/configmaps/one")]
     else:
         requests = [target.request("POST", f"{NAMESPACE}/pods", orjson.dumps(pod(number))) for number in range(10)]
-    clients, left = Clients(target, connections), itertools.islice(itertools.cycle(requests), count)
-    before_s = [cpu_s(pid) for pid in pids]
-    took_s = await clients.run(lambda: next(left, None))
+    prepared = Prepared(target, pids, connections, one_worker=one_worker)
+    clients, left = Clients(prepared, connections), itertools.islice(itertools.cycle(requests), count)
+    await clients.run(lambda: next(left, None))
+    rate = count / (time.perf_counter() - prepared.began_s)
     await fetch(target, "GET", _FLUSH)  # the journal's work counts
     if set(clients.statuses) - {200, 201}:
         raise SystemExit(f"bench: {name}: answered with {clients.statuses} (status: how often)")
-    return Turn(
-        count / took_s, [(cpu_s(pid) - used_s) / count * 1e6 for pid, used_s in zip(pids, before_s, strict=True)]
-    )
+    return Turn(rate, [(cpu_s(pid) - used_s) / count * 1e6 for pid, used_s in zip(pids, prepared.used_s, strict=True)])
 
 
 async def measure(
@@ -88,7 +94,7 @@ async def measure(
     # turn shifts the next one to the other worker.
     print("each worker alone", file=sys.stderr)
     for _ in range(2 * rounds):
-        found = await turn(OneWorker(sides[1][0]), sides[1][1], _CREATE, count, connections)
+        found = await turn(*sides[1], _CREATE, count, connections, one_worker=True)
         turns[_CREATE, "first idle" if found.cpu_us[1] < found.cpu_us[2] else "second idle"].append(found)
     return {
         key: Turn(
