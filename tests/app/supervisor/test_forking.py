@@ -18,6 +18,7 @@ os.write(int(os.environ["KAJITORI_NOTIFY_FD"]), json.dumps({
     "arguments": sys.argv[1:],
     "own session": os.getsid(0) == os.getpid(),
     "holds lock": any(path.resolve().name == "lock" for path in Path("/proc/self/fd").iterdir()),
+    "imports from working directory": "" in sys.path,
     "shares modules": "kajitori.app.supervisor.forking" in sys.modules,
 }).encode())
 raise ValueError("its last words")
@@ -49,6 +50,7 @@ def test_a_fork_looks_like_its_command(kernel, tmp_path, monkeypatch):
         "arguments": arguments,
         "own session": True,
         "holds lock": False,
+        "imports from working directory": False,
         "shares modules": kernel == "accepts",
     }
     assert (tmp_path / "errors").read_text().endswith("ValueError: its last words\n")

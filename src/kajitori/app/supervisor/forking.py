@@ -104,6 +104,8 @@ def become(command: Sequence[str]) -> NoReturn:
         for ignored_by_python in (signal.SIGPIPE, signal.SIGXFSZ):
             signal.signal(ignored_by_python, signal.SIG_DFL)
         os.execv(command[0], list(command))
+    if not sys.flags.safe_path and sys.orig_argv[: len(_PREFIX)] != _PREFIX:
+        del sys.path[0]  # as -P does: it is the working directory after `python -m kajitori up`
     sys.orig_argv, sys.argv = list(command), list(command[len(_PREFIX) :])
     sys.modules.pop(f"{sys.argv[0]}.__main__", None)
     runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)
