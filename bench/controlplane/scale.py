@@ -83,7 +83,7 @@ async def list_all(load: Load) -> None:
     row("slowest other request meanwhile", f"{max(latencies_s) * 1e3:.0f} ms")
 
 
-async def restart(load: Load, component: str, pid: int, observe_s: float) -> None:
+async def restart(load: Load, component: str, pid: int, watching: asyncio.Future[None], observe_s: float) -> None:
     say(f"killing the {component}, then observing pods and nodes for {observe_s:g} s")
     load.disturbed.clear()
     lost, began_s = len(load.lost_nodes), time.perf_counter()
@@ -94,7 +94,8 @@ async def restart(load: Load, component: str, pid: int, observe_s: float) -> Non
     except TimeoutError:
         recovery = f"not recovered in {RECOVERED_WITHIN_S:g} s"
     await asyncio.sleep(observe_s)
-    harm = f"{len(load.disturbed):,} pods evicted, duplicated or not ready, {len(load.lost_nodes) - lost:,} nodes lost"
+    pods = "unknown (the watch expired)" if watching.done() else f"{len(load.disturbed):,}"
+    harm = f"{pods} pods evicted, duplicated or not ready, {len(load.lost_nodes) - lost:,} nodes lost"
     row(f"SIGKILL of the {component}", f"{recovery}; {harm}")
 
 
@@ -116,7 +117,7 @@ async def measure_own(cluster: Cluster, target: Target, options: argparse.Namesp
             peaks = {}
             for name in ("apiserver", "controllers"):
                 peaks[name] = peak_mb(pids[name])
-                await restart(load, name, pids[name], options.observe)
+                await restart(load, name, pids[name], watching, options.observe)
         finally:
             await end([watching])
     peaks = {name: max(peaks.get(name, 0), peak_mb(cluster.pid_of(name))) for name in COMPONENTS}

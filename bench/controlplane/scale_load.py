@@ -152,7 +152,7 @@ class Load:
         return took_s, clients.bytes
 
     async def watch_pods(self) -> None:
-        """Fills `disturbed` until cancelled, also across a restart of the API server."""
+        """Fills `disturbed` until cancelled, also across a restart of the API server. Returns if it cannot resume."""
         revision = str(await self.revision())
         while True:
             try:
@@ -163,8 +163,8 @@ class Load:
                         not is_well or "deletionTimestamp" in pod["metadata"]
                     ):
                         self.disturbed.add(uid_of(pod))
-            except Expired as error:
-                raise SystemExit(f"bench: the watch of the pods cannot resume: {error}") from error
+            except Expired:
+                return
             except (StatusError, Disconnected):
                 await asyncio.sleep(RETRY_S)
 
