@@ -33,9 +33,10 @@ def test_frozen_cycles_are_freed_although_no_collection_looks_at_the_live_data()
         looked_at = []
         gc.callbacks.append(lambda phase, info: looked_at.append(len(gc.get_objects())))
         for number, _ in enumerate(steps):
-            held[-number - 1] = [Cycle()]
+            held.update({(number, n): [Cycle()] for n in range(1000 if number < 15 else 1)})
+            gc.freeze()
         assert not any(each() for each in dead)
-        assert max(looked_at) < len(held) / 2
+        assert max(looked_at) < 15_000
         assert all_tracked() and all(each[0].itself is each[0] for each in held.values())
     """)
 

@@ -17,6 +17,8 @@ from typing import Any
 
 STEP = 4000
 """Objects in one step, which takes a few milliseconds."""
+LATER_PASSES = 2
+_SCANNED_STEPS = 25
 LARGE_BLOCKS = 700_000
 """Allocations up to which one collection of everything is short enough: about 50 ms."""
 IS_TESTED = (
@@ -61,7 +63,7 @@ def collect_in_steps(roots: Iterable[object]) -> Generator[None, None, None]:
     hidden: list[list[object]] = []
     try:
         if IS_TESTED and is_large():
-            yield from _hide_reachable(roots, hidden)
+            yield from _Walk(hidden).steps(roots)
         gc.unfreeze()
         gc.collect()
         gc.freeze()
@@ -74,48 +76,73 @@ def collect_in_steps(roots: Iterable[object]) -> Generator[None, None, None]:
             _reveal(hidden.pop())
 
 
-def _hide_reachable(roots: Iterable[object], hidden: list[list[object]]) -> Iterator[None]:
+class _Walk:
     """Hides containers, code and instances of Python classes. Other objects stay tracked, because the interpreter or an
     extension may assume that they are; their number does not grow with the data."""
-    pending: list[Iterator[Any]] = [filter(gc.is_tracked, roots)]
-    seen: set[int] = set()
-    large: list[object] = []
-    kinds: dict[int, tuple[type, bool, bool]] = {}
-    while pending:
-        step: list[object] = []
-        _untrack(id(step))
-        hidden.append(step)
-        room = STEP
-        while pending and room > 0:
-            found = list(islice(pending[-1], room))
-            if len(found) < room:
-                pending.pop()
-            room -= len(found)
-            small = []
-            for obj in found:
-                kind, address = type(obj), id(obj)
-                if address in seen or not gc.is_tracked(obj):
-                    continue
-                if id(kind) not in kinds:
-                    kinds[id(kind)] = kind, _may_hide(kind), type(kind) is type and kind in _CONTAINERS
-                _, may_hide, is_container = kinds[id(kind)]
-                if may_hide:
-                    _untrack(address)
-                    step.append(obj)
-                else:
-                    seen.add(address)
-                if is_container and len(obj) > STEP:
-                    seen.add(address)
-                    large.append(obj)
-                    pending.append(filter(gc.is_tracked, chain.from_iterable(map(gc.get_referents, [obj]))))
-                    room = 0
-                else:
-                    small.append(obj)
-            if small:
-                pending.append(filter(gc.is_tracked, gc.get_referents(*small)))
-        yield
-    for obj in large:  # an insertion tracks a dictionary again
-        _untrack(id(obj))
+
+    def __init__(self, hidden: list[list[object]]) -> None:
+        self._hidden = hidden
+        self._pending: list[Iterator[Any]] = []
+        self._seen: set[int] = set()
+        self._large: list[object] = []
+        self._kinds: dict[int, tuple[type, bool, bool]] = {}
+
+    def steps(self, roots: Iterable[object]) -> Iterator[None]:
+        """The later passes find what was added during the one before: an insertion tracks a dictionary again."""
+        yield from self._follow(filter(gc.is_tracked, roots))
+        for _ in range(LATER_PASSES):
+            for obj in self._large[:]:
+                yield from self._follow(_referents(obj))
+            earlier = self._hidden[:]
+            for first in range(0, len(earlier), _SCANNED_STEPS):
+                yield from self._follow(filter(gc.is_tracked, chain(*earlier[first : first + _SCANNED_STEPS])))
+        for obj in self._large:
+            _untrack(id(obj))
+
+    def _follow(self, objects: Iterator[object]) -> Iterator[None]:
+        pending = self._pending
+        pending.append(objects)
+        while pending:
+            step: list[object] = []
+            _untrack(id(step))
+            self._hidden.append(step)
+            room = STEP
+            while pending and room > 0:
+                found = list(islice(pending[-1], room))
+                if len(found) < room:
+                    pending.pop()
+                large = len(self._large)
+                self._hide(found, step)
+                room = room - len(found) if len(self._large) == large else 0
+            yield
+
+    def _hide(self, found: list[Any], step: list[object]) -> None:
+        seen, kinds, small = self._seen, self._kinds, []
+        for obj in found:
+            kind, address = type(obj), id(obj)
+            if address in seen or not gc.is_tracked(obj):
+                continue
+            if id(kind) not in kinds:
+                kinds[id(kind)] = kind, _may_hide(kind), type(kind) is type and kind in _CONTAINERS
+            _, may_hide, is_container = kinds[id(kind)]
+            if may_hide:
+                step.append(obj)
+                _untrack(address)
+            else:
+                seen.add(address)
+            if is_container and len(obj) > STEP:
+                seen.add(address)
+                self._large.append(obj)
+                self._pending.append(_referents(obj))
+            else:
+                small.append(obj)
+        if small:
+            self._pending.append(filter(gc.is_tracked, gc.get_referents(*small)))
+
+
+def _referents(obj: object) -> Iterator[object]:
+    """The tracked objects that `obj` refers to when the first of them is asked for."""
+    return filter(gc.is_tracked, chain.from_iterable(map(gc.get_referents, [obj])))
 
 
 def _may_hide(kind: type) -> bool:
