@@ -12,20 +12,25 @@ from kajitori.apiserver.store.documents import revised, with_revision
 
 ADDED, MODIFIED, DELETED = "ADDED", "MODIFIED", "DELETED"
 _NOTHING: Mapping[str, str] = {}
+_NO_PATHS: Mapping[str, int] = {}
 _LABELS = b'"labels":'
 
 
 @lru_cache(maxsize=4096)
 def _mapping(keys: tuple[str, ...], values: tuple[str, ...]) -> Mapping[str, str]:
-    """Labels and fields repeat from object to object. So equal mappings are shared, which saves 600 bytes for each pod,
-    and so are equal values in different mappings."""
+    """Labels repeat from object to object. So equal mappings are shared, and so are equal values in different ones."""
     return dict(zip(keys, map(sys.intern, values), strict=True))
+
+
+@lru_cache(maxsize=256)
+def _positions(paths: tuple[str, ...]) -> Mapping[str, int]:
+    return {path: position for position, path in enumerate(paths)}
 
 
 class Entry:
     """`body` is the stored document with its resourceVersion; `labels` and `fields` are for selectors."""
 
-    __slots__ = ("_fields", "_object", "body", "labels", "name", "namespace", "revision")
+    __slots__ = ("_object", "_paths", "_values", "body", "labels", "name", "namespace", "revision")
 
     def __init__(self, namespace: str, name: str, value: bytes, revision: int) -> None:
         self.namespace = sys.intern(namespace)
@@ -33,7 +38,8 @@ class Entry:
         self.revision = revision
         self.body = with_revision(value, revision)
         self.labels: Mapping[str, str] = _NOTHING
-        self._fields: Mapping[str, str] = _NOTHING
+        self._paths = _NO_PATHS
+        self._values: tuple[str, ...] = ()
         self._object: Object | None = None
 
     def index(self, resource: Resource | None, document: Object | None = None) -> Object | None:
@@ -47,7 +53,8 @@ class Entry:
         if labels := document["metadata"].get("labels"):
             self.labels = _mapping(tuple(labels), tuple(labels.values()))
         if readers:
-            self._fields = _mapping(tuple(readers), tuple([read(document) for read in readers.values()]))
+            self._paths = _positions(tuple(readers))
+            self._values = tuple([sys.intern(read(document)) for read in readers.values()])
         return document
 
     def field(self, path: str) -> str:
@@ -55,11 +62,13 @@ class Entry:
             return self.name
         if path == "metadata.namespace":
             return self.namespace
-        return self._fields.get(path, "")
+        return self._values[self._paths[path]] if path in self._paths else ""
 
     @property
     def fields(self) -> Mapping[str, str]:
-        return {"metadata.name": self.name, "metadata.namespace": self.namespace, **self._fields}
+        fields = {"metadata.name": self.name, "metadata.namespace": self.namespace}
+        fields.update(zip(self._paths, self._values, strict=True))
+        return fields
 
     @property
     def object(self) -> Object:

@@ -40,7 +40,7 @@ class Expiry:
         self._written = asyncio.Event()
         begun_s = clock.monotonic() - clock.now()
         found = [
-            (begun_s + min(_written_s(entry.object), clock.now()) + kept_s, key_of(entry), entry.revision)
+            (begun_s + min(_written_s(entry.copy()), clock.now()) + kept_s, key_of(entry), entry.revision)
             for entry in self._kind.range()
         ]
         self._due.extend(sorted(found))
