@@ -328,19 +328,17 @@ def test_a_settled_deployment_writes_nothing(loops: Any) -> None:
     loops.run(LOOPS, scenario)
 
 
-def test_behind_a_backlog_a_new_deployment_gets_one_status_with_its_pods(loops: Any, monkeypatch: Any) -> None:
-    monkeypatch.setattr("kajitori.controllers.deployment.controller.BACKLOG", 0)
+@pytest.mark.parametrize("running", [LOOPS, [DeploymentController]])
+def test_in_a_busy_cluster_the_first_status_waits_a_while_for_the_pods(loops, monkeypatch, running) -> None:
+    monkeypatch.setattr("kajitori.controllers.deployment.controller.BUSY_WRITES", 0)
 
     async def scenario() -> None:
-        for number in range(60):
-            made = make_deployment(1)
-            made["metadata"] |= {"name": f"web{number}", "uid": f"d{number}"}
-            loops.api.put(DEPLOYMENT, made)
-        await loops.settle()
-        for each in loops.api.all(DEPLOYMENT):
-            assert each["metadata"]["annotations"][revisions.REVISION] == "1"
-            assert each["status"]["updatedReplicas"] == 1
-            assert condition_of(each, "Progressing")["reason"] == "ReplicaSetUpdated"
-        assert sum(call[1] == "deployments" for call in loops.api.calls if call[0] != "list") in range(60, 110)
+        loops.api.put(DEPLOYMENT, make_deployment(3))
+        await loops.settle(0 if running is LOOPS else 11)
+        deployment = loops.api.one(DEPLOYMENT, "web")
+        assert deployment["metadata"]["annotations"][revisions.REVISION] == "1"
+        assert deployment["status"].get("updatedReplicas") == (3 if running is LOOPS else None)
+        assert condition_of(deployment, "Progressing")["status"] == "True"
+        assert sum(verb != "list" and plural == "deployments" for verb, plural, _ in loops.api.calls) == 1
 
-    loops.run(LOOPS, scenario)
+    loops.run(running, scenario)
