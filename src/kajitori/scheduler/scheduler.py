@@ -100,6 +100,11 @@ class Scheduler:
     figures = metrics
     """The name in earlier releases."""
 
+    @property
+    def is_writing(self) -> bool:
+        """Whether bindings or other results of attempts are being written."""
+        return bool(self._writing)
+
     def pause(self) -> None:
         """Make no decisions until `resume`. The queue keeps filling, and bindings under way finish."""
         self._paused = True

@@ -70,11 +70,11 @@ class Scheduling:
     def _make(self) -> Scheduler:
         """A scheduler with new plugins, which must not remember anything from before another process led."""
         settings = configuration_of(self._document, self._gates)
-        made = Scheduler(
+        made: Scheduler = Scheduler(
             self._client,
             self._cache,
             self._clock,
-            EventRecorder(self._client, self._clock, settings.name),
+            EventRecorder(self._client, self._clock, settings.name, busy=lambda: made.is_writing),
             name=settings.name,
             profiles=settings.profiles,
             backoff=settings.backoff,
