@@ -6,13 +6,14 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from kajitori.api.core import NODE, POD
+from kajitori.api.core import CONFIG_MAP, NODE, POD
 from kajitori.api.errors import Forbidden, Timeout
 from kajitori.api.meta import ObjectKey
 from kajitori.client.cache import Cache
 from kajitori.client.informer import without_managers
 from kajitori.client.interface import Disconnected, WatchEventType
 from kajitori.kit.clock import VirtualClock
+from kajitori.testing.cluster import ControlPlane
 
 A, B = ObjectKey("web", "a"), ObjectKey("web", "b")
 
@@ -359,3 +360,31 @@ def test_a_handler_with_a_trait_hears_only_of_objects_that_have_or_had_it(server
         assert len(heard) == 5
 
     scenario(server, story)
+
+
+def test_a_first_list_that_breaks_off_is_completed_and_corrected_by_the_next(monkeypatch):
+    monkeypatch.setattr("kajitori.client.informer.PAGE", 2)
+
+    async def main():
+        async with ControlPlane() as plane:
+            for name in "abcde":
+                await plane.client.create(CONFIG_MAP, {"metadata": {"name": name}}, "default")
+            listing, pages = plane.client.list, []
+
+            async def breaking(*arguments, **options):
+                pages.append(options)
+                if len(pages) == 2:
+                    await plane.client.delete(CONFIG_MAP, "a", "default")
+                    raise Disconnected("gone")
+                return await listing(*arguments, **options)
+
+            monkeypatch.setattr(plane.client, "list", breaking)
+            cache, heard = Cache(plane.client, plane.clock, trim=without_managers), []
+            informer = cache.informer(CONFIG_MAP, namespace="default")
+            informer.subscribe(lambda kind, obj, old: heard.append(f"{kind[0]} {obj['metadata']['name']}"))
+            async with running(cache, plane.virtual):
+                assert heard == ["A a", "A b"] and not informer.has_synced
+                await plane.virtual.advance(1)
+                assert heard[2:] == ["D a", "A c", "A d", "A e"] and informer.has_synced
+
+    asyncio.run(main())

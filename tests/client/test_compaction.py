@@ -57,9 +57,18 @@ def test_a_custom_resource_keeps_the_types_of_its_values_and_loses_its_managers(
 
 
 def test_the_pods_of_past_owners_are_released():
-    compact, first = Compactor(), pod(0)
+    compact = Compactor()
+    first = compact(pod(0))
     held = sys.getrefcount(first)
-    compact(first)
     for number in range(MODELS_MAX):
         compact(pod(number, owner=f"o{number}"))
-    assert sys.getrefcount(first) == held
+    assert sys.getrefcount(first) == held - 2
+
+
+def test_pods_of_one_node_share_its_addresses():
+    compact = Compactor()
+    hosts = [{"hostIP": f"10.0.0.{n % 2}", "hostIPs": [{"ip": f"10.0.0.{n % 2}"}]} for n in range(4)]
+    hosts[3]["hostIPs"].append({"ip": "fd00::1"})
+    kept = [compact(pod(n, phase="Running", **host))["status"] for n, host in enumerate(hosts)]
+    assert kept == [{"phase": "Running", **host} for host in hosts]
+    assert kept[0]["hostIPs"] is kept[2]["hostIPs"]

@@ -3,6 +3,8 @@
 See docs/decisions/0026-shared-sub-documents.md.
 """
 
+import sys
+from functools import lru_cache
 from typing import Any
 
 from kajitori.api.meta import Object
@@ -41,30 +43,47 @@ class Compactor:
         models, owners = self._models, metadata.get("ownerReferences")
         phase = (obj.get("status") or {}).get("phase", "")
         family, anyone = (kind, phase, owners[0]["uid"] if owners else ""), (kind, phase, "")
-        if model := models.pop(family, None) or models.get(anyone):
-            _share(obj, model)
+        model = models.pop(family, None) or models.get(anyone) or {}
+        obj = _shared(obj, model)
+        if phase and kind == "Pod" and obj["status"] is not model.get("status"):
+            _share_addresses(obj["status"])
         models[family] = models[anyone] = obj
         while len(models) > MODELS_MAX:
             del models[next(iter(models))]
         return obj
 
 
-def _share(new: Object, model: Object) -> None:
-    """Changes only `new`, to which nothing else refers yet."""
-    for key, value in new.items():
-        other = model.get(key)
-        if value == other:
-            new[key] = other
-        elif (kind := type(value)) is dict:
-            if type(other) is dict:
-                _share(value, other)
-        elif kind is list and type(other) is list:
-            _share_items(value, other)
+def _shared(new: Object, model: Object) -> Object:
+    """An equal dictionary. It is built again, because a decoded one is a third larger and has keys of its own."""
+    result = model.copy() if new.keys() == model.keys() else {sys.intern(key): model.get(key) for key in new}
+    for key, other in result.items():
+        if (value := new[key]) != other:
+            if (kind := type(value)) is dict:
+                value = _shared(value, other if type(other) is dict else {})
+            elif kind is list:
+                value = _shared_items(value, other if type(other) is list else [])
+            result[key] = value
+    return result
 
 
-def _share_items(new: list[Any], model: list[Any]) -> None:
-    for index, (value, other) in enumerate(zip(new, model, strict=False)):
+def _shared_items(new: list[Any], model: list[Any]) -> list[Any]:
+    for index, value in enumerate(new):
+        other = model[index] if index < len(model) else None
         if value == other:
             new[index] = other
-        elif type(value) is dict and type(other) is dict:
-            _share(value, other)
+        elif type(value) is dict:
+            new[index] = _shared(value, other if type(other) is dict else {})
+    return new
+
+
+def _share_addresses(status: Object) -> None:
+    """The pods of one node have equal host addresses, whatever their owners."""
+    if (host := status.get("hostIP")) and status.get("hostIPs") == (hosts := _addresses(host)):
+        status["hostIP"], status["hostIPs"] = hosts[0]["ip"], hosts
+    if (own := status.get("podIPs")) and own[0].get("ip") == status.get("podIP") is not None:
+        status["podIP"] = own[0]["ip"]
+
+
+@lru_cache(maxsize=8192)
+def _addresses(host: str) -> list[Object]:
+    return [{"ip": host}]

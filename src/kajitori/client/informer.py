@@ -14,7 +14,7 @@ from typing import cast
 from kajitori.api.errors import Expired, Gone, StatusError, Timeout
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.resource import Resource
-from kajitori.client.interface import Client, Disconnected, WatchEvent, WatchEventType
+from kajitori.client.interface import Client, Disconnected, ObjectList, WatchEvent, WatchEventType
 from kajitori.client.object_store import IndexFunction, Objects, ObjectStore
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
@@ -34,7 +34,8 @@ logger = logging.getLogger(__name__)
 BACKOFF = Backoff(initial_s=0.2, max_s=2.0, factor=2.0, jitter=0.5)
 # A watch that ends this soon without an event means a server in trouble: without a pause the informer would spin.
 SHORT_WATCH_S = 1.0
-PAGE = 500
+# Smaller than upstream's 500: a page of decoded pods then fits the CPU's cache and causes no garbage collection.
+PAGE = 125
 _VERSION = ("uid", "resourceVersion")
 
 
@@ -132,31 +133,46 @@ class Informer:
                 await self._clock.sleep(BACKOFF.delay_s(self._failures, self._rng))
 
     async def _list(self) -> None:
+        """A relist is applied at once, because readers rely on the cache. The first list is applied page by page: the
+        handlers of 150,000 pods take seconds."""
         current: dict[ObjectKey, Object] = {}
-        token = ""
-        while True:
-            found = await self._client.list(
-                self.resource,
-                self._namespace,
-                label_selector=self._label_selector,
-                field_selector=self._field_selector,
-                limit=PAGE if self._trim else 0,
-                continue_token=token,
-            )
-            for obj in found.items:
-                key = key_of(obj)
-                current[key] = self._kept(obj, self._store.get(key))
-            if not (token := found.continue_token):
-                break
-        for key in [key for key in self._store if key not in current]:
+        is_first = not self.has_synced and not len(self._store)
+        found = await self._page("")
+        while token := found.continue_token:
+            following = asyncio.ensure_future(self._page(token))
+            try:
+                await asyncio.sleep(0)  # the server works on the next page meanwhile
+                self._take_page(found, None if is_first else current)
+                del found
+                found = await following
+            finally:
+                following.cancel()
+        self._take_page(found, None if is_first else current)
+        for key in [] if is_first else [key for key in self._store if key not in current]:
             self._remove(key, None)
-        for number, (key, obj) in enumerate(current.items(), 1):
+        for key, obj in current.items():
             self._put(key, obj)
-            # The handlers of 150,000 new pods take seconds. A relist is atomic, because readers rely on the cache.
-            if number % PAGE == 0 and not self.has_synced:
-                await asyncio.sleep(0)
         self._resource_version = found.resource_version
         self._synced.set()
+
+    async def _page(self, token: str) -> ObjectList:
+        return await self._client.list(
+            self.resource,
+            self._namespace,
+            label_selector=self._label_selector,
+            field_selector=self._field_selector,
+            limit=PAGE if self._trim else 0,
+            continue_token=token,
+        )
+
+    def _take_page(self, page: ObjectList, collected: dict[ObjectKey, Object] | None) -> None:
+        """Put the objects into `collected`, or else into the cache."""
+        for obj in page.items:
+            kept = self._kept(obj, self._store.get(key_of(obj)))
+            if collected is None:
+                self._put(key_of(kept), kept)
+            else:
+                collected[key_of(kept)] = kept
 
     def _kept(self, listed: Object, cached: Object | None) -> Object:
         """The cached object if it is unchanged, so that a relist does not double the memory."""

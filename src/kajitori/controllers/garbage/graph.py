@@ -6,6 +6,7 @@ asks the server before it treats an owner as absent.
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import NamedTuple
 
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, uid_of
@@ -62,9 +63,18 @@ def is_same_node(new: Object, old: Object) -> bool:
 
 def owner_refs(obj: Object) -> tuple[OwnerRef, ...]:
     references = obj["metadata"].get("ownerReferences") or ()
-    return tuple(
-        OwnerRef(r["uid"], r["apiVersion"], r["kind"], r["name"], bool(r.get("blockOwnerDeletion"))) for r in references
+    return _shared(
+        tuple(
+            OwnerRef(r["uid"], r["apiVersion"], r["kind"], r["name"], bool(r.get("blockOwnerDeletion")))
+            for r in references
+        )
     )
+
+
+@lru_cache(maxsize=256)
+def _shared(owners: tuple[OwnerRef, ...]) -> tuple[OwnerRef, ...]:
+    """The pods of one controller have equal owners."""
+    return owners
 
 
 class Graph:
