@@ -26,6 +26,8 @@ REPLICAS = 100
 AT_ONCE = 10
 PLACE, CANARIES = "bench-scale", "bench-canaries"
 PROBE_EVERY_S = 0.1
+PROBES = 101
+"""The objects that are read and written in turns, so that writes do not conflict."""
 PROGRESS_EVERY_S = 10.0
 RETRY_S = 0.2
 SETTLED_S = 1.0
@@ -73,7 +75,8 @@ class Load:
         """Waits until the nodes are ready and no controller changes them any more, and one pod has run."""
         for name in (PLACE, CANARIES):
             await self._client.create(NAMESPACE, {"metadata": {"name": name}})
-        await self._client.create(CONFIG_MAP, {"metadata": {"name": "probe"}}, PLACE)
+        for number in range(PROBES):
+            await self._client.create(CONFIG_MAP, {"metadata": {"name": f"probe-{number}"}}, PLACE)
 
         async def are_ready() -> bool:
             return len(self.ready_nodes) >= nodes and time.monotonic() > self._node_changed_s + SETTLED_S
@@ -123,13 +126,14 @@ class Load:
         latencies_s: list[float] = []
 
         async def call(number: int) -> None:
-            began_s = time.perf_counter()
+            name, began_s = f"probe-{number % PROBES}", time.perf_counter()
             try:
                 if number % 2:
-                    await self._client.patch(CONFIG_MAP, "probe", {"data": {"at": str(began_s)}}, PLACE)
+                    await self._client.patch(CONFIG_MAP, name, {"data": {"at": str(began_s)}}, PLACE)
                 else:
-                    await self._client.get(CONFIG_MAP, "probe", PLACE)
-            except (StatusError, Disconnected):
+                    await self._client.get(CONFIG_MAP, name, PLACE)
+            except (StatusError, Disconnected) as error:
+                say(f"a call failed after {time.perf_counter() - began_s:.3f} s: {error}")
                 began_s = -math.inf
             latencies_s.append(time.perf_counter() - began_s)
 
