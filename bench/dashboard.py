@@ -2,6 +2,7 @@
 
 import argparse
 import gzip
+import math
 import statistics
 import time
 from collections.abc import Iterator
@@ -95,13 +96,17 @@ def _loading(page: Page, pods: int) -> Iterator[Figure]:
     yield Figure("filter, slowest", max(_filter_ms(page, text) for text in typed), "ms", 100)
 
 
-def _rollout(page: Page, cluster: Cluster, pods: int) -> Iterator[Figure]:
+def _rollout(page: Page, cluster: Cluster, pods: int, limit_s: float) -> Iterator[Figure]:
     before_mb, peak_mb, live_mb, filter_ms = _heap_mb(page, collect=True), [], [], list[float]()
     print("replacing all pods", flush=True)
     began_s = time.monotonic()
     _deploy(cluster, pods // PODS_PER_DEPLOYMENT, 2)
+    until_s = time.monotonic() + limit_s
     while not filter_ms or not _is_rolled_out(cluster):
-        page.wait_for_timeout(SAMPLE_MS)
+        if filter_ms and time.monotonic() > until_s:
+            yield Figure("filter during the start of the rollout, median", statistics.median(filter_ms), "ms", 100)
+            return
+        page.wait_for_timeout(min(SAMPLE_MS, limit_s * 100))
         filter_ms += [_filter_ms(page, text) for text in ("nothing", "app-0", "")]
         peak_mb.append(_heap_mb(page, collect=False))
         live_mb.append(_heap_mb(page, collect=True))
@@ -126,6 +131,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--pods", type=int, default=10_000, help=f"a multiple of {PODS_PER_DEPLOYMENT}")
     parser.add_argument("--no-rollout", action="store_true", help="do not replace the pods, which takes minutes")
+    parser.add_argument(
+        "--rollout-seconds", type=float, default=math.inf, help="measure only the filter, for this long"
+    )
     options = parser.parse_args()
     if options.pods <= 0 or options.pods % PODS_PER_DEPLOYMENT:
         parser.error(f"--pods must be a positive multiple of {PODS_PER_DEPLOYMENT}")
@@ -141,7 +149,7 @@ def main() -> None:
             print(Figure("first page, gzipped", first_page_kb(page), "kB", 100).row())
             for figure in _loading(page, options.pods):
                 print(figure.row(), flush=True)
-            for figure in () if options.no_rollout else _rollout(page, cluster, options.pods):
+            for figure in () if options.no_rollout else _rollout(page, cluster, options.pods, options.rollout_seconds):
                 print(figure.row(), flush=True)
         for figure in _idle(served):
             print(figure.row())

@@ -97,6 +97,12 @@ def test_a_table_is_live_and_works_by_keyboard(page, cluster, space):
     expect(page.locator("h1")).to_have_text("map-9")
     page.go_back()
     expect(names).to_have_text(["map-99", "map-9"])
+    page.locator(".toolbar input[type=search]").fill("p-99")
+    page.wait_for_url("**q=p-99*")
+    page.locator(".toolbar input[type=search]").fill("p-89")
+    page.get_by_role("link", name="map-89").click()
+    page.go_back()
+    expect(names).to_have_text(["map-89"])
 
 
 def act(page, action, command, prepare=lambda: None):

@@ -11,7 +11,7 @@ interface Subscription {
 
 const RECONNECT_MS = 1000;
 /** After an update the page rests this many times as long as the update took, so that input stays responsive. */
-const REST_FACTOR = 2;
+const REST_FACTOR = 5;
 const REST_MS_MAX = 1000;
 
 const subscriptions = new Map<number, Subscription>();

@@ -1,12 +1,27 @@
 /** The URL is the state of the view: path segments choose it, and the query holds its settings. */
-import { signal } from "@preact/signals";
+import { computed, type ReadonlySignal, signal } from "@preact/signals";
 
 export type Query = Record<string, string | number | undefined>;
 
+/** A new URL costs the browser more than the view does, so it follows typed text only after this pause. */
+const TYPING_PAUSE_MS = 400;
+
 const current = signal(new URL(location.href));
-const sync = () => {
+/** A component that reads one part of the URL is not rendered again when another one changes. */
+const pathname = computed(() => current.value.pathname);
+const params = new Map<string, ReadonlySignal<string>>();
+/** Set while the browser's URL is behind `current`. */
+let typingTimer: number | undefined;
+
+function endTyping(): void {
+  clearTimeout(typingTimer);
+  typingTimer = undefined;
+}
+
+function sync(): void {
+  endTyping();
   current.value = new URL(location.href);
-};
+}
 addEventListener("popstate", sync);
 
 function decoded(segment: string): string {
@@ -18,11 +33,13 @@ function decoded(segment: string): string {
 }
 
 export function segments(): string[] {
-  return current.value.pathname.split("/").filter(Boolean).map(decoded);
+  return pathname.value.split("/").filter(Boolean).map(decoded);
 }
 
 export function param(name: string): string {
-  return current.value.searchParams.get(name) ?? "";
+  const found = params.get(name) ?? computed(() => current.value.searchParams.get(name) ?? "");
+  params.set(name, found);
+  return found.value;
 }
 
 function joined(path: string, query: Query): string {
@@ -41,6 +58,7 @@ export function here(query: Query): string {
 }
 
 export function navigate(url: string): void {
+  if (typingTimer) showUrl();
   history.pushState(null, "", url);
   sync();
 }
@@ -49,11 +67,23 @@ export function setParams(query: Query): void {
   replace(here(query));
 }
 
+/** The same for text that is being typed. */
+export function typeParams(query: Query): void {
+  current.value = new URL(here(query), location.href);
+  endTyping();
+  typingTimer = setTimeout(showUrl, TYPING_PAUSE_MS);
+}
+
 /** Changes the view without an entry in the browser's history. */
 export function replace(url: string): void {
   current.value = new URL(url, location.href);
+  showUrl();
+}
+
+function showUrl(): void {
+  endTyping();
   try {
-    history.replaceState(null, "", url);
+    history.replaceState(null, "", current.peek());
   } catch {
     // Safari and Firefox limit the rate of these calls, which a dragged slider exceeds.
   }

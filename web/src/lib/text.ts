@@ -7,8 +7,10 @@ export function t(english: string, japanese: string): string {
   return language.value === "ja" ? japanese : english;
 }
 
+const ENGLISH = new Intl.NumberFormat("en");
+
 export function count(value: number): string {
-  return value.toLocaleString("en");
+  return ENGLISH.format(value);
 }
 
 /** `3 pods`, for English nouns with a regular plural. */

@@ -1,6 +1,8 @@
 /** The building blocks of every page. */
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
+import { href, segments } from "../lib/router";
+import { t } from "../lib/text";
 import { Icon, type IconName } from "./icon";
 
 interface Parent {
@@ -59,6 +61,31 @@ export function Tabs({ label, tabs }: { label: string; tabs: Tab[] }) {
         </a>
       ))}
     </nav>
+  );
+}
+
+interface View {
+  path: string;
+  label: string;
+  content: ComponentChildren;
+}
+
+/** A page whose second path segment chooses one of its views. */
+export function TabbedPage({ title, lead, views }: { title: string; lead: string; views: View[] }) {
+  const [page = "", chosen = ""] = segments();
+  return (
+    <div class="page">
+      <PageHeader title={title} lead={lead} />
+      <Tabs
+        label={t("Views", "表示")}
+        tabs={views.map(({ path, label }) => ({
+          label,
+          url: href(path ? [page, path] : [page]),
+          current: path === chosen,
+        }))}
+      />
+      {views.find(({ path }) => path === chosen)?.content}
+    </div>
   );
 }
 

@@ -1,45 +1,39 @@
 import { kinds, namespace, oneNamespace, resourceOf } from "../../api/cluster";
-import { href, param, segments, setParams } from "../../lib/router";
+import { param, setParams } from "../../lib/router";
 import { t } from "../../lib/text";
 import { ChangeList } from "../../parts/change-list";
 import { ConfigUses } from "../../parts/config-uses";
 import { Search, Select } from "../../ui/controls";
-import { Card, PageHeader, Tabs } from "../../ui/layout";
+import { Card, TabbedPage } from "../../ui/layout";
 import { PastMoment } from "./moment";
 
 export function HistoryPage() {
-  const [, view = ""] = segments();
-  const tab = (path: string, label: string) => ({
-    label,
-    url: href(path ? ["history", path] : ["history"]),
-    current: view === path,
-  });
   const shown = oneNamespace();
   return (
-    <div class="page">
-      <PageHeader
-        title={t("History", "変更履歴")}
-        lead={t(
-          "Who changed what, and what it was before, from the API server's journal.",
-          "誰が何を変更し、変更前はどうだったかを、APIサーバーのジャーナルから表示します。",
-        )}
-      />
-      <Tabs
-        label={t("Views", "表示")}
-        tabs={[
-          tab("", t("Changes", "変更")),
-          tab("moment", t("A past moment", "過去の状態")),
-          tab("configmaps", t("Old ConfigMaps", "古いConfigMap")),
-        ]}
-      />
-      {view === "moment" && <PastMoment key={shown} namespace={shown} />}
-      {view === "configmaps" && (
-        <Card title={t(`ConfigMaps in use in ${shown}`, `${shown}で使用中のConfigMap`)}>
-          <ConfigUses namespace={shown} />
-        </Card>
+    <TabbedPage
+      title={t("History", "変更履歴")}
+      lead={t(
+        "Who changed what, and what it was before, from the API server's journal.",
+        "誰が何を変更し、変更前はどうだったかを、APIサーバーのジャーナルから表示します。",
       )}
-      {view === "" && <AllChanges />}
-    </div>
+      views={[
+        { path: "", label: t("Changes", "変更"), content: <AllChanges /> },
+        {
+          path: "moment",
+          label: t("A past moment", "過去の状態"),
+          content: <PastMoment key={shown} namespace={shown} />,
+        },
+        {
+          path: "configmaps",
+          label: t("Old ConfigMaps", "古いConfigMap"),
+          content: (
+            <Card title={t(`ConfigMaps in use in ${shown}`, `${shown}で使用中のConfigMap`)}>
+              <ConfigUses namespace={shown} />
+            </Card>
+          ),
+        },
+      ]}
+    />
   );
 }
 

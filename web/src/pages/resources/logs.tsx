@@ -5,7 +5,7 @@ import { isOutage, type Problem } from "../../api/http";
 import { subscribe } from "../../api/live";
 import type { Container, Ref } from "../../api/types";
 import { sortedBy } from "../../lib/collections";
-import { param, setParams } from "../../lib/router";
+import { param, setParams, typeParams } from "../../lib/router";
 import { clockTime, count, several, t } from "../../lib/text";
 import { Checkbox, CommandLine, Search, Select } from "../../ui/controls";
 import { Notes } from "../../ui/layout";
@@ -103,7 +103,7 @@ export default function Logs({
           shortcut
           label={t("Filter lines", "行を絞り込む")}
           value={param("q")}
-          onChange={(q) => setParams({ q })}
+          onChange={(q) => typeParams({ q })}
         />
       </div>
       {log.error && !isOutage(log.error) && <ProblemNote problem={log.error} />}

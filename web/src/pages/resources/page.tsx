@@ -3,7 +3,7 @@ import { CLUSTER_SCOPE, kindOf, loadKinds, namespace, resourceOf } from "../../a
 import { useRows } from "../../api/rows";
 import type { Kind } from "../../api/types";
 import { useCall } from "../../api/use-call";
-import { param, segments, setParams } from "../../lib/router";
+import { param, segments, setParams, typeParams } from "../../lib/router";
 import { t } from "../../lib/text";
 import { kindText } from "../../parts/glossary";
 import { Checkbox, CommandLine, Search } from "../../ui/controls";
@@ -60,7 +60,7 @@ function List({ kind }: { kind: Kind }) {
           shortcut
           label={t("Search names, labels and cells", "名前、ラベル、値で検索")}
           value={param("q")}
-          onChange={(q) => setParams({ q })}
+          onChange={(q) => typeParams({ q })}
         />
         <Checkbox
           label={t("Only unhealthy", "正常でないもののみ")}

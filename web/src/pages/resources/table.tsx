@@ -1,10 +1,9 @@
 /** A live table. Only the rows in view exist in the document, so its cost does not grow with the list. */
-import { useMemo, useState } from "preact/hooks";
+import { useCallback, useMemo, useState } from "preact/hooks";
 import { objectUrl } from "../../api/cluster";
 import { isOutage } from "../../api/http";
-import { isUnhealthy, type Row, type Rows } from "../../api/rows";
+import type { Row, Rows } from "../../api/rows";
 import type { Kind } from "../../api/types";
-import { naturalKey, sortedBy } from "../../lib/collections";
 import { language } from "../../lib/preferences";
 import { param, setParams } from "../../lib/router";
 import { age, count, t } from "../../lib/text";
@@ -12,10 +11,11 @@ import { HealthMark } from "../../ui/health";
 import { Icon } from "../../ui/icon";
 import { Empty } from "../../ui/layout";
 import { Loading, ProblemNote } from "../../ui/status";
+import { type Field, useShownRows } from "./shown-rows";
 
 /** The same as in `resources.css`. */
 const ROW_PX = 36;
-const OVERSCAN = 10;
+const OVERSCAN = 6;
 const SAMPLED_ROWS = 300;
 
 const JAPANESE: Record<string, string> = {
@@ -37,11 +37,6 @@ const JAPANESE: Record<string, string> = {
   Roles: "ロール",
 };
 
-interface Field {
-  name: string;
-  value(row: Row): string;
-}
-
 function fieldsOf({ columns }: Rows, kind: Kind, showsNamespace: boolean, isWide: boolean): Field[] {
   const cells = columns.flatMap(({ name, wide }, place) =>
     isWide || !wide || name === "Node" ? [{ name, value: (row: Row) => String(row.cells[place] ?? "") }] : [],
@@ -56,34 +51,25 @@ function fieldsOf({ columns }: Rows, kind: Kind, showsNamespace: boolean, isWide
   ];
 }
 
-/** A row is never changed, only replaced, so a text that is derived from it stays right. */
-function remembered(derive: (row: Row) => string): (row: Row) => string {
-  const known = new WeakMap<Row, string>();
-  return (row) => {
-    const text = known.get(row) ?? derive(row);
-    known.set(row, text);
-    return text;
-  };
+function widthsOf(fields: Field[], rows: Row[]): number[] {
+  const sample = rows.slice(0, SAMPLED_ROWS);
+  return fields.map((field, place) => {
+    const longest =
+      field.name === "Age" ? 8 : Math.max(field.name.length + 3, ...sample.map((row) => field.value(row).length));
+    return Math.min(longest, 72) * 7.8 + (place ? 28 : 56);
+  });
 }
 
-const searchText = remembered((row) =>
-  `${row.name} ${row.namespace} ${row.cells.join(" ")} ${row.labels}`.toLowerCase(),
-);
-
-function useShownRows(rows: Row[], field: Field | undefined, isReversed: boolean): Row[] {
-  const [search, onlyUnhealthy] = [param("q"), param("unhealthy") !== ""];
-  const sortKey = useMemo(
-    () => remembered((row) => `${naturalKey(field?.value(row) ?? "")} ${row.name} ${row.namespace}`),
-    [field],
-  );
-  const sorted = useMemo(() => sortedBy(rows, sortKey), [rows, sortKey]);
-  return useMemo(() => {
-    const words = search.toLowerCase().split(/\s+/).filter(Boolean);
-    const found = sorted.filter(
-      (row) => (!onlyUnhealthy || isUnhealthy(row.health)) && words.every((word) => searchText(row).includes(word)),
-    );
-    return isReversed ? found.reverse() : found;
-  }, [sorted, search, onlyUnhealthy, isReversed]);
+/** The number of rows that fit into an element, and the `ref` for it. */
+function useFittingRows() {
+  const [fitting, setFitting] = useState(Math.ceil(innerHeight / ROW_PX));
+  const ref = useCallback((element: HTMLElement | null) => {
+    if (!element) return;
+    const observer = new ResizeObserver(() => setFitting(Math.ceil(element.clientHeight / ROW_PX)));
+    observer.observe(element);
+    return () => observer.disconnect();
+  }, []);
+  return [fitting, ref] as const;
 }
 
 function moveFocus(event: KeyboardEvent): void {
@@ -106,20 +92,20 @@ export function RowTable({ list, kind, showsNamespace }: { list: Rows; kind: Kin
   const sorting = fields.find((field) => field.name === sort.replace(/^-/, "")) ?? fields[0];
   const rows = useShownRows(list.rows, sorting, isDescending !== (sorting?.name === "Age"));
   const [scrolled, setScrolled] = useState(0);
-  const length = Math.ceil(screen.height / ROW_PX) + 2 * OVERSCAN;
-  const first = Math.max(0, Math.min(scrolled - OVERSCAN, rows.length - length));
-  const visible = rows.slice(first, first + length);
-  const sample = list.rows.slice(0, SAMPLED_ROWS);
-  const widths = fields.map((field, place) => {
-    const longest =
-      field.name === "Age" ? 8 : Math.max(field.name.length + 3, ...sample.map((row) => field.value(row).length));
-    return Math.min(longest, 72) * 7.8 + (place ? 28 : 56);
-  });
+  const [fitting, scroller] = useFittingRows();
+  const top = Math.max(0, Math.min(scrolled, rows.length - fitting));
+  const first = Math.max(0, top - OVERSCAN);
+  const visible = rows.slice(first, top + fitting + OVERSCAN);
+  const widths = useMemo(() => widthsOf(fields, list.rows), [fields, list.rows]);
   const spacer = (height: number) => height > 0 && <tr style={{ height: `${height * ROW_PX}px` }} />;
   if (list.error && !isOutage(list.error)) return <ProblemNote problem={list.error} />;
   return (
     <div class="rows">
-      <div class="scroller" onScroll={(event) => setScrolled(Math.floor(event.currentTarget.scrollTop / ROW_PX))}>
+      <div
+        ref={scroller}
+        class="scroller"
+        onScroll={(event) => setScrolled(Math.floor(event.currentTarget.scrollTop / ROW_PX))}
+      >
         <table aria-label={kind.kind} aria-rowcount={rows.length + 1} onKeyDown={moveFocus}>
           <thead>
             <tr aria-rowindex={1}>

@@ -2,44 +2,29 @@ import { useState } from "preact/hooks";
 import { EXPLAINED, kindOf, namespace } from "../../api/cluster";
 import { useManyRows } from "../../api/rows";
 import { sortedBy } from "../../lib/collections";
-import { href, segments } from "../../lib/router";
 import { count, t } from "../../lib/text";
 import { Why } from "../../parts/explanation";
 import { CommandLine } from "../../ui/controls";
-import { Card, Empty, Notes, PageHeader, Tabs } from "../../ui/layout";
+import { Card, Empty, Notes, TabbedPage } from "../../ui/layout";
 import { Loading } from "../../ui/status";
 import { ConnectionCheck, UrlCheck } from "./traffic";
 
 const PAGE = 8;
 
 export function WhyPage() {
-  const [, view = ""] = segments();
-  const tab = (path: string, label: string) => ({
-    label,
-    url: href(path ? ["why", path] : ["why"]),
-    current: view === path,
-  });
   return (
-    <div class="page">
-      <PageHeader
-        title={t("Why", "原因の調査")}
-        lead={t(
-          "Why a pod does not run, or a request does not arrive, and what would fix it.",
-          "Podが動かない理由や通信が届かない理由と、その対処方法を調べます。原因の詳細は英語で表示されます。",
-        )}
-      />
-      <Tabs
-        label={t("Views", "表示")}
-        tabs={[
-          tab("", t("Pods and workloads", "Podとワークロード")),
-          tab("url", t("A URL", "URL")),
-          tab("connection", t("Pod to pod", "Pod間の通信")),
-        ]}
-      />
-      {view === "url" && <UrlCheck />}
-      {view === "connection" && <ConnectionCheck />}
-      {view === "" && <Unhealthy />}
-    </div>
+    <TabbedPage
+      title={t("Why", "原因の調査")}
+      lead={t(
+        "Why a pod does not run, or a request does not arrive, and what would fix it.",
+        "Podが動かない理由や通信が届かない理由と、その対処方法を調べます。原因の詳細は英語で表示されます。",
+      )}
+      views={[
+        { path: "", label: t("Pods and workloads", "Podとワークロード"), content: <Unhealthy /> },
+        { path: "url", label: t("A URL", "URL"), content: <UrlCheck /> },
+        { path: "connection", label: t("Pod to pod", "Pod間の通信"), content: <ConnectionCheck /> },
+      ]}
+    />
   );
 }
 
