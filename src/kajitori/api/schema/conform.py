@@ -101,7 +101,8 @@ def _conform_changes(resource: Resource, obj: Object, stored: Object) -> list[st
 def _set_aside(new: Object, old: Object, names: tuple[str, ...]) -> None:
     """Equal values are compared as JSON too, because Python takes `true` and `1.0` for 1."""
     for name in names:
-        if (value := new.get(name)) and value == old.get(name) and orjson.dumps(value) == orjson.dumps(old[name]):
+        value, before = new.get(name), old.get(name)
+        if value and (value is before or (value == before and orjson.dumps(value) == orjson.dumps(before))):
             new[name] = _Conforming(value)
 
 

@@ -32,6 +32,8 @@ from kajitori.apiserver.rest.updating import change_object, change_or_create
 from kajitori.kit.numbers import parse_unsigned
 from kajitori.kit.syntax_errors import literal
 
+_SHARED = "unchanged"
+
 
 async def patch(backend: Backend, context: RequestContext) -> tuple[int, bytes]:
     resource, subresource = context.resource, context.attributes.subresource
@@ -193,6 +195,16 @@ def _another_type(resource: Resource, kind: str, api_version: Any, name: str) ->
 
 
 def _apply(resource: Resource, media: str, current: Object, document: Any) -> Object:
-    if media == STRATEGIC_PATCH:
-        return strategic.apply(current, document, resource)
-    return json_patch.apply(current, document) if media == JSON_PATCH else merge.apply(current, document)
+    """The result shares its managedFields with `current` unless the patch names them: they take longest to copy."""
+    if media == JSON_PATCH:
+        return json_patch.apply(current, document)
+    managers, patch_metadata = (current.get("metadata") or {}).get("managedFields"), document.get("metadata", {})
+    shares = managers and isinstance(patch_metadata, dict) and not any("managedFields" in key for key in patch_metadata)
+    if shares:
+        current = {**current, "metadata": {**current["metadata"], "managedFields": _SHARED}}
+    wanted = (
+        strategic.apply(current, document, resource) if media == STRATEGIC_PATCH else merge.apply(current, document)
+    )
+    if shares and (wanted.get("metadata") or {}).get("managedFields") == _SHARED:
+        wanted["metadata"]["managedFields"] = managers
+    return wanted
