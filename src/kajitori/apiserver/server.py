@@ -20,7 +20,7 @@ from typing import cast
 
 from kajitori.api.errors import StatusError
 from kajitori.api.registry import BUILT_IN_GROUPS, Registry
-from kajitori.apiserver.batches import with_binding_batches
+from kajitori.apiserver.batches import with_batches
 from kajitori.apiserver.discovery import statusz
 from kajitori.apiserver.discovery.groups import Discovery
 from kajitori.apiserver.discovery.openapi import DOCUMENT_BYTES, OpenApi
@@ -145,7 +145,7 @@ class ApiServer:
             siblings.share if siblings is not None else None,
         )
         self._pipeline = Pipeline(registry, clock, self.metrics, self._flow, self._dispatch)
-        application = with_binding_batches(around(with_notices(self._pipeline, self.config.notices)))
+        application = with_batches(around(with_notices(self._pipeline, self.config.notices)))
         if siblings is not None:
             application = behind_barrier(application, self.cache, siblings, clock, self._store_answers)
             for path in _METRICS:

@@ -1,4 +1,4 @@
-"""Sends the pod bindings of one turn of the event loop as one request, if the server accepts that (decision 28)."""
+"""Sends similar writes from one turn of the event loop as one request, if the server accepts that (decision 28)."""
 
 import asyncio
 import math
@@ -6,33 +6,35 @@ from collections.abc import AsyncIterator, Coroutine, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, suppress
 from typing import Any, NamedTuple
 
-import orjson
-
-from kajitori.api.binding_batches import BINDING_BYTES_MAX, BINDINGS_MAX, PATH, is_binding_path
+from kajitori.api.batches import METHODS, PATH, WRITE_BYTES_MAX, WRITES_MAX, separated, write_path
 from kajitori.client.interface import Disconnected
-from kajitori.client.verbs import JSON
 from kajitori.client.wire import Answer, Wire
 from kajitori.kit.clock import Clock
 
-RETRY_S = 600.0
-"""How long bindings are sent one by one to a server that rejected a batch. It may be upgraded meanwhile."""
+RETRY_S = 60.0
+"""How long writes are sent one by one after a server rejected a batch. The next server may accept it."""
+
+_Group = tuple[str, tuple[tuple[str, str], ...]]
+"""The collection's path (empty for bindings) and the headers. A slow webhook delays only writes of its own group."""
 
 
-class _Binding(NamedTuple):
-    path: str
-    body: bytes
+class _Write(NamedTuple):
+    line: bytes
     answer: "asyncio.Future[Answer | None]"
-    """None if the binding was not sent."""
+    """None if the write was not sent."""
 
 
 class BatchingWire:
-    """Passes all other requests on unchanged. The answers to batched bindings have no headers."""
+    """Batches bindings, and with `all_writes` other small writes too; their answers have no headers. At most `at_once`
+    of them are under way, and the others wait."""
 
-    def __init__(self, wire: Wire, clock: Clock) -> None:
+    def __init__(self, wire: Wire, clock: Clock, at_once: int, *, all_writes: bool = False) -> None:
         self._wire = wire
         self._clock = clock
-        self._gathered: list[_Binding] = []
-        self._sending: set[asyncio.Task[None]] = set()
+        self._all_writes = all_writes
+        self._slots = asyncio.Semaphore(at_once)
+        self._gathered: dict[_Group, list[_Write]] = {}
+        self._sending: dict[asyncio.Task[None], Sequence[_Write]] = {}
         self._singly_until_s = -math.inf
 
     @property
@@ -40,8 +42,10 @@ class BatchingWire:
         return self._wire.address
 
     def request(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Coroutine[Any, Any, Answer]:
-        if method == "POST" and target.endswith("/binding") and self._may_batch(target, body, headers):
-            return self._bind(target, body)
+        is_wanted = method in METHODS and (self._all_writes or target.endswith("/binding"))
+        fits = is_wanted and len(body) <= WRITE_BYTES_MAX and b"\n" not in body
+        if fits and (found := write_path(target)) and self._clock.monotonic() >= self._singly_until_s:
+            return self._write("" if found["binding"] else found["collection"], method, target, body, headers)
         return self._wire.request(method, target, body, headers)
 
     def stream(self, target: str) -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
@@ -50,30 +54,41 @@ class BatchingWire:
     async def close(self) -> None:
         await self._wire.close()
 
-    def _may_batch(self, target: str, body: bytes, headers: Mapping[str, str]) -> bool:
-        fits = headers == JSON and len(body) <= BINDING_BYTES_MAX and b"\n" not in body and is_binding_path(target)
-        return bool(fits) and self._clock.monotonic() >= self._singly_until_s
+    async def _write(self, collection: str, method: str, path: str, body: bytes, headers: Mapping[str, str]) -> Answer:
+        async with self._slots:
+            loop = asyncio.get_running_loop()
+            if not self._gathered:
+                loop.call_soon(self._send_gathered)
+            write = _Write(f"{method} {path} ".encode() + body, loop.create_future())
+            self._gathered.setdefault((collection, tuple(headers.items())), []).append(write)
+            try:
+                return await write.answer or await self._wire.request(method, path, body, headers)
+            except asyncio.CancelledError:
+                self._cancel_unwanted()
+                raise
 
-    async def _bind(self, path: str, body: bytes) -> Answer:
-        loop = asyncio.get_running_loop()
-        if not self._gathered:
-            loop.call_soon(self._send_gathered)
-        self._gathered.append(binding := _Binding(path, body, loop.create_future()))
-        return await binding.answer or await self._wire.request("POST", path, body, JSON)
+    def _cancel_unwanted(self) -> None:
+        """A batch that still waits for a connection must not be sent after its component has lost the leadership."""
+        for task, batch in self._sending.items():
+            if all(each.answer.done() for each in batch):
+                task.cancel()
 
     def _send_gathered(self) -> None:
-        waiting, self._gathered = [each for each in self._gathered if not each.answer.done()], []
-        if len(waiting) == 1:
-            waiting.pop().answer.set_result(None)
-        for start in range(0, len(waiting), BINDINGS_MAX):
-            task = asyncio.create_task(self._send(waiting[start : start + BINDINGS_MAX]))
-            self._sending.add(task)
-            task.add_done_callback(self._sending.discard)
+        gathered, self._gathered = self._gathered, {}
+        for (_, headers), writes in gathered.items():
+            waiting = [each for each in writes if not each.answer.done()]
+            if len(waiting) == 1:
+                waiting.pop().answer.set_result(None)
+            for start in range(0, len(waiting), WRITES_MAX):
+                batch = waiting[start : start + WRITES_MAX]
+                task = asyncio.create_task(self._send(batch, dict(headers)))
+                self._sending[task] = batch
+                task.add_done_callback(self._sending.pop)
 
-    async def _send(self, batch: Sequence[_Binding]) -> None:
-        body = b"\n".join([b"%b %b" % (each.path.encode(), each.body) for each in batch])
+    async def _send(self, batch: Sequence[_Write], headers: Mapping[str, str]) -> None:
+        body = b"\n".join([each.line for each in batch])
         try:
-            answers = self._split(await self._wire.request("POST", PATH, body, JSON), len(batch))
+            answers = self._split(await self._wire.request("POST", PATH, body, headers), len(batch))
         except Exception as error:
             for each in batch:
                 if not each.answer.done():
@@ -84,13 +99,13 @@ class BatchingWire:
                 each.answer.set_result(answer)
 
     def _split(self, answer: Answer, count: int) -> Sequence[Answer | None]:
-        """After a 5xx the bindings may have been written, so they are not sent again. Raises Disconnected."""
+        """After a 5xx the writes may have been stored, so they are not sent again. Raises Disconnected."""
         if answer.status == 200:
-            with suppress(ValueError, TypeError, AttributeError):
-                answers = [Answer(int(status), {}, text.encode()) for status, text in orjson.loads(answer.body)]
+            with suppress(ValueError):
+                answers = [Answer(status, {}, body) for status, body in separated(answer.body)]
                 if len(answers) == count:
                     return answers
         self._singly_until_s = self._clock.monotonic() + RETRY_S
         if answer.status < 300:
-            raise Disconnected(f"{self.address}: the response to a binding batch is malformed: is this an API server?")
+            raise Disconnected(f"{self.address}: the response to a batch is malformed: is this an API server?")
         return [answer if answer.status >= 500 else None] * count

@@ -12,7 +12,7 @@ from kajitori.kit.clock import Clock
 
 class HttpClient(WireClient):
     """An asynchronous client with a small connection pool and no timers. `families` are its metrics. With `acts`,
-    requests are sent as the service account in `ACTING`."""
+    requests are sent as the service account in `ACTING`. With `batches`, not only bindings are batched."""
 
     def __init__(
         self,
@@ -22,9 +22,15 @@ class HttpClient(WireClient):
         settings: TransportSettings | None = None,
         *,
         acts: bool = False,
+        batches: bool = False,
     ) -> None:
         settings = settings or TransportSettings()
-        transport: Wire = BatchingWire(Transport(access, clock, user_agent, settings), clock)
+
+        def wire_for(identity: ClusterAccess, all_writes: bool) -> Wire:
+            plain = Transport(identity, clock, user_agent, settings)
+            return BatchingWire(plain, clock, settings.connections, all_writes=all_writes)
+
+        transport = wire_for(access, batches and not acts)
         if acts:
             nobody = ClusterAccess(
                 server=access.server,
@@ -35,7 +41,7 @@ class HttpClient(WireClient):
                 origin=access.origin,
             )
             tokens = AccountTokens(WireClient(transport), clock)
-            transport = ActingWire(transport, Transport(nobody, clock, user_agent, settings), tokens)
+            transport = ActingWire(transport, wire_for(nobody, batches), tokens)
         wire = MeasuredWire(transport, clock)
         super().__init__(wire)
         self.families = wire.families

@@ -63,7 +63,7 @@ class World:
         headers = {"content-type": kind, **who.headers}
         request = Request(method, path, Query(query), headers, content, certificate=who.certificate)
         chain = (who.certificate, _der(self._keys.authority)) if who.certificate and who.verified else ()
-        request.connection = cast(Connection, SimpleNamespace(chain=chain, peer=self.peer))
+        request.connection = cast(Connection, SimpleNamespace(chain=chain, peer=self.peer, is_local=False))
         return request
 
     async def make(self, path: str, body: Any) -> dict[str, Any]:

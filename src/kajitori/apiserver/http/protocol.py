@@ -411,6 +411,10 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         return "" if name is None else "127.0.0.1"  # a Unix socket: its client is on this machine
 
     @property
+    def is_local(self) -> bool:
+        return isinstance(self._transport.get_extra_info("peername"), str | bytes)
+
+    @property
     def chain(self) -> tuple[bytes, ...]:
         self._chain = self._chain or verified_chain(self._transport.get_extra_info("ssl_object"))
         return self._chain

@@ -44,6 +44,10 @@ class Connection(Protocol):
         """The client's address; empty when it has none."""
 
     @property
+    def is_local(self) -> bool:
+        """Whether this is a connection to the Unix socket."""
+
+    @property
     def chain(self) -> tuple[bytes, ...]:
         """The client's certificate and those that TLS has verified it with, in DER; empty without one."""
 

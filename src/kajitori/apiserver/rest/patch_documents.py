@@ -1,6 +1,5 @@
 """Decodes the body of a PATCH, with the error messages of Go's decoder."""
 
-import re
 from typing import Any
 
 import orjson
@@ -48,13 +47,13 @@ def decode_patch(media: str, body: bytes) -> Any:
     return _operations(document) if media == JSON_PATCH else _merged(media, document)
 
 
-_LONG_NUMBER = re.compile(rb"\d{19}")
+_DIGITS_AS_ZEROS, _LONG_NUMBER = bytes.maketrans(b"123456789", b"0" * 9), b"0" * 19
 _INT64_MAX = 2**63 - 1
 
 
 def _untyped(document: Any, body: bytes) -> Any:
     """Turn integers beyond 64 bits into floats, as Go reads them in a document without types."""
-    return _floats(document) if _LONG_NUMBER.search(body) else document
+    return _floats(document) if _LONG_NUMBER in body.translate(_DIGITS_AS_ZEROS) else document
 
 
 def _floats(value: Any) -> Any:

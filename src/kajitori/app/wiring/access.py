@@ -29,7 +29,9 @@ def client_of(options: ComponentOptions, identity: str, clock: Clock, *, acts: b
     many = (
         TransportSettings(connections=_MANY_CONNECTIONS) if identity in (CONTROL_PLANE, SCHEDULER, SIMULATOR) else None
     )
-    return HttpClient(access_of(options, identity), clock, _agent(identity), many, acts=acts)
+    access = access_of(options, identity)
+    batches = bool(access.socket) and (acts or identity == SIMULATOR)
+    return HttpClient(access, clock, _agent(identity), many, acts=acts, batches=batches)
 
 
 def _agent(identity: str) -> str:

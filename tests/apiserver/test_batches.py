@@ -1,14 +1,14 @@
-"""A binding in a batch has the same outcome as one that is sent alone."""
+"""A write in a batch has the same outcome as one that is sent alone."""
 
 import asyncio
+from types import SimpleNamespace
 
-import orjson
 import pytest
 
 from kajitori.api import core
-from kajitori.api.binding_batches import BINDINGS_MAX, PATH
+from kajitori.api.batches import PATH, WRITES_MAX, joined, separated
 from kajitori.api.errors import Conflict, NotFound, ServiceUnavailable
-from kajitori.apiserver.batches import with_binding_batches
+from kajitori.apiserver.batches import with_batches
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.responses import json_response
 from kajitori.apiserver.requests.types import Request
@@ -17,7 +17,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.verbs import WireClient
 from kajitori.client.wire import Answer
 from kajitori.kit.clock import VirtualClock
-from tests.support.apiserver.world import World, within
+from tests.support.apiserver.world import Identity, World, within
 
 
 def binding(name: str) -> dict:
@@ -59,13 +59,13 @@ def test_every_identity_gets_the_responses_of_single_requests(tmp_path):
         seen = set()
         for identity in world.identities:
             link = link_to(world, identity)
-            batched = await bind_all(WireClient(BatchingWire(link, world.clock)), "p", "none")
+            batched = await bind_all(WireClient(BatchingWire(link, world.clock, 64)), "p", "none")
             assert link.targets == [PATH]
             assert list(map(repr, batched)) == list(map(repr, await bind_all(WireClient(link), "p", "none")))
             seen |= {each.status_code for each in batched}
         assert seen == {401, 403, 404, 409}
 
-        client = WireClient(BatchingWire(link_to(world, "sched"), world.clock))
+        client = WireClient(BatchingWire(link_to(world, "sched"), world.clock, 64))
         outcomes = await asyncio.gather(
             bind(client, "p"), bind(client, "p", "other"), bind(client, "none"), return_exceptions=True
         )
@@ -75,21 +75,22 @@ def test_every_identity_gets_the_responses_of_single_requests(tmp_path):
     within(tmp_path, scenario)
 
 
-LINE = b"/api/v1/namespaces/team/pods/p/binding {}"
+LINE = b"POST /api/v1/namespaces/team/pods/p/binding {}"
 
 
 @pytest.mark.parametrize(
     ("query", "body"),
     [
         ("", b""),
-        ("", LINE + b"\n/api/v1/namespaces/team/pods/p/eviction {}"),
-        ("", b"/api/v1/namespaces/team/pods/p/exec/binding {}"),
-        ("", b"/api/v1/namespaces/team/pods/../binding {}"),
-        ("", LINE + b" " * 5000),
-        ("", b"\n".join([LINE] * (BINDINGS_MAX + 1))),
+        ("", LINE + b"\nPOST /api/v1/namespaces/team/pods/p/eviction {}"),
+        ("", b"POST /api/v1/namespaces/team/pods/p/exec/binding {}"),
+        ("", b"POST /api/v1/namespaces/team/pods/../binding {}"),
+        ("", LINE + b" " * 20_000),
+        ("", b"\n".join([LINE] * (WRITES_MAX + 1))),
         ("dryRun=All", LINE),
+        ("", LINE.replace(b"POST", b"DELETE")),
     ],
-    ids=["empty", "eviction", "exec", "dots", "large", "many", "query"],
+    ids=["empty", "eviction", "exec", "dots", "large", "many", "query", "method"],
 )
 def test_a_batch_with_anything_else_is_rejected_whole(query, body):
     served = []
@@ -98,8 +99,33 @@ def test_a_batch_with_anything_else_is_rejected_whole(query, body):
         served.append(request)
         return json_response({})
 
-    response = asyncio.run(with_binding_batches(application)(Request("POST", PATH, Query(query), body=body)))
+    response = asyncio.run(
+        with_batches(application)(
+            Request("POST", PATH, Query(query), body=body, connection=SimpleNamespace(is_local=True))
+        )
+    )
     assert (response.status, served) == (400, [])
+
+
+def test_only_components_may_batch_other_writes(tmp_path):
+    async def scenario(world: World) -> None:
+        world.identities["simulator"] = Identity(world.certificate("system:kajitori:simulator"))
+        line = b'PATCH /api/v1/namespaces/team/pods/p/status {"status":{"message":"batched"}}'
+        outcomes = {}
+        for name, identity, is_local in (
+            ("administrator", "root", False),
+            ("token", "sa", False),
+            ("token on the socket", "sa", True),
+            ("simulator", "simulator", False),
+        ):
+            request = world.request(identity, "POST", PATH, line, "application/merge-patch+json")
+            request.connection.is_local = is_local
+            response = await world.server._http.application(request)
+            outcomes[name] = separated(response.body)[0][0] if response.status == 200 else response.status
+        assert outcomes == {"administrator": 400, "token": 400, "token on the socket": 403, "simulator": 200}
+        assert (await world.server.objects.get(core.POD, "p", "team"))["status"]["message"] == "batched"
+
+    within(tmp_path, scenario)
 
 
 def scripted(batch_answer) -> Link:
@@ -110,15 +136,15 @@ def scripted(batch_answer) -> Link:
 
 
 def accepting(count: int) -> Answer:
-    return Answer(200, {}, orjson.dumps([[201, "{}"]] * count))
+    return Answer(200, {}, joined([(201, b"{}")] * count))
 
 
 def test_a_lone_binding_is_sent_as_usual_and_many_are_split():
     async def main():
         link = scripted(accepting)
-        client = WireClient(BatchingWire(link, VirtualClock()))
+        client = WireClient(BatchingWire(link, VirtualClock(), 64))
         await bind(client, "a")
-        assert await bind_all(client, *(f"p{n}" for n in range(BINDINGS_MAX + 2))) == [{}] * (BINDINGS_MAX + 2)
+        assert await bind_all(client, *(f"p{n}" for n in range(WRITES_MAX + 2))) == [{}] * (WRITES_MAX + 2)
         return link.targets
 
     assert asyncio.run(main()) == ["/api/v1/namespaces/team/pods/a/binding", PATH, PATH]
@@ -128,7 +154,7 @@ def test_a_lone_binding_is_sent_as_usual_and_many_are_split():
 def test_a_server_without_batches_gets_single_requests(status):
     async def main():
         link, clock = scripted(lambda _: Answer(status, {}, b"no")), VirtualClock()
-        client = WireClient(BatchingWire(link, clock))
+        client = WireClient(BatchingWire(link, clock, 64))
         for wait_s in (0, 0, RETRY_S):
             await clock.advance(wait_s)
             assert await bind_all(client, "a", "b") == [{}, {}]
@@ -153,7 +179,7 @@ def lost(count: int) -> Answer:
 def test_bindings_that_may_have_been_written_are_not_repeated(batch_answer, error):
     async def main():
         link = scripted(batch_answer)
-        return await bind_all(WireClient(BatchingWire(link, VirtualClock())), "a", "b"), link.targets
+        return await bind_all(WireClient(BatchingWire(link, VirtualClock(), 64)), "a", "b"), link.targets
 
     outcomes, targets = asyncio.run(main())
     assert ([type(each) for each in outcomes], targets) == ([error, error], [PATH])
@@ -161,7 +187,7 @@ def test_bindings_that_may_have_been_written_are_not_repeated(batch_answer, erro
 
 def test_a_cancelled_binding_leaves_the_others_alone():
     async def main():
-        client = WireClient(BatchingWire(scripted(accepting), VirtualClock()))
+        client = WireClient(BatchingWire(scripted(accepting), VirtualClock(), 64))
         tasks = [asyncio.create_task(bind(client, name)) for name in "abcd"]
         for task in tasks[:2]:
             await asyncio.sleep(0)
@@ -169,3 +195,27 @@ def test_a_cancelled_binding_leaves_the_others_alone():
         return await asyncio.gather(*tasks, return_exceptions=True)
 
     assert [type(each) for each in asyncio.run(main())] == [asyncio.CancelledError] * 2 + [dict] * 2
+
+
+def test_a_slow_namespace_does_not_delay_another_and_a_cancelled_batch_is_given_up():
+    async def main():
+        abandoned = asyncio.Event()
+
+        async def respond(target: str, body: bytes) -> Answer:
+            if b"/slow/" in body:
+                try:
+                    await asyncio.Future()
+                finally:
+                    abandoned.set()
+            return accepting(body.count(b"\n") + 1)
+
+        link = Link(respond)
+        client = WireClient(BatchingWire(link, VirtualClock(), 64, all_writes=True))
+        slow, quick = (
+            asyncio.gather(*(client.create(core.POD, {}, place) for _ in "ab")) for place in ("slow", "quick")
+        )
+        assert (await quick, link.targets, abandoned.is_set()) == ([{}, {}], [PATH, PATH], False)
+        slow.cancel()
+        await asyncio.gather(slow, abandoned.wait(), return_exceptions=True)
+
+    asyncio.run(main())
