@@ -14,10 +14,13 @@ from kajitori.apiserver.requests.responses import json_response
 from kajitori.apiserver.requests.types import Request
 from kajitori.client.batching_wire import RETRY_S, BatchingWire
 from kajitori.client.interface import Disconnected
+from kajitori.client.transport import TransportSettings
 from kajitori.client.verbs import WireClient
 from kajitori.client.wire import Answer
 from kajitori.kit.clock import VirtualClock
 from tests.support.apiserver.world import Identity, World, within
+
+SETTINGS = TransportSettings(connections=64)
 
 
 def binding(name: str) -> dict:
@@ -59,13 +62,13 @@ def test_every_identity_gets_the_responses_of_single_requests(tmp_path):
         seen = set()
         for identity in world.identities:
             link = link_to(world, identity)
-            batched = await bind_all(WireClient(BatchingWire(link, world.clock, 64)), "p", "none")
+            batched = await bind_all(WireClient(BatchingWire(link, world.clock, SETTINGS)), "p", "none")
             assert link.targets == [PATH]
             assert list(map(repr, batched)) == list(map(repr, await bind_all(WireClient(link), "p", "none")))
             seen |= {each.status_code for each in batched}
         assert seen == {401, 403, 404, 409}
 
-        client = WireClient(BatchingWire(link_to(world, "sched"), world.clock, 64))
+        client = WireClient(BatchingWire(link_to(world, "sched"), world.clock, SETTINGS))
         outcomes = await asyncio.gather(
             bind(client, "p"), bind(client, "p", "other"), bind(client, "none"), return_exceptions=True
         )
@@ -142,7 +145,7 @@ def accepting(count: int) -> Answer:
 def test_a_lone_binding_is_sent_as_usual_and_many_are_split():
     async def main():
         link = scripted(accepting)
-        client = WireClient(BatchingWire(link, VirtualClock(), 64))
+        client = WireClient(BatchingWire(link, VirtualClock(), SETTINGS))
         await bind(client, "a")
         assert await bind_all(client, *(f"p{n}" for n in range(WRITES_MAX + 2))) == [{}] * (WRITES_MAX + 2)
         return link.targets
@@ -154,7 +157,7 @@ def test_a_lone_binding_is_sent_as_usual_and_many_are_split():
 def test_a_server_without_batches_gets_single_requests(status):
     async def main():
         link, clock = scripted(lambda _: Answer(status, {}, b"no")), VirtualClock()
-        client = WireClient(BatchingWire(link, clock, 64))
+        client = WireClient(BatchingWire(link, clock, SETTINGS))
         for wait_s in (0, 0, RETRY_S):
             await clock.advance(wait_s)
             assert await bind_all(client, "a", "b") == [{}, {}]
@@ -179,7 +182,7 @@ def lost(count: int) -> Answer:
 def test_bindings_that_may_have_been_written_are_not_repeated(batch_answer, error):
     async def main():
         link = scripted(batch_answer)
-        return await bind_all(WireClient(BatchingWire(link, VirtualClock(), 64)), "a", "b"), link.targets
+        return await bind_all(WireClient(BatchingWire(link, VirtualClock(), SETTINGS)), "a", "b"), link.targets
 
     outcomes, targets = asyncio.run(main())
     assert ([type(each) for each in outcomes], targets) == ([error, error], [PATH])
@@ -187,7 +190,7 @@ def test_bindings_that_may_have_been_written_are_not_repeated(batch_answer, erro
 
 def test_a_cancelled_binding_leaves_the_others_alone():
     async def main():
-        client = WireClient(BatchingWire(scripted(accepting), VirtualClock(), 64))
+        client = WireClient(BatchingWire(scripted(accepting), VirtualClock(), SETTINGS))
         tasks = [asyncio.create_task(bind(client, name)) for name in "abcd"]
         for task in tasks[:2]:
             await asyncio.sleep(0)
@@ -210,7 +213,7 @@ def test_a_slow_namespace_does_not_delay_another_and_a_cancelled_batch_is_given_
             return accepting(body.count(b"\n") + 1)
 
         link = Link(respond)
-        client = WireClient(BatchingWire(link, VirtualClock(), 64, all_writes=True))
+        client = WireClient(BatchingWire(link, VirtualClock(), SETTINGS, all_writes=True))
         slow, quick = (
             asyncio.gather(*(client.create(core.POD, {}, place) for _ in "ab")) for place in ("slow", "quick")
         )
@@ -219,3 +222,13 @@ def test_a_slow_namespace_does_not_delay_another_and_a_cancelled_batch_is_given_
         await asyncio.gather(slow, abandoned.wait(), return_exceptions=True)
 
     asyncio.run(main())
+
+
+def test_the_wait_for_a_slot_counts_against_the_timeout():
+    async def main():
+        clock, silent = VirtualClock(), Link(lambda target, body: asyncio.Future())
+        outcomes = bind_all(WireClient(BatchingWire(silent, clock, TransportSettings(2, timeout_s=5))), *"abcdef")
+        await clock.advance(5)
+        return [type(each) for each in outcomes.result()]
+
+    assert asyncio.run(main()) == [Disconnected] * 6

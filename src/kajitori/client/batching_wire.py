@@ -8,8 +8,10 @@ from typing import Any, NamedTuple
 
 from kajitori.api.batches import METHODS, PATH, WRITE_BYTES_MAX, WRITES_MAX, separated, write_path
 from kajitori.client.interface import Disconnected
+from kajitori.client.transport import TransportSettings
 from kajitori.client.wire import Answer, Wire
 from kajitori.kit.clock import Clock
+from kajitori.kit.deadlines import Deadlines
 
 RETRY_S = 60.0
 """How long writes are sent one by one after a server rejected a batch. The next server may accept it."""
@@ -25,14 +27,16 @@ class _Write(NamedTuple):
 
 
 class BatchingWire:
-    """Batches bindings, and with `all_writes` other small writes too; their answers have no headers. At most `at_once`
-    of them are under way, and the others wait."""
+    """Batches bindings, and with `all_writes` other small writes too; their answers have no headers. As many of them
+    are under way as `settings` allows requests, and the others wait within its timeout."""
 
-    def __init__(self, wire: Wire, clock: Clock, at_once: int, *, all_writes: bool = False) -> None:
+    def __init__(self, wire: Wire, clock: Clock, settings: TransportSettings, *, all_writes: bool = False) -> None:
         self._wire = wire
         self._clock = clock
         self._all_writes = all_writes
-        self._slots = asyncio.Semaphore(at_once)
+        self._slots = asyncio.Semaphore(settings.connections)
+        self._timeout_s = settings.timeout_s
+        self._deadlines = Deadlines(clock, settings.timeout_s)
         self._gathered: dict[_Group, list[_Write]] = {}
         self._sending: dict[asyncio.Task[None], Sequence[_Write]] = {}
         self._singly_until_s = -math.inf
@@ -45,7 +49,7 @@ class BatchingWire:
         is_wanted = method in METHODS and (self._all_writes or target.endswith("/binding"))
         fits = is_wanted and len(body) <= WRITE_BYTES_MAX and b"\n" not in body
         if fits and (found := write_path(target)) and self._clock.monotonic() >= self._singly_until_s:
-            return self._write("" if found["binding"] else found["collection"], method, target, body, headers)
+            return self._in_time("" if found["binding"] else found["collection"], method, target, body, headers)
         return self._wire.request(method, target, body, headers)
 
     def stream(self, target: str) -> AbstractAsyncContextManager[tuple[int, AsyncIterator[bytes]]]:
@@ -53,6 +57,14 @@ class BatchingWire:
 
     async def close(self) -> None:
         await self._wire.close()
+
+    async def _in_time(
+        self, collection: str, method: str, path: str, body: bytes, headers: Mapping[str, str]
+    ) -> Answer:
+        try:
+            return await self._deadlines.within(self._write(collection, method, path, body, headers))
+        except TimeoutError:
+            raise Disconnected(f"{self.address}: {method} {path}: no response within {self._timeout_s:g} s") from None
 
     async def _write(self, collection: str, method: str, path: str, body: bytes, headers: Mapping[str, str]) -> Answer:
         async with self._slots:

@@ -28,7 +28,7 @@ class HttpClient(WireClient):
 
         def wire_for(identity: ClusterAccess, all_writes: bool) -> Wire:
             plain = Transport(identity, clock, user_agent, settings)
-            return BatchingWire(plain, clock, settings.connections, all_writes=all_writes)
+            return BatchingWire(plain, clock, settings, all_writes=all_writes)
 
         transport = wire_for(access, batches and not acts)
         if acts:
