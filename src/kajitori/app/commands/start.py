@@ -44,7 +44,8 @@ def start(
     if others:
         quorum = f"{(len(others) + 1) // 2 + 1} of {len(others) + 1} servers"
         progress(f"waiting for a quorum: {quorum} must run (the others: {', '.join(others)})")
-    in_place = in_place and can_fork()
+    # The check of a scheduler configuration imports the user's plugins, whose open files a fork would lose.
+    in_place = in_place and not record.scheduler_config and can_fork()
     if detach:
         launch = fork_command if in_place else execute_command
         start_in_background(command, layout, record, launch=launch, wait=wait, needs_quorum=bool(others))

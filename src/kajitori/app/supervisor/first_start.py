@@ -8,6 +8,7 @@ import importlib
 import logging
 import os
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from kajitori.app.state.failure import one_line
@@ -81,7 +82,7 @@ def fork_parts(commands: Mapping[str, Sequence[str]], layout: Layout) -> dict[st
     started: dict[str, Started] = {}
     for name, command in commands.items() if can_fork() else ():
         try:
-            started[name] = start_part(name, command, layout, fork_command)
+            started[name] = start_part(name, command, layout, partial(fork_command, ends_with_parent=True))
         except OSError as error:
             logger.warning("cannot fork %s: %s", name, one_line(error))
     return started

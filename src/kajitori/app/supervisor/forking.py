@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import NoReturn, Protocol
 
 from kajitori.app.host.processes import NOTIFY
+from kajitori.app.host.readiness import end_with_parent
 from kajitori.kit.interpreter import module_command
 
 _PR_SET_MM, _PR_SET_MM_MAP = 35, 14
@@ -81,14 +82,19 @@ def execute_command(command: Sequence[str], errors: int, notify: int) -> Process
     )
 
 
-def fork_command(command: Sequence[str], errors: int, notify: int) -> Process:
+def fork_command(command: Sequence[str], errors: int, notify: int, *, ends_with_parent: bool = False) -> Process:
     """Like `execute_command`. In the child, it raises SystemExit when the command has ended, so callers must not clean
     up on that exception."""
     sys.stdout.flush()
     sys.stderr.flush()
+    parent = os.getpid()
     if pid := os.fork():
         return _Fork(pid)
     try:
+        if ends_with_parent:
+            end_with_parent()
+            if os.getppid() != parent:
+                sys.exit(1)
         os.setsid()
         _keep_descriptors(errors, notify)
         os.environ[NOTIFY] = str(notify)
