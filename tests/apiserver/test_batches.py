@@ -227,7 +227,7 @@ def test_a_slow_namespace_does_not_delay_another_and_a_cancelled_batch_is_given_
 def test_the_wait_for_a_slot_counts_against_the_timeout():
     async def main():
         clock, silent = VirtualClock(), Link(lambda target, body: asyncio.Future())
-        outcomes = bind_all(WireClient(BatchingWire(silent, clock, TransportSettings(2, timeout_s=5))), *"abcdef")
+        outcomes = bind_all(WireClient(BatchingWire(silent, clock, TransportSettings(1, timeout_s=5))), *"abcdef")
         await clock.advance(5)
         return [type(each) for each in outcomes.result()]
 

@@ -15,6 +15,8 @@ from kajitori.kit.deadlines import Deadlines
 
 RETRY_S = 60.0
 """How long writes are sent one by one after a server rejected a batch. The next server may accept it."""
+_WRITES_PER_CONNECTION = 3
+"""Enough that client and server work at the same time, and few enough for the queues of API Priority and Fairness."""
 
 _Group = tuple[str, tuple[tuple[str, str], ...]]
 """The collection's path (empty for bindings) and the headers. A slow webhook delays only writes of its own group."""
@@ -27,14 +29,14 @@ class _Write(NamedTuple):
 
 
 class BatchingWire:
-    """Batches bindings, and with `all_writes` other small writes too; their answers have no headers. As many of them
-    are under way as `settings` allows requests, and the others wait within its timeout."""
+    """Batches bindings, and with `all_writes` other small writes too; their answers have no headers. Those that
+    find no free slot wait within the timeout of `settings`."""
 
     def __init__(self, wire: Wire, clock: Clock, settings: TransportSettings, *, all_writes: bool = False) -> None:
         self._wire = wire
         self._clock = clock
         self._all_writes = all_writes
-        self._slots = asyncio.Semaphore(settings.connections)
+        self._slots = asyncio.Semaphore(settings.connections * _WRITES_PER_CONNECTION)
         self._timeout_s = settings.timeout_s
         self._deadlines = Deadlines(clock, settings.timeout_s)
         self._gathered: dict[_Group, list[_Write]] = {}

@@ -14,7 +14,7 @@ from kajitori.scheduler.framework import Bind, Handle, Permit, PreBind, Unschedu
 from kajitori.scheduler.placements import Attempt
 from kajitori.scheduler.pod_view import PodView
 
-WRITES_AT_ONCE = 64
+WRITES_AT_ONCE = 192
 """Concurrent requests to the server; further ones wait for a free slot."""
 BACKOFF = Backoff(initial_s=0.1, max_s=5.0)
 
