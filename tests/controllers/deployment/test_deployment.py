@@ -326,19 +326,3 @@ def test_a_settled_deployment_writes_nothing(loops: Any) -> None:
         assert len(loops.api.calls) == calls
 
     loops.run(LOOPS, scenario)
-
-
-@pytest.mark.parametrize("running", [LOOPS, [DeploymentController]])
-def test_in_a_busy_cluster_the_first_status_waits_a_while_for_the_pods(loops, monkeypatch, running) -> None:
-    monkeypatch.setattr("kajitori.controllers.deployment.controller.BUSY_WRITES", 0)
-
-    async def scenario() -> None:
-        loops.api.put(DEPLOYMENT, make_deployment(3))
-        await loops.settle(0 if running is LOOPS else 11)
-        deployment = loops.api.one(DEPLOYMENT, "web")
-        assert deployment["metadata"]["annotations"][revisions.REVISION] == "1"
-        assert deployment["status"].get("updatedReplicas") == (3 if running is LOOPS else None)
-        assert condition_of(deployment, "Progressing")["status"] == "True"
-        assert sum(verb != "list" and plural == "deployments" for verb, plural, _ in loops.api.calls) == 1
-
-    loops.run(running, scenario)

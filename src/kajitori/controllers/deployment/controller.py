@@ -19,7 +19,6 @@ from kajitori.api.meta import (
 )
 from kajitori.api.pods import is_terminal
 from kajitori.api.selectors import LabelSelector, from_label_selector
-from kajitori.api.times import parse_timestamp
 from kajitori.controllers.context import BY_CONTROLLER, Context
 from kajitori.controllers.controller import Controller, Source, is_namespace_terminating, mapped, own, owned
 from kajitori.controllers.deployment import revisions, scaling
@@ -28,10 +27,6 @@ from kajitori.controllers.deployment.scaling import Resize
 from kajitori.controllers.deployment.status import Rollout
 from kajitori.controllers.ownership import adopters, claim
 from kajitori.controllers.replicas import replicas_of
-
-BUSY_WRITES = 20
-"""With this many unanswered writes of all controllers, the API server is the bottleneck."""
-FIRST_STATUS_WAIT_MAX_S = 10.0
 
 
 class DeploymentController(Controller):
@@ -99,23 +94,13 @@ class DeploymentController(Controller):
         return await self._sync_status(deployment, self._current(deployment), judge_progress=False)
 
     async def _roll(self, deployment: Object, sets: list[Object]) -> float | None:
-        has_status = bool(deployment.get("status"))
         deployment, new, old = await self._ensure_new(deployment, sets)
-        if not has_status and not old and (wait_s := self._first_status_in_s(new)):
-            return wait_s
         wanted = scaling.new_replicas(deployment, [*old, new], new)
         resizes = [Resize(new, wanted)] if wanted != replicas_of(new) else scaling.shrink_old(deployment, new, old)
         await self._apply(deployment, resizes)
         if not resizes and statuses.is_complete(deployment, deployment.get("status") or {}):
             await self._forget_expired(deployment, old)
         return await self._sync_status(deployment, self._current(deployment), judge_progress=True)
-
-    def _first_status_in_s(self, new: Object) -> float:
-        """In a busy cluster, a Deployment's first status waits for its ReplicaSet's, which would outdate it."""
-        if self.writes.under_way < BUSY_WRITES or (new.get("status") or {}).get("observedGeneration"):
-            return 0.0
-        age_s = self.clock.now() - parse_timestamp(new["metadata"]["creationTimestamp"])
-        return FIRST_STATUS_WAIT_MAX_S - age_s if 0 <= age_s < FIRST_STATUS_WAIT_MAX_S else 0.0
 
     async def _recreate(self, deployment: Object, sets: list[Object]) -> float | None:
         new, old = revisions.split(deployment, sets)
