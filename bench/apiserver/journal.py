@@ -1,13 +1,15 @@
 """Measures the cost of the journal: two API servers, one without it, get the same writes in turns.
 
-    ./run bench journal [--count N] [--rounds N] [--namespaces N]
+    ./run bench journal [--count N] [--rounds N] [--namespaces N] [--together]
 
 The journal is small, so that it evicts during the measurement. Each turn ends with a query of the journal, which makes
 the server write all entries; that time counts. Turns of less than a second therefore write more often than a server
-does by itself. The loss is the median over the pairs of turns.
+does by itself. The loss is the median over the pairs of turns. With --together, both servers take their turns at
+the same time, so that a machine whose speed varies affects both alike.
 """
 
 import argparse
+import asyncio
 import statistics
 import sys
 import time
@@ -73,7 +75,7 @@ def writes(target: Target, objects: list[tuple[str, str]]) -> Iterator[tuple[str
     yield "renew Leases", each("PATCH", _LEASES + "/{name}", {"spec": {"renewTime": "2027-01-01T00:00:10.000000Z"}})
 
 
-async def measure(without: Side, with_journal: Side, count: int, rounds: int, namespaces: int) -> None:
+async def measure(without: Side, with_journal: Side, count: int, rounds: int, namespaces: int, together: bool) -> None:
     for side in (without, with_journal):
         for name in (f"team-{number}" for number in range(namespaces)):
             for path, made in (("", name), (f"/{name}/serviceaccounts", "default")):
@@ -85,8 +87,9 @@ async def measure(without: Side, with_journal: Side, count: int, rounds: int, na
         sides = (without, with_journal) if number % 2 else (with_journal, without)
         objects = [(f"team-{index % namespaces}", f"n-{number}-{index}") for index in range(count)]
         for turns in zip(*(writes(side.target, objects) for side in sides), strict=True):
-            for side, (name, requests) in zip(sides, turns, strict=True):
-                await side.turn(name, requests)
+            pair = [side.turn(name, requests) for side, (name, requests) in zip(sides, turns, strict=True)]
+            for turn in [asyncio.gather(*pair)] if together else pair:
+                await turn
 
 
 def report(without: Side, with_journal: Side, count: int) -> None:
@@ -114,6 +117,7 @@ def main() -> None:
     parser.add_argument("--count", type=int, default=5000, help="writes in a turn")
     parser.add_argument("--rounds", type=int, default=4)
     parser.add_argument("--namespaces", type=int, default=1, help="over which the writes are spread")
+    parser.add_argument("--together", action="store_true", help="load both servers at the same time")
     options = parser.parse_args()
     with ExitStack() as stack:
         sides = []
@@ -122,7 +126,7 @@ def main() -> None:
             cluster, _ = stack.enter_context(running(flags))
             sides.append(Side(cluster.target(), cluster.pid_of("apiserver")))
         idle_mb = [resident_mb(side.pid) for side in sides]
-        uvloop.run(measure(sides[0], sides[1], options.count, options.rounds, options.namespaces))
+        uvloop.run(measure(sides[0], sides[1], options.count, options.rounds, options.namespaces, options.together))
         report(sides[0], sides[1], options.count)
         for when, values in (("idle", idle_mb), ("after the load", [resident_mb(side.pid) for side in sides])):
             print(f"{f'memory, {when}':26}{values[0]:19.1f} MB{values[1]:19.1f} MB")
