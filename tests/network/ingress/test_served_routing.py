@@ -190,3 +190,10 @@ def test_a_streamed_body_is_limited_by_the_rule_of_its_canonical_path(served: Se
     chunked = {"headers": {"transfer-encoding": "chunked"}, "body": b"401\r\n" + b"x" * 1025 + b"\r\n0\r\n\r\n"}
     statuses = [served.ask(path, method="POST", **chunked).status for path in ("/small", "//small?%20", "//large")]
     assert statuses == [413, 413, 200]
+
+
+def test_a_canary_header_may_have_an_underscore(served: Served) -> None:
+    served.serve(site("/"), site("/", name="b", service="other", canary="true", canary_by_header="x_canary"))
+    seen = [served.ask(headers={"x_canary": value}).seen for value in ("always", "never")]
+    assert [[each["port"]] for each in seen] == [served.ports["other"], served.ports["web"]]
+    assert "x_canary" not in seen[0]["headers"]

@@ -16,7 +16,7 @@ _FILTER_STATE = f"{_HTTP}set_filter_state.v3."
 """Kept apart from the type's name, and so out of `types.json`: the package xds-protos lacks `clear_route_cache`."""
 CORS, ACCESS, SESSIONS = (f"envoy.filters.http.{name}" for name in ("cors", "rbac", "stateful_session"))
 UNDERSCORES, EXTRACTS, EXEMPT, LIMITS, GATE, BODIES = "underscores", "extracts", "exempt", "limits", "gate", "bodies"
-NAMES_PART, CHOOSES_AGAIN = PART_FILTERS = ("names-part", "chooses-again")
+NAMES_PART, CHOOSES_AGAIN, CHOOSES_NOW = PART_FILTERS = ("names-part", "chooses-again", "chooses-now")
 SCOPE = "x-kajitori-routes"
 """Names the route configuration of a request. The listener overwrites the client's value."""
 CORS_POLICY_TYPE = f"{_HTTP}cors.v3.CorsPolicy"
@@ -58,6 +58,8 @@ def part_filters() -> list[Resource]:
     return [
         _optional(NAMES_PART, f"{_HTTP}header_mutation.v3.HeaderMutation", mutations=mutations),
         _optional(CHOOSES_AGAIN, f"{_FILTER_STATE}Config", clear_route_cache=True),
+        # Envoy chooses when a filter needs the route. That must happen before `UNDERSCORES` removes headers.
+        _optional(CHOOSES_NOW, f"{_HTTP}header_mutation.v3.HeaderMutation"),
     ]
 
 
