@@ -87,7 +87,7 @@ def test_a_trial_takes_back_a_pod_whose_attempt_failed_half_way(core):
 def test_the_api_server_limits_the_open_queries_of_each_user():
     async def run():
         clock, sent = VirtualClock(), []
-        relay = SchedulerRelay(SimpleNamespace(shared=False), clock)
+        relay = SchedulerRelay(SimpleNamespace(has_other_writers=False), clock)
         relay.connect([NAME]).start(SimpleNamespace(writable=True, write=lambda line: sent.append(orjson.loads(line))))
         about_pod = {"scheduler": NAME, "uid": "any"}
         asked = [(TRIAL, "a"), (TRIAL, "b"), *[(about_pod, "a")] * USER_OPEN_MAX]
