@@ -17,9 +17,12 @@ def die_with_parent() -> None:
     os.set_inheritable(int(os.environ[NOTIFY]), False)
 
 
-def end_with_parent(number: signal.Signals = signal.SIGTERM) -> None:
-    """Receive a signal when the process that started this one ends for any reason."""
+def end_with_parent(number: signal.Signals = signal.SIGTERM, *, parent: int | None = None) -> None:
+    """Receive a signal when the process that started this one ends for any reason. If its pid is given as `parent`,
+    the signal also comes when it has ended already."""
     ctypes.CDLL(None, use_errno=True).prctl(_PR_SET_PDEATHSIG, number)
+    if parent is not None and os.getppid() != parent:
+        signal.raise_signal(number)
 
 
 def notify_ready() -> None:

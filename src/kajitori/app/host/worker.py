@@ -31,9 +31,7 @@ class Worker:
 
     def die_with_parent(self) -> None:
         """There is no graceful stop then: a new main process accepts writes that this worker's reads would miss."""
-        end_with_parent(signal.SIGKILL)
-        if os.getppid() != self.parent:
-            signal.raise_signal(signal.SIGKILL)
+        end_with_parent(signal.SIGKILL, parent=self.parent)
 
 
 def this_worker() -> Worker | None:

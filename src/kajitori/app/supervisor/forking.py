@@ -92,9 +92,7 @@ def fork_command(command: Sequence[str], errors: int, notify: int, *, ends_with_
         return _Fork(pid)
     try:
         if ends_with_parent:
-            end_with_parent()
-            if os.getppid() != parent:
-                sys.exit(1)
+            end_with_parent(parent=parent)
         os.setsid()
         _keep_descriptors(errors, notify)
         os.environ[NOTIFY] = str(notify)
