@@ -32,12 +32,12 @@ class SpecView:
     @once
     def images(self) -> tuple[str, ...]:
         containers = [*(self._spec.get("initContainers") or ()), *(self._spec.get("containers") or ())]
-        return tuple(sorted(with_tag(container.get("image") or "") for container in containers))
+        return tuple(sorted(_with_tag(container.get("image") or "") for container in containers))
 
     @once
     def image_volumes(self) -> tuple[str, ...]:
         mounted = (volume["image"] for volume in self._spec.get("volumes") or () if volume.get("image"))
-        return tuple(sorted(with_tag(image.get("reference") or "") for image in mounted))
+        return tuple(sorted(_with_tag(image.get("reference") or "") for image in mounted))
 
     @once
     def disks(self) -> tuple[Disk, ...]:
@@ -132,5 +132,5 @@ def _asking_at_least(least: Mapping[str, str], container: Object) -> Object:
     return {**container, "resources": {**resources, "requests": {**least, **(resources.get("requests") or {})}}}
 
 
-def with_tag(image: str) -> str:
+def _with_tag(image: str) -> str:
     return image if image.rfind(":") > image.rfind("/") else f"{image}:latest"

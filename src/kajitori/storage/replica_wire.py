@@ -32,7 +32,7 @@ def event_row(event: Event) -> Row:
 
 def event_of(row: Row) -> Event:
     key, revision, record, previous, note = row
-    return Event(key, revision, record and Record(*record), previous and Record(*previous), note)
+    return Event(key, revision, record_of(record), record_of(previous), note)
 
 
 def error_row(error: StorageError) -> Row:
