@@ -5,10 +5,8 @@ import asyncio
 import pytest
 
 from kajitori.api.core import POD
-from kajitori.client.connection import Address
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import ClusterAccess
-from kajitori.client.transport import Transport, TransportSettings
 from kajitori.kit.clock import SystemClock
 from tests.support.client.scripted_server import Server, answer, replying
 
@@ -30,13 +28,3 @@ def test_the_port_is_used_while_nobody_listens_on_the_socket(tmp_path, listens):
         return found["from"]
 
     assert asyncio.run(main()) == ("socket" if listens else "port")
-
-
-def test_a_client_certificate_is_shown_over_tls_alone(monkeypatch):
-    monkeypatch.setattr("kajitori.client.renewed_tls.tls_context", lambda access: None)
-    access = ClusterAccess(server="https://here:6443", client_certificate=b"c", client_key=b"k", socket="/api.sock")
-
-    async def address() -> Address:
-        return Transport(access, SystemClock(), "tests", TransportSettings()).address
-
-    assert asyncio.run(address()).socket == ""

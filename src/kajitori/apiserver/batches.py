@@ -60,9 +60,9 @@ def _requests_in(batch: Request) -> list[Request]:
 
 def _is_from_component(batch: Request) -> bool:
     """Whether no proxy can be in between, whose filters by path a batch would pass. This grants no permission."""
-    if batch.certificate is not None:
-        return _is_simulator(batch.certificate)
-    return batch.connection is not None and batch.connection.is_local
+    if batch.connection is not None and batch.connection.is_local:
+        return True
+    return batch.certificate is not None and _is_simulator(batch.certificate)
 
 
 @lru_cache(maxsize=16)

@@ -30,6 +30,7 @@ from kajitori.apiserver.flow.conditions import DanglingConditions
 from kajitori.apiserver.flow.control import FlowControl
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.listener import HttpServer
+from kajitori.apiserver.http.local_connection import Authorities
 from kajitori.apiserver.http.protocol import Application
 from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.journal.forwarding import forwarded
@@ -245,13 +246,13 @@ class ApiServer:
         """Listen at one address or several; returns the port (port 0 takes a free one). Raises OSError."""
         return await self._http.start(host, port, tls)
 
-    async def serve_locally(self, path: Path) -> None:
+    async def serve_locally(self, path: Path, authorities: Authorities) -> None:
         """Listen on a Unix socket too, for this process's own user. Raises OSError."""
-        await self._http.start_locally(path)
+        await self._http.start_locally(path, authorities)
 
-    def serve_handed_over(self, channel: socket.socket, tls: ssl.SSLContext) -> None:
+    def serve_handed_over(self, channel: socket.socket, tls: ssl.SSLContext, authorities: Authorities) -> None:
         """Serve the connections that the server's main process accepts, instead of listening."""
-        self._http.start_handed_over(channel, tls)
+        self._http.start_handed_over(channel, tls, authorities)
 
     async def stop(self, until: Awaitable[object] | None = None) -> None:
         """Say that it stops, finish what is under way, end the watches, let go of the cache. The storage stays open: it

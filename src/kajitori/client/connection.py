@@ -6,7 +6,7 @@ import ssl
 from collections import deque
 from collections.abc import AsyncIterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import cast
 
 import httptools
@@ -24,13 +24,15 @@ KEEPALIVE = ((socket.TCP_KEEPIDLE, 15), (socket.TCP_KEEPINTVL, 5), (socket.TCP_K
 @dataclass(frozen=True, slots=True)
 class Address:
     """The server to connect to. With `tls` None the connection is plain HTTP; `server_name` is the name that the
-    certificate must have. `socket` is a Unix socket of the same server, tried first and without TLS."""
+    certificate must have. `socket` is a Unix socket of the same server, tried first and without TLS; `greeting`
+    presents the client certificate there."""
 
     host: str
     port: int
     tls: ssl.SSLContext | None = None
     server_name: str = ""
     socket: str = ""
+    greeting: bytes = field(default=b"", repr=False)
 
     def __str__(self) -> str:
         return with_port(self.host, self.port)
@@ -60,8 +62,11 @@ class Connection(asyncio.Protocol):
         """Raises Disconnected."""
         loop = asyncio.get_running_loop()
         if address.socket:
-            with suppress(OSError):  # the server on this machine is down, another one may answer
-                return (await loop.create_unix_connection(lambda: cls(address), address.socket))[1]
+            with suppress(OSError, Disconnected):  # the server on this machine is down, another one may answer
+                _, connection = await loop.create_unix_connection(lambda: cls(address), address.socket)
+                if address.greeting:
+                    await connection._greet()
+                return connection
         try:
             _, connection = await loop.create_connection(
                 lambda: cls(address),
@@ -73,6 +78,17 @@ class Connection(asyncio.Protocol):
         except OSError as error:
             raise Disconnected(f"{address}: cannot connect: {_reason(error)}") from error
         return connection
+
+    async def _greet(self) -> None:
+        """Raises Disconnected, and then closes the connection."""
+        try:
+            status, _ = await self.request(self._address.greeting, b"")
+            if status != 204:
+                raise Disconnected(f"{self._address.socket}: the server does not accept the certificate without TLS")
+        except BaseException:
+            self.close()
+            raise
+        self.requests = 0
 
     async def request(self, head: bytes, body: bytes) -> tuple[int, dict[str, str]]:
         """Send, and wait for the response's status and lower-case headers. The values of a repeated header are joined

@@ -62,7 +62,7 @@ class ClusterAccess:
     insecure_skip_tls_verify: bool = False
     namespace: str = "default"
     socket: str = ""
-    """A Unix socket of the server, if it runs on this machine. It takes tokens, but no client certificate."""
+    """A Unix socket of the server, if it runs on this machine. Only its owner may be able to replace it."""
     origin: Origin | None = field(default=None, repr=False, compare=False)
     """With it, a client takes up certificates that are renewed while it runs."""
 

@@ -1,12 +1,12 @@
 """The address of a server with the TLS context for it, which follows the certificates in a kubeconfig."""
 
-import ssl
 from dataclasses import replace
 
 from kajitori.client.connection import Address
 from kajitori.client.credentials import tls_context
 from kajitori.client.kubeconfig import ClusterAccess, KubeconfigError, Origin, read_kubeconfig
 from kajitori.kit.clock import Clock
+from kajitori.kit.greeting import Greeting
 from kajitori.kit.reread import Reread
 
 LOOK_S = 2.0
@@ -20,22 +20,27 @@ class RenewedAddress:
         """Without an access the connections are plain HTTP. Certificates that no kubeconfig holds never change."""
         self._clock = clock
         self._looked_s = clock.monotonic()
-        self._tls: Reread[ssl.SSLContext] | None = None
-        if access is not None and (origin := access.origin) is not None:
-            self._tls = Reread(origin.files, lambda: tls_context(_fresh(access, origin)))
-            address = replace(address, tls=self._tls.current())
-        elif access is not None:
-            address = replace(address, tls=tls_context(access))
+        self._renewed: Reread[Address] | None = None
         self._address = address
+        if access is not None and (origin := access.origin) is not None:
+            self._renewed = Reread(origin.files, lambda: _secured(address, _fresh(access, origin)))
+            self._address = self._renewed.current()
+        elif access is not None:
+            self._address = _secured(address, access)
 
     def current(self) -> Address:
         now_s = self._clock.monotonic()
-        if self._tls is not None and now_s - self._looked_s >= LOOK_S:
+        if self._renewed is not None and now_s - self._looked_s >= LOOK_S:
             self._looked_s = now_s
-            tls = self._tls.current()
-            if tls is not self._address.tls:
-                self._address = replace(self._address, tls=tls)
+            self._address = self._renewed.current()
         return self._address
+
+
+def _secured(address: Address, access: ClusterAccess) -> Address:
+    """A connection to an address of this machine comes from that address, so the greeting names the server's."""
+    greets = address.socket and access.client_certificate
+    greeting = Greeting(address.host, access.client_certificate, access.client_key).encode() if greets else b""
+    return replace(address, tls=tls_context(access), greeting=greeting)
 
 
 def _fresh(access: ClusterAccess, origin: Origin) -> ClusterAccess:

@@ -43,9 +43,8 @@ class Transport:
         if url.scheme not in ("http", "https") or not url.hostname:
             raise ValueError(f"server {access.server!r} is not an http or https URL")
         secure = url.scheme == "https"
-        socket = access.socket if not access.client_certificate else ""
         port = url.port or (443 if secure else 80)
-        address = Address(url.hostname, port, server_name=access.tls_server_name, socket=socket)
+        address = Address(url.hostname, port, server_name=access.tls_server_name, socket=access.socket)
         self._server = RenewedAddress(address, access if secure else None, clock)
         self._prefix = url.path.rstrip("/")
         self._headers: dict[str, str | tuple[str, ...]] = {

@@ -1,5 +1,6 @@
 """Addresses of either family."""
 
+import socket
 from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 
@@ -35,3 +36,17 @@ def is_within(address: str, ranges: Iterable[str]) -> bool:
     except ValueError:
         return False
     return any(found in ip_network(each) for each in ranges)
+
+
+def is_here(address: str) -> bool:
+    """Whether others may know this machine by the address: packets to it would come from itself. Nothing is sent for
+    this."""
+    try:
+        found = ip_address(address)
+        if found.is_loopback or found.is_unspecified or found.is_multicast:
+            return False
+        with socket.socket(socket.AF_INET6 if found.version == 6 else socket.AF_INET, socket.SOCK_DGRAM) as probe:
+            probe.connect((address, 9))
+            return str(probe.getsockname()[0]) == address
+    except (OSError, ValueError):
+        return False

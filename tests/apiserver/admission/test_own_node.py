@@ -128,7 +128,7 @@ def test_only_its_own_nodes_name_the_address_of_the_server(
     monkeypatch: pytest.MonkeyPatch, peer: str, allowed: bool
 ) -> None:
     own = ("192.0.2.1", "2001:db8::1")
-    monkeypatch.setattr(machine_addresses, "_is_here", own.__contains__)
+    monkeypatch.setattr(machine_addresses, "is_here", own.__contains__)
     for named in (own[0], f"{peer},{own[1]}"):
         node = {"metadata": {"annotations": {ADDRESS: named}}}
         assert (machine_addresses.unseen_address(node, None, peer, ["10.89.0.0/24"]) == "") is allowed

@@ -2,12 +2,21 @@
 
 import asyncio
 import stat
+from dataclasses import replace
 
+import pytest
 import uvloop
 
+from kajitori.apiserver.authn import pki
+from kajitori.apiserver.authn.anchors import Anchors
+from kajitori.apiserver.authn.x509 import CertificateAuthenticator
 from kajitori.apiserver.http.listener import HttpServer
+from kajitori.apiserver.http.tls import KeyPair, ServingTls, TlsSettings
 from kajitori.apiserver.requests.response import Response
+from kajitori.client.kubeconfig import ClusterAccess
+from kajitori.client.transport import Transport, TransportSettings
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.greeting import Greeting
 
 
 async def _site(request):
@@ -30,3 +39,94 @@ def test_the_owner_is_answered_as_a_client_of_this_machine(tmp_path):
     mode, answer = uvloop.run(main())
     assert stat.S_IMODE(mode) == 0o600
     assert answer.endswith(b"\r\n\r\n127.0.0.1")
+
+
+NOW_S = SystemClock().now()
+CA, OTHER_CA = pki.create_authority("ca", NOW_S), pki.create_authority("ca", NOW_S)
+ANNA, BEN = (pki.issue_client(CA, name, ("team",), NOW_S) for name in ("anna", "ben"))
+STRANGER = pki.issue_client(OTHER_CA, "anna", (), NOW_S)
+GREETING = Greeting("127.0.0.2", ANNA.certificate, ANNA.key)
+GET = b"GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
+
+
+async def _who(request):
+    connection, name = request.connection, "nobody"
+    if request.certificate is not None:
+        authenticator = CertificateAuthenticator(SystemClock(), Anchors(CA.certificate))
+        name = authenticator.authenticate(request.certificate, connection.chain).name
+    return Response(
+        200, f"{name} {connection.peer} {'socket' if connection.is_local else 'TLS'}".encode(), "text/plain"
+    )
+
+
+def _served(folder, client):
+    async def main():
+        serving = pki.issue_serving(CA, "server", ("127.0.0.1",), NOW_S)
+        for name, content in (("crt", serving.certificate), ("key", serving.key), ("ca", CA.certificate)):
+            (folder / name).write_bytes(content)
+        tls = ServingTls(TlsSettings(shown=KeyPair(folder / "crt", folder / "key"), authorities=(folder / "ca",)))
+        server = HttpServer(_who, SystemClock())
+        await server.start_locally(folder / "api.sock", tls.authorities)
+        try:
+            return await client(await server.start("127.0.0.1", 0, tls.front))
+        finally:
+            await server.drain(1)
+
+    return uvloop.run(main())
+
+
+@pytest.mark.parametrize(
+    ("issue", "expected"), [(pki.issue_client, b"anna 127.0.0.1 socket"), (pki.issue_person, b"anna 127.0.0.1 TLS")]
+)
+def test_a_certificate_counts_on_the_socket_or_else_over_tls(tmp_path, issue, expected):
+    async def client(port):
+        pair = issue(CA, "anna", (), NOW_S)
+        access = ClusterAccess(
+            server=f"https://127.0.0.1:{port}",
+            certificate_authority=CA.certificate,
+            client_certificate=pair.certificate,
+            client_key=pair.key,
+            socket=str(tmp_path / "api.sock"),
+        )
+        transport = Transport(access, SystemClock(), "tests", TransportSettings())
+        answers = [(await transport.request("GET", "/", b"", {})).body for _ in range(3)]
+        await transport.close()
+        return answers
+
+    assert _served(tmp_path, client) == [expected] * 3
+
+
+async def _send(path, greeting):
+    reader, writer = await asyncio.open_unix_connection(path)
+    writer.write(greeting)
+    head = await reader.readuntil(b"\r\n\r\n") if greeting else b""
+    if b" 400 " not in head:
+        writer.write(GET)
+    answer = head + await reader.read()
+    writer.close()
+    return answer
+
+
+def test_a_greeting_identifies_only_its_own_connection(tmp_path):
+    async def client(port):
+        lines = (GREETING.encode(), b"", Greeting("::1", BEN.certificate, BEN.key).encode())
+        return [(await _send(tmp_path / "api.sock", line)).rpartition(b"\n")[2] for line in lines]
+
+    assert _served(tmp_path, client) == [b"anna 127.0.0.2 socket", b"nobody 127.0.0.1 socket", b"ben ::1 socket"]
+
+
+@pytest.mark.parametrize(
+    ("line", "reason"),
+    [
+        (replace(GREETING, key=BEN.key).encode(), b"does not belong"),
+        (replace(GREETING, key=b"").encode(), b"not accepted"),
+        (Greeting("127.0.0.1", STRANGER.certificate, STRANGER.key).encode(), b"no trusted CA"),
+        (replace(GREETING, address="localhost").encode(), b"not one of this machine"),
+        (b"\0" + b"A" * 20_000, b"not accepted"),
+    ],
+    ids=["another key", "no key", "another CA", "no address", "endless"],
+)
+def test_a_bad_greeting_ends_the_connection(tmp_path, line, reason):
+    answer = _served(tmp_path, lambda port: _send(tmp_path / "api.sock", line))
+    assert answer.startswith(b"HTTP/1.1 400 ")
+    assert reason in answer

@@ -4,13 +4,12 @@ The other machines let that address through their firewalls. A node of the serve
 that machine.
 """
 
-import socket
 from collections.abc import Sequence
 from ipaddress import ip_address
 
 from kajitori.api.machines import machine_addresses
 from kajitori.api.meta import Object
-from kajitori.kit.addresses import LOOPBACK_RANGES, is_within, plain
+from kajitori.kit.addresses import LOOPBACK_RANGES, is_here, is_within, plain
 
 
 def unseen_address(new: Object, old: Object | None, peer: str, node_ranges: Sequence[str] = ()) -> str:
@@ -22,13 +21,13 @@ def unseen_address(new: Object, old: Object | None, peer: str, node_ranges: Sequ
     named, before = _addresses(new), _addresses(old) if old else frozenset()
     seen = plain(peer)
     for address in sorted(named - before - {seen}) if peer else ():
-        if not (_is_local(seen, node_ranges) if _is_here(address) else address == _other_family(named, seen)):
+        if not (_is_local(seen, node_ranges) if is_here(address) else address == _other_family(named, seen)):
             return address
     return ""
 
 
 def _is_local(peer: str, node_ranges: Sequence[str]) -> bool:
-    return _is_here(peer) or is_within(peer, (*LOOPBACK_RANGES, *node_ranges))
+    return is_here(peer) or is_within(peer, (*LOOPBACK_RANGES, *node_ranges))
 
 
 def _addresses(node: Object) -> frozenset[str]:
@@ -49,17 +48,3 @@ def _may_be_reached(address: str) -> bool:
     except ValueError:
         return False
     return not (found.is_loopback or found.is_unspecified or found.is_multicast or found.is_link_local)
-
-
-def _is_here(address: str) -> bool:
-    """Whether others may know this machine by the address: packets to it would come from itself. Nothing is sent for
-    this."""
-    try:
-        found = ip_address(address)
-        if found.is_loopback or found.is_unspecified or found.is_multicast:
-            return False
-        with socket.socket(socket.AF_INET6 if found.version == 6 else socket.AF_INET, socket.SOCK_DGRAM) as probe:
-            probe.connect((address, 9))
-            return str(probe.getsockname()[0]) == address
-    except (OSError, ValueError):
-        return False

@@ -85,13 +85,15 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         limits = self._server.limits
         self._transport.set_write_buffer_limits(high=limits.write_buffer_bytes)
         tls = transport.get_extra_info("ssl_object")
-        if tls is not None:
-            self._certificate = tls.getpeercert(binary_form=True) or None
-        if self._certificate is not None:
-            self._heads = RepeatedHeads(_HEADS_OF_ONE)
+        if tls is not None and (certificate := tls.getpeercert(binary_form=True)):
+            self._identify(certificate)
         if (raw := transport.get_extra_info("socket")) is not None:
             keep_alive(raw)
         self._arm(limits.header_timeout_s)
+
+    def _identify(self, certificate: bytes) -> None:
+        self._certificate = certificate
+        self._heads = RepeatedHeads(_HEADS_OF_ONE)
 
     def connection_lost(self, exc: Exception | None) -> None:
         self.lost = True
@@ -406,9 +408,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
     @property
     def peer(self) -> str:
         name = self._transport.get_extra_info("peername")
-        if isinstance(name, tuple):
-            return str(name[0])
-        return "" if name is None else "127.0.0.1"  # a Unix socket: its client is on this machine
+        return str(name[0]) if isinstance(name, tuple) else ""
 
     @property
     def is_local(self) -> bool:

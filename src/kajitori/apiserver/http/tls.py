@@ -94,6 +94,10 @@ class ServingTls:
         """Reads the files again. Raises OSError, ValueError, and then changes nothing."""
         self._load()
 
+    def authorities(self) -> list[bytes]:
+        """The CAs, in DER, with which clients are verified now."""
+        return self._usual.get_ca_certs(binary_form=True)
+
     def _load(self) -> None:
         usual, by_name = context_of(self.settings), ServerNames[ssl.SSLContext]()
         for pair, names in self.settings.named:

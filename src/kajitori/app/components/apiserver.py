@@ -225,7 +225,7 @@ async def _serve(
         await _listen(server, layout, record, tls)
         notify_ready()
     else:
-        server.serve_handed_over(links.connections, tls.front)
+        server.serve_handed_over(links.connections, tls.front, tls.authorities)
         links.notify_ready()
     presence = Presence(server.objects, clock, place_of(record, network, server.objects)) if is_first else None
     if presence is not None:
@@ -247,6 +247,6 @@ async def _listen(server: ApiServer, layout: Layout, record: ClusterRecord, tls:
     except OSError as error:
         raise cannot_listen(record, error) from error
     try:
-        await server.serve_locally(layout.api_socket)
+        await server.serve_locally(layout.api_socket, tls.authorities)
     except OSError as error:
         log_missing_socket(layout, error)

@@ -16,4 +16,4 @@ def cannot_listen(record: ClusterRecord, error: OSError) -> CommandError:
 
 
 def log_missing_socket(layout: Layout, error: OSError) -> None:
-    log.info("cannot create the socket %s (%s): the controllers use TCP", layout.api_socket, error)
+    log.info("cannot create the socket %s (%s): the components use TCP", layout.api_socket, error)

@@ -5,6 +5,7 @@ from dataclasses import replace
 from urllib.parse import urlsplit
 
 from kajitori.app.state.layout import Layout
+from kajitori.app.state.record import require_record
 from kajitori.app.wiring.identities import CONTROL_PLANE, DNS, INGRESS, PROXY, SCHEDULER, SIMULATOR
 from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.client.http import HttpClient
@@ -53,7 +54,15 @@ def access_of(options: ComponentOptions, identity: str) -> ClusterAccess:
         raise CommandError(str(error)) from error
     if options.master:
         return replace(access, server=_url(options.master, access))
-    return access if options.kubeconfig else replace(access, socket=str(layout.api_socket))
+    is_beside = not options.kubeconfig and (not options.node or _is_beside_its_server(layout, options.node))
+    return replace(access, socket=str(layout.api_socket)) if is_beside else access
+
+
+def _is_beside_its_server(layout: Layout, node: str) -> bool:
+    """Whether a node agent may use the Unix socket. With a load balancer, it has to reach the other servers when this
+    one is unhealthy. Further nodes stand for machines of their own, and keep their source IPs and their outages."""
+    record = require_record(layout)
+    return not record.has_switch and record.number_of(node) == 1
 
 
 def _url(address: str, access: ClusterAccess) -> str:
