@@ -143,7 +143,7 @@ class ApiServer:
             self.config.reading_max + self.config.mutating_max,
             lambda resource: len(self.cache.kind(resource)),
             lambda callback: asyncio.get_running_loop().call_soon(callback),
-            siblings.share if siblings is not None else None,
+            siblings,
         )
         self._pipeline = Pipeline(registry, clock, self.metrics, self._flow, self._dispatch)
         application = with_batches(around(with_notices(self._pipeline, self.config.notices)))

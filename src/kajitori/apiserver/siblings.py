@@ -7,6 +7,7 @@ Workers call each other through the main process, whose side is `workers/switchb
 from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
+from kajitori.apiserver.seat_table import SeatTable, table_size
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.link import Link, LinkError
 from kajitori.kit.shared_numbers import SharedNumbers
@@ -16,12 +17,19 @@ T = TypeVar("T")
 
 CALL_S = 60.0
 """The limit for a call to another worker, which is upstream's limit for a request."""
-_ENDED_LOOPS, _COMMITTED = 0, 1
-"""Places in the shared memory. A revision for each worker follows."""
+_WORKERS, _ENDED_LOOPS, _COMMITTED = range(3)
+"""Places in the shared memory. A revision for each worker follows, and then the table of seats."""
 
 
 def shared_memory(workers: int) -> SharedNumbers:
-    return SharedNumbers.create(_COMMITTED + 1 + workers)
+    memory = SharedNumbers.create(_COMMITTED + 1 + workers + table_size(workers))
+    memory.values[_WORKERS] = workers
+    return memory
+
+
+def seat_table(memory: SharedNumbers) -> SeatTable:
+    workers = memory.values[_WORKERS]
+    return SeatTable(memory.values[_COMMITTED + 1 + workers :], workers, memory.second_lock())
 
 
 def committed(memory: SharedNumbers) -> memoryview:
@@ -43,9 +51,9 @@ class Siblings:
         self.identity = identity
         self.is_first = number == 1
         self.lock = memory.lock
-        self.revisions = memory.values[_COMMITTED:]
+        self.revisions = memory.values[_COMMITTED : _COMMITTED + 1 + memory.values[_WORKERS]]
         """The greatest is the newest revision that a client may have learned from this server."""
-        self.count = len(self.revisions) - 1
+        self.seats = seat_table(memory)
         self.restart: Callable[[], None] = lambda: None
         """Stops this worker, which the main process then starts again."""
         self._values = memory.values
@@ -65,11 +73,6 @@ class Siblings:
         """Call this before a client learns of a revision of a store that the main process does not hold."""
         if revision > self.revisions[self.number]:
             self.revisions[self.number] = revision
-
-    def share(self, amount: int, offset: int = 0) -> int:
-        """This worker's part of an amount. The parts add up exactly; `offset` rotates who gets the remainder."""
-        whole, remainder = divmod(amount, self.count)
-        return whole + ((self.number - 1 - offset) % self.count < remainder)
 
     def offer(self, name: str, function: Callable[..., Awaitable[Any]]) -> None:
         """Lets other processes call a function of this one."""

@@ -11,7 +11,7 @@ _NUMBER_BYTES = 8
 
 class SharedNumbers:
     """The memory has no name: only a process that inherits `descriptor` can reach it. Each of the `values` is an
-    aligned 64-bit word, so it is read and written in one step. It must have only one writer."""
+    aligned 64-bit word, so it is read and written in one step. It must have only one writer at a time."""
 
     def __init__(self, descriptor: int) -> None:
         self.descriptor = descriptor
@@ -32,3 +32,20 @@ class SharedNumbers:
             yield
         finally:
             fcntl.lockf(self.descriptor, fcntl.LOCK_UN)
+
+    def second_lock(self) -> "FileLock":
+        """A lock that is independent of `lock`, for which a thread may wait at the same time."""
+        return FileLock(os.open(f"/proc/self/fd/{self.descriptor}", os.O_RDONLY))
+
+
+class FileLock:
+    """Excludes all who have opened the file separately. The kernel releases the lock of a process that dies."""
+
+    def __init__(self, descriptor: int) -> None:
+        self._descriptor = descriptor
+
+    def __enter__(self) -> None:
+        fcntl.flock(self._descriptor, fcntl.LOCK_EX)
+
+    def __exit__(self, *_: object) -> None:
+        fcntl.flock(self._descriptor, fcntl.LOCK_UN)

@@ -6,7 +6,7 @@ from kajitori.api.flowcontrol import FLOW_SCHEMA, PRIORITY_LEVEL_CONFIGURATION
 from kajitori.api.meta import Object, name_of
 from kajitori.apiserver.bootstrap.flowcontrol import flow_control
 from kajitori.apiserver.flow.level import Level
-from kajitori.apiserver.flow.limits import Share, seat_limits, shared_out
+from kajitori.apiserver.flow.limits import SeatLimits, seat_limits
 from kajitori.apiserver.flow.matching import matches, precedence
 from kajitori.apiserver.requests.interfaces import Attributes, Objects, Watcher
 
@@ -18,8 +18,8 @@ class Configuration:
     """`levels` are given by name; a level keeps its running and waiting requests through every change. `changed` is
     called after each change."""
 
-    def __init__(self, total: int, share: Share | None = None) -> None:
-        self._share = share
+    def __init__(self, total: int, new_level: Callable[[str, str, Object, SeatLimits], Level] = Level) -> None:
+        self._new_level = new_level
         self._total = total
         self._level_objects: dict[str, Object] = {}
         self._schema_objects: dict[str, Object] = {}
@@ -53,14 +53,12 @@ class Configuration:
         for obj in self._mandatory:
             (schemas if obj["kind"] == "FlowSchema" else levels).setdefault(name_of(obj), obj)
         seats = seat_limits(self._total, {name: obj["spec"] for name, obj in levels.items()})
-        if self._share is not None:
-            seats = shared_out(seats, self._share)
         before, self.levels = self.levels, {}
         for name, obj in levels.items():
             uid = obj["metadata"].get("uid", "")
             level = before.get(name)
             if level is None:
-                level = Level(name, uid, obj["spec"], seats[name])
+                level = self._new_level(name, uid, obj["spec"], seats[name])
             else:
                 level.configure(uid, obj["spec"], seats[name])
             self.levels[name] = level

@@ -5,26 +5,30 @@
     try: ...
     finally: control.leave(flow, width, mutating, waited)
 
-All this happens on the event loop, so there are no locks. While seats are free, a request costs two dictionary look-ups
-and a few additions, without a timer or a task.
+All this happens on the event loop, so one process needs no locks (for several, see `shared_level`). While seats are
+free, a request costs two dictionary look-ups and a few additions, without a timer or a task.
 """
 
 import asyncio
 import math
 from collections.abc import Callable
+from contextlib import nullcontext
+from functools import partial
 
 from kajitori.api.errors import TooManyRequests
 from kajitori.api.meta import name_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.flow.configuration import Configuration, level_name
 from kajitori.apiserver.flow.level import Level
-from kajitori.apiserver.flow.limits import Share, Wish, allocate
+from kajitori.apiserver.flow.limits import allocate
 from kajitori.apiserver.flow.matching import distinguisher
 from kajitori.apiserver.flow.queues import Waiting, deal
 from kajitori.apiserver.flow.retry_after import RetryAfter
+from kajitori.apiserver.flow.shared_level import SharedLevel
 from kajitori.apiserver.flow.tally import Tally
 from kajitori.apiserver.requests.interfaces import Attributes, Objects
 from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.siblings import Siblings
 from kajitori.kit.clock import Clock, Timer
 from kajitori.kit.numbers import unsigned
 
@@ -32,6 +36,8 @@ WAIT_S_MAX = 15.0
 """Longest wait for a seat, a quarter of upstream's request timeout; then the request is rejected."""
 DIVIDE_EVERY_S = 1.0
 """Seats are divided again at most this often, and only while requests lack them."""
+POLL_S = 0.002
+"""While requests wait, a worker looks this often for seats that other workers have returned."""
 OBJECTS_A_SEAT, LIST_WIDTH_MAX = 100, 10
 _HALF_LIFE_S = 300.0
 _REMEMBERED_MAX = 4096
@@ -59,8 +65,8 @@ class Flow:
 
 class FlowControl:
     """`total` is the sum of upstream's max-requests-inflight and max-mutating-requests-inflight. `count_of` returns the
-    number of objects of a kind; `next_turn` calls back in the event loop's next turn. With `share`, this is one of
-    several processes, and it has only its part of the seats."""
+    number of objects of a kind; `next_turn` calls back in the event loop's next turn. With `siblings`, the seats are
+    those of all workers together."""
 
     def __init__(
         self,
@@ -68,21 +74,27 @@ class FlowControl:
         total: int = 600,
         count_of: Callable[[Resource], int] = lambda resource: 0,
         next_turn: Callable[[Callable[[], None]], object] | None = None,
-        share: Share | None = None,
+        siblings: Siblings | None = None,
     ) -> None:
         self._clock = clock
-        self._total = total if share is None else share(total, 0)
+        self._total = total
+        self._table = siblings.seats if siblings is not None else None
         self._count_of = count_of
         self._flows: dict[tuple[object, ...], Flow] = {}
         self._retry: dict[str, RetryAfter] = {}
         self._stops: list[Callable[[], None]] = []
-        self._divided_s = -math.inf
+        self._divided_s = self._table.divided_s if self._table is not None else [-math.inf]
+        """One number, which all workers have in common."""
+        self._polled: set[Level] = set()
+        self._poll_timer: Timer | None = None
         self._timer: Timer | None = None
         self._next_turn = next_turn
         self.tallies: dict[tuple[str, str], Tally] = {}
         """The counts by names of level and schema."""
         self.reading = self.mutating = 0
-        self.configuration = Configuration(total, share)
+        self.configuration = Configuration(
+            total, Level if siblings is None else partial(SharedLevel, table=siblings.seats, column=siblings.number - 1)
+        )
         self.configuration.changed = self._changed
 
     def start(self, objects: Objects) -> None:
@@ -91,8 +103,9 @@ class FlowControl:
     def stop(self) -> None:
         for stop in self._stops:
             stop()
-        if self._timer is not None:
-            self._timer.cancel()
+        for timer in (self._timer, self._poll_timer):
+            if timer is not None:
+                timer.cancel()
 
     def flow_of(self, asked: Attributes) -> Flow:
         user = asked.user
@@ -131,7 +144,7 @@ class FlowControl:
         """Takes a seat if one is free; returns whether it did. If so, `leave` must follow."""
         level = flow.level
         in_use = level.in_use + width
-        if level.queues.waiting or (in_use > level.limit and level.in_use):
+        if level.queues.waiting or (in_use > level.limit and not level.claim(width)):
             return False
         level.in_use = in_use
         if in_use > level.peak:
@@ -160,6 +173,7 @@ class FlowControl:
         if reason := level.refuses(waiting, hand):
             raise self._refuse(flow, reason)
         tally.enqueued(width, level.queues.length(waiting.queue))
+        self._publish(level)
         timer = self._clock.call_later(WAIT_S_MAX, lambda: _give_up(owner))
         try:
             await owner
@@ -198,12 +212,12 @@ class FlowControl:
             self._next_turn(lambda: self._release(level, width))
             return
         level.in_use -= width
-        if level.queues.waiting:
+        if level.queues.waiting or level.is_entered:
             self._dispatch(level)
 
     def _release(self, level: Level, width: int) -> None:
         level.in_use -= width
-        if level.queues.waiting:
+        if level.queues.waiting or level.is_entered:
             self._dispatch(level)
 
     def _dispatch(self, level: Level) -> None:
@@ -215,6 +229,20 @@ class FlowControl:
             else:
                 waiting.started_s = self._clock.monotonic()
                 owner.set_result(None)
+        self._publish(level)
+
+    def _publish(self, level: Level) -> None:
+        if self._table is None:
+            return
+        level.publish()
+        if level.queues.waiting:
+            self._polled.add(level)
+            self._poll_timer = self._poll_timer or self._clock.call_later(POLL_S, self._poll)
+
+    def _poll(self) -> None:
+        levels, self._polled, self._poll_timer = self._polled, set(), None
+        for level in levels:
+            self._dispatch(level)
 
     def _refuse(self, flow: Flow, reason: str) -> TooManyRequests:
         flow.tally.refused(reason)
@@ -227,35 +255,31 @@ class FlowControl:
         """A request found no seat: divides the seats again, now or when `DIVIDE_EVERY_S` has passed."""
         if self._timer is not None:
             return
-        elapsed_s = self._clock.monotonic() - self._divided_s
-        if elapsed_s >= DIVIDE_EVERY_S:
-            self._divide(elapsed_s)
+        elapsed_s = self._divide(DIVIDE_EVERY_S)
         self._timer = self._clock.call_later(max(DIVIDE_EVERY_S - elapsed_s, 0.0) or DIVIDE_EVERY_S, self._again)
 
     def _again(self) -> None:
         self._timer = None
-        self._divide(self._clock.monotonic() - self._divided_s)
+        self._divide(DIVIDE_EVERY_S / 2)  # unless another worker has just done it
         if any(level.queues.waiting for level in self.configuration.levels.values()):
             self._timer = self._clock.call_later(DIVIDE_EVERY_S, self._again)
 
-    def _divide(self, elapsed_s: float) -> None:
+    def _divide(self, after_s: float) -> float:
         """Each level keeps the seats that it needed lately, up to its own share; the rest goes to levels that can use
-        them."""
-        self._divided_s = self._clock.monotonic()
+        them. Returns the time since the last division, and does nothing if that is less than `after_s`."""
         levels = [level for level in self.configuration.levels.values() if not level.exempt]
-        fresh = elapsed_s > 10 * DIVIDE_EVERY_S  # demand from so long ago is ignored
-        keep = 0.5 ** (elapsed_s / _HALF_LIFE_S) if not fresh else 0.0
-        wishes = []
+        with self._table.lock if self._table is not None else nullcontext():
+            now_s = self._clock.monotonic()
+            if (elapsed_s := now_s - self._divided_s[0]) < after_s:
+                return elapsed_s
+            self._divided_s[0] = now_s
+            is_recent = elapsed_s <= 10 * DIVIDE_EVERY_S  # older demand is ignored
+            wishes = [level.wish(0.5 ** (elapsed_s / _HALF_LIFE_S) if is_recent else 0.0) for level in levels]
+            for level, seats in zip(levels, allocate(self._total, wishes), strict=True):
+                level.grant(seats)
         for level in levels:
-            peak = level.demand if fresh else max(level.peak, level.demand)
-            level.smoothed = max(float(peak), keep * level.smoothed + (1 - keep) * peak)
-            lower = max(level.seats.lower, min(level.seats.nominal, peak))
-            level.target = max(level.smoothed, lower)
-            wishes.append(Wish(level.target, lower, level.seats.upper))
-            level.peak = level.in_use
-        for level, seats in zip(levels, allocate(self._total, wishes), strict=True):
-            level.limit = seats
             self._dispatch(level)
+        return elapsed_s
 
     def _changed(self) -> None:
         self._flows.clear()

@@ -1,13 +1,23 @@
 """One priority level: its seats in use, and the requests that wait for one. Pure: events go in, decisions come out."""
 
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from kajitori.api.meta import Object
-from kajitori.apiserver.flow.limits import SeatLimits
+from kajitori.apiserver.flow.limits import SeatLimits, Wish
 from kajitori.apiserver.flow.queues import FairQueues, QueueShape, Waiting
 
 UNLIMITED = 1 << 30
 _DEFAULT_SHAPE = QueueShape(64, 8, 50)
+
+
+class Current(NamedTuple):
+    """The values of a level that change with its demand, for the whole server."""
+
+    limit: float
+    peak: float
+    smoothed: float
+    target: float
 
 
 class Level:
@@ -21,6 +31,8 @@ class Level:
         self.smoothed = self.target = 0.0
         """The smoothed demand, and the seats that the level should have. It may get fewer, because of other levels and
         its bounds."""
+        self.is_entered = False
+        """Whether other processes see seats or waiting requests of this one, so that `publish` must follow a change."""
         self.queues = FairQueues()
         self.configure(uid, spec, seats)
 
@@ -45,9 +57,30 @@ class Level:
         share = -(-nominal * 15 // 100)
         return max(1, share if self.shape is None else min(share, nominal // self.shape.hand_size))
 
-    def has_room(self, width: int) -> bool:
-        """Whether a request may run now. One that is wider than the level runs when it is alone."""
+    def claim(self, width: int) -> bool:
+        """Whether a request may run now; if so, it must be seated. One that is wider than the level runs when it is
+        alone."""
         return self.in_use + width <= self.limit or self.in_use == 0
+
+    def publish(self) -> None:
+        """Shows the seats in use and the waiting requests to the server's other processes, if it has any."""
+
+    def wish(self, keep: float) -> Wish:
+        """Begins a new period. `keep` is the weight of earlier periods; with 0, only the present demand counts."""
+        peak, self.peak = max(self.peak if keep else 0, self.demand), self.in_use
+        return self._wish(peak, keep)
+
+    def _wish(self, peak: int, keep: float) -> Wish:
+        self.smoothed = max(float(peak), keep * self.smoothed + (1 - keep) * peak)
+        lower = max(self.seats.lower, min(self.seats.nominal, peak))
+        self.target = max(self.smoothed, lower)
+        return Wish(self.target, lower, self.seats.upper)
+
+    def grant(self, seats: int) -> None:
+        self.limit = seats
+
+    def current(self) -> Current:
+        return Current(self.seats.nominal if self.exempt else self.limit, self.peak, self.smoothed, self.target)
 
     def refuses(self, waiting: Waiting, hand: tuple[int, ...]) -> str:
         """Queues the request. If that is not possible, returns why, in upstream's word; "" if it was queued."""
@@ -57,7 +90,7 @@ class Level:
 
     def admitted(self) -> Iterator[Waiting]:
         """Gives seats to waiting requests, one after the other in their order, as long as there are enough."""
-        while (first := self.queues.first()) is not None and self.has_room(first.width):
+        while (first := self.queues.first()) is not None and self.claim(first.width):
             self.queues.take(first)
             self.seat(first.width)
             yield first

@@ -1,7 +1,7 @@
 """Divides the server's seats among the priority levels, which lend to each other (KEP-1040, "Dispatching")."""
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from kajitori.api.meta import Object
@@ -32,19 +32,6 @@ def seat_limits(total: int, specs: Mapping[str, Object]) -> dict[str, SeatLimits
         borrowed = limited.get("borrowingLimitPercent")
         upper = total if borrowed is None else min(total, nominal + _part(nominal, borrowed))
         found[name] = SeatLimits(nominal, lower, max(upper, nominal))
-    return found
-
-
-Share = Callable[[int, int], int]
-"""One process's part of an amount; the second number rotates which processes get the remainder."""
-
-
-def shared_out(seats: Mapping[str, SeatLimits], share: Share) -> dict[str, SeatLimits]:
-    """The limits of one of the server's processes. Those of all processes add up to the server's."""
-    found, offset = {}, 0
-    for name in sorted(seats):
-        found[name] = SeatLimits(*(share(each, offset) for each in seats[name]))
-        offset += seats[name].nominal
     return found
 
 

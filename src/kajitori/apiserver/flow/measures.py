@@ -13,14 +13,18 @@ _OF_LEVEL: tuple[tuple[str, str, Callable[[Level], float]], ...] = (
     ("nominal_limit_seats", "Nominal number of seats, before lending.", lambda level: level.seats.nominal),
     ("lower_limit_seats", "Seats that are never lent.", lambda level: level.seats.lower),
     ("upper_limit_seats", "Maximum number of seats, with borrowing.", lambda level: level.seats.upper),
+    ("current_limit_seats", "Current number of seats, after lending.", lambda level: level.current().limit),
     (
-        "current_limit_seats",
-        "Current number of seats, after lending.",
-        lambda level: level.seats.nominal if level.exempt else level.limit,
+        "demand_seats_high_watermark",
+        "Peak number of seats in use since the last adjustment.",
+        lambda level: level.current().peak,
     ),
-    ("demand_seats_high_watermark", "Peak number of seats in use since the last adjustment.", lambda level: level.peak),
-    ("target_seats", "Target number of seats, before the server's limit is applied.", lambda level: level.target),
-    ("demand_seats_smoothed", "Demand, smoothed.", lambda level: level.smoothed),
+    (
+        "target_seats",
+        "Target number of seats, before the server's limit is applied.",
+        lambda level: level.current().target,
+    ),
+    ("demand_seats_smoothed", "Demand, smoothed.", lambda level: level.current().smoothed),
 )
 _OF_SCHEMA: tuple[tuple[str, str, Callable[[Tally], float]], ...] = (
     ("current_inqueue_requests", "Requests in queues.", lambda tally: tally.waiting),

@@ -11,7 +11,8 @@ from kajitori.kit.exposition import Distribution, Family, Sample, Timed
 
 ADDED_GAUGES = (
     "apiserver_current_inflight_requests",
-    "apiserver_flowcontrol_",
+    "apiserver_flowcontrol_current_executing_",
+    "apiserver_flowcontrol_current_inqueue_",
     "apiserver_longrunning_requests",
     "go_goroutines",
     "process_max_fds",

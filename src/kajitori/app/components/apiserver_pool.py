@@ -12,7 +12,7 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 
-from kajitori.apiserver.siblings import end_all_loops
+from kajitori.apiserver.siblings import end_all_loops, seat_table
 from kajitori.apiserver.workers.acceptor import Acceptor
 from kajitori.apiserver.workers.switchboard import Switchboard
 from kajitori.app.host.processes import NOTIFY, Part, PartState, command_of, process_end, worker_name, write_state
@@ -53,6 +53,7 @@ class Pool:
         self._options = options
         self._layout = Layout(options.data_dir)
         self._memory = memory
+        self._seats = seat_table(memory)
         self._host = host
         self._acceptor = acceptor
         self._clock = clock
@@ -155,6 +156,7 @@ class Pool:
         finally:
             process.kill()
             code = self._processes.pop(number).wait()
+            self._seats.clear(number - 1)
             if number not in self._serving:
                 connections.close()
         if code < 0:
