@@ -21,6 +21,7 @@ from kajitori.api.resource import Resource
 from kajitori.apiserver.authz.impersonation import asks_to_impersonate, impersonated
 from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.flow.control import FlowControl
+from kajitori.apiserver.flow.seated_stream import SeatedStream
 from kajitori.apiserver.metrics.requests import Metrics
 from kajitori.apiserver.requests.info import LONG_SUBRESOURCES, RequestInfo, attributes_of, request_info
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Credentials, User, Verdict, decided
@@ -190,9 +191,15 @@ class Pipeline:
         width = self._flow.width_of(flow, resource, query) if info.verb in _WIDE and resource is not None else 1
         waited = None if self._flow.enter(flow, width, mutating) else await self._flow.wait(flow, width, mutating)
         try:
-            return await self._dispatch(info, context)
-        finally:
+            response = await self._dispatch(info, context)
+        except BaseException:
             self._flow.leave(flow, width, mutating, waited)
+            raise
+        if response.document_bytes and response.stream is not None:
+            response.stream = SeatedStream(self._flow, self._clock, flow, width, waited).over(response.stream)
+        else:
+            self._flow.leave(flow, width, mutating, waited)
+        return response
 
 
 def _name_of(request: Request) -> bytes:
