@@ -51,7 +51,7 @@ from kajitori.apiserver.requests.types import Handler, HandlerKey, Request, Requ
 from kajitori.apiserver.rest.backend import Backend
 from kajitori.apiserver.rest.copies import Copies
 from kajitori.apiserver.rest.objects import ObjectStore
-from kajitori.apiserver.siblings import Siblings
+from kajitori.apiserver.siblings import Siblings, is_leading
 from kajitori.apiserver.store.compaction import COMPACTION_S, Compactor
 from kajitori.apiserver.store.measured import MeasuredStorage
 from kajitori.apiserver.store.size import StoreSize
@@ -126,7 +126,7 @@ class ApiServer:
         measured = MeasuredStorage(storage, clock)
         self.backend = Backend(cast(Storage, measured), self.cache, registry, clock, rng or BlockRandom())
         siblings = self.config.siblings
-        self._is_first = siblings is None or siblings.is_first
+        self._is_first = is_leading(siblings)
         self.objects = ObjectStore(self.backend, has_siblings=siblings is not None)
         self.journal: Journal | None = None
         self._unlisted: Mapping[HandlerKey, Handler] = {}
@@ -343,8 +343,7 @@ class ApiServer:
         accept = context.headers.get("accept", "")
         if (siblings := self.config.siblings) is not None:
             return Response(200, *await siblings.call("scrape", context.path, accept))
-        families = await self._families(context.path)
-        return self.metrics.render(accept) if families is self.metrics else Response(200, *exposed(families, accept))
+        return Response(200, *exposed(await self._families(context.path), accept))
 
     async def _families(self, path: str) -> Iterable[Family]:
         if path != "/metrics":

@@ -97,3 +97,8 @@ class Siblings:
         except (LinkError, TimeoutError) as error:
             why = str(error) or f"no response within {CALL_S:.0f} s"
             raise Unavailable(f"another process of the API server is unavailable ({why}): try again") from None
+
+
+def is_leading(siblings: Siblings | None) -> bool:
+    """Whether this process does the work that a server does only once: it is the only one, or the first worker."""
+    return siblings is None or siblings.is_first

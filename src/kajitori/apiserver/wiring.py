@@ -74,7 +74,7 @@ from kajitori.apiserver.serviceaccounts.legacy_tokens import LegacyTokens
 from kajitori.apiserver.serviceaccounts.token_requests import TOKENS, TokenLifetimes, TokenRequests
 from kajitori.apiserver.services.allocation import NODE_PORTS, ServiceHooks, numbers_of
 from kajitori.apiserver.services.claims import ServiceClaims
-from kajitori.apiserver.siblings import Siblings
+from kajitori.apiserver.siblings import Siblings, is_leading
 from kajitori.apiserver.start_checks import WRITTEN, start_checks
 from kajitori.apiserver.streams.kubelets import Kubelets
 from kajitori.apiserver.streams.pods import PodStreams, SimulatedStreams
@@ -218,7 +218,7 @@ class Security:
 
     async def start(self) -> None:
         """Write what is missing, then begin what runs in the background. The store must be writable."""
-        if self._siblings is not None and not self._siblings.is_first:
+        if not is_leading(self._siblings):
             self._follow_remotes()
             return
         await self._begin()
@@ -236,7 +236,7 @@ class Security:
         """The files of `trust_files` have changed. Raises BadConfiguration, StatusError."""
         self._take_keys()
         self.access.reload_trust()
-        if self._siblings is None or self._siblings.is_first:
+        if is_leading(self._siblings):
             await self._begin()
 
     async def stop(self) -> None:

@@ -52,7 +52,8 @@ class Figures:
         self._families.update((family.name, family) for family in families)
 
     def __iter__(self) -> Iterator[Family]:
-        return iter(self._families.values())
+        """In the order of their names."""
+        return iter(sorted(self._families.values(), key=lambda family: family.name))
 
     def gauge(self, name: str, help: str, read: Callable[[], Iterable[Sample]]) -> None:
         self.register(Family(name, "gauge", help, read))
@@ -62,7 +63,7 @@ class Figures:
 
     def exposed(self, accept: str = "") -> tuple[bytes, str]:
         """The text and its content type, in the format that the scraper accepts."""
-        return exposed(sorted(self._families.values(), key=lambda family: family.name), accept)
+        return exposed(self, accept)
 
 
 def exposed(families: Iterable[Family], accept: str) -> tuple[bytes, str]:

@@ -262,13 +262,13 @@ def test_what_is_not_available_is_measured_under_upstreams_names(tmp_path: Path)
         await w.register()
         await w.condition(NAME, "Passed")
         gauge, lost = f'aggregator_unavailable_apiservice{{name="{NAME}"}}', "aggregator_unavailable_apiservice_total{"
-        text = w.server.metrics.render().body.decode()
+        text = w.server.metrics.exposed()[0].decode()
         assert f"{gauge} 0\n" in text
         assert 'aggregator_unavailable_apiservice{name="v1."} 0\n' in text
         assert lost not in text
         await w.objects.delete(discovery.ENDPOINT_SLICE, "sample-api-1", "wardle")
         await w.condition(NAME, "EndpointsNotFound")
-        text = w.server.metrics.render().body.decode()
+        text = w.server.metrics.exposed()[0].decode()
         assert f"{gauge} 1\n" in text
         assert f'{lost}name="{NAME}",reason="EndpointsNotFound"}} 1\n' in text
 

@@ -301,7 +301,7 @@ def test_a_strict_log_that_cannot_be_written_stops_the_request() -> None:
         auditor = plane.server.extension.auditor
         assert auditor is not None
         auditor.measure(plane.server.metrics)
-        scraped = plane.server.metrics.render().body
+        scraped = plane.server.metrics.exposed()[0]
         assert b"apiserver_audit_requests_rejected_total 1" in scraped
         assert b'apiserver_audit_error_total{plugin="log"} 0' in scraped
         assert (

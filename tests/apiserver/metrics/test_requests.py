@@ -25,7 +25,7 @@ def test_a_request_is_counted_under_upstreams_labels(in_cluster):
             ("GET", "/version"),
         ):
             await plane.client.raw(method, path)
-        text = get.render().body.decode()
+        text = get.exposed()[0].decode()
         tail = 'component="apiserver",dry_run="",code='
         for labels in (
             f'verb="GET",group="",version="v1",resource="namespaces",subresource="",scope="resource",{tail}"200"',
@@ -42,7 +42,7 @@ def test_a_request_is_counted_under_upstreams_labels(in_cluster):
 def test_what_dashboards_ask_for_is_there(in_cluster):
     async def scenario(plane):
         await plane.client.raw("GET", "/api/v1/configmaps")
-        text = plane.server.metrics.render().body.decode()
+        text = plane.server.metrics.exposed()[0].decode()
         for name in (
             "apiserver_request_duration_seconds_bucket",
             "apiserver_request_sli_duration_seconds_count",
@@ -73,12 +73,12 @@ def test_what_dashboards_ask_for_is_there(in_cluster):
 def test_open_metrics_is_answered_to_who_asks_for_it(in_cluster):
     async def scenario(plane):
         await plane.client.raw("GET", "/api/v1/configmaps")
-        response = plane.server.metrics.render("application/openmetrics-text;version=1.0.0;q=0.8,text/plain;q=0.5")
-        assert response.content_type.startswith("application/openmetrics-text; version=1.0.0")
-        text = response.body.decode()
+        body, kind = plane.server.metrics.exposed("application/openmetrics-text;version=1.0.0;q=0.8,text/plain;q=0.5")
+        assert kind.startswith("application/openmetrics-text; version=1.0.0")
+        text = body.decode()
         assert text.endswith("# EOF\n") and "# TYPE apiserver_request counter\n" in text
         assert "\napiserver_request_total{" in text and 'le="1.0"' in text
-        assert plane.server.metrics.render("text/plain").content_type.startswith("text/plain; version=0.0.4")
+        assert plane.server.metrics.exposed("text/plain")[1].startswith("text/plain; version=0.0.4")
 
     in_cluster(scenario)
 
@@ -103,7 +103,7 @@ def test_indicators_begin_at_50_ms_and_lose_nothing():
     info = request_info("GET", "/version", Query(""))
     for duration_s in (0.001, 0.02, 0.04, 0.05, 0.2, 100):
         metrics.observe(info, None, Response(), duration_s)
-    text = metrics.render().body.decode()
+    text = metrics.exposed()[0].decode()
     [first] = re.findall(r'apiserver_request_sli_duration_seconds_bucket{[^}]*le="0.05"} (\d+)', text)
     [count] = re.findall(r"apiserver_request_sli_duration_seconds_count{[^}]*} (\d+)", text)
     assert (first, count) == ("4", "6") and 'le="0.025"' not in text.split("sli_duration")[1].split("\n")[0]
@@ -175,7 +175,7 @@ def test_the_stores_answers_are_timed_by_operation_and_kind(in_cluster):
     async def scenario(plane):
         await plane.client.create(CONFIG_MAP, {"metadata": {"name": "a", "namespace": "default"}, "data": {}})
         await plane.client.delete(CONFIG_MAP, "a", "default")
-        text = plane.server.metrics.render().body.decode()
+        text = plane.server.metrics.exposed()[0].decode()
         for operation in ("create", "delete"):
             labels = f'operation="{operation}",group="",resource="configmaps"'
             assert f"etcd_requests_total{{{labels}}} 1\n" in text

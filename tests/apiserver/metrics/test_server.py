@@ -22,7 +22,7 @@ OF_MAPS = 'group="",resource="configmaps"'
 
 
 def samples(metrics: Metrics) -> dict[str, float]:
-    lines = metrics.render().body.decode().splitlines()
+    lines = metrics.exposed()[0].decode().splitlines()
     return {name: float(value) for name, value in (line.rsplit(" ", 1) for line in lines if line[0] != "#")}
 
 

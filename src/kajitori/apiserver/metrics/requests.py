@@ -128,9 +128,6 @@ class Metrics(Figures):
         """Counts a request that authorization rejected: "denied" or "no-opinion"."""
         self._refused[verdict] = self._refused.get(verdict, 0) + 1
 
-    def render(self, accept: str = "") -> Response:
-        return Response(200, *self.exposed(accept))
-
     def _attempts(self) -> list[tuple[Labels, float]]:
         """Only failed authentication answers 401, so those responses are the failures."""
         codes = [series.codes for series in self._by_labels.values()]

@@ -17,6 +17,7 @@ from kajitori.apiserver.http.tls import ServingTls, TlsSettings
 from kajitori.apiserver.journal.config import IN_MEMORY_BYTES_MAX, JournalConfig
 from kajitori.apiserver.journal.file import JournalFile
 from kajitori.apiserver.server import ApiServer
+from kajitori.apiserver.siblings import is_leading
 from kajitori.app.components.apiserver_links import WorkerLinks
 from kajitori.app.components.apiserver_listening import cannot_listen, log_missing_socket
 from kajitori.app.components.encrypted_store import encrypted_storage
@@ -70,7 +71,7 @@ async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> N
         try:
             if record.store == ETCD:
                 await _answering(storage, clock)
-                if links is None or links.siblings.is_first:
+                if is_leading(links.siblings if links else None):
                     upkeep = _look_after(layout, storage, clock)
             await _serve(layout, replace(record, apiserver=arguments), settings, used, clock, stopping, links, began_s)
         finally:
@@ -173,7 +174,7 @@ async def _serve(
 ) -> None:
     """`links` is None in a server with a single process."""
     siblings = links.siblings if links is not None else None
-    is_first = siblings is None or siblings.is_first
+    is_first = is_leading(siblings)
     has_groups = GENERIC_WORKLOAD in enabled_gates(Flags(record.controllers).list("feature-gates"))
     registry = Registry((*settings.versions.resources, *(pod_groups.RESOURCES if has_groups else ())))
     encrypted = await encrypted_storage(storage, settings.encryption_file, clock)
