@@ -19,6 +19,8 @@ _CONFIG_KEY = re.compile(r"[-._a-zA-Z0-9]+", re.ASCII)
 _HEADER = re.compile(r"[-A-Za-z0-9]+", re.ASCII)
 _ENV_NAME = re.compile(r"[ -<>-~]+")
 _C_IDENTIFIER = re.compile(r"[A-Za-z_][A-Za-z0-9_]*", re.ASCII)
+_OCTET = r"(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
+_IPV4 = re.compile(rf"{_OCTET}(?:\.{_OCTET}){{3}}")
 _PERCENT = re.compile(r"[0-9]+%", re.ASCII)
 HTTP_PATH = re.compile(r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+", re.ASCII)
 
@@ -133,6 +135,8 @@ def percent_errors(text: str) -> list[str]:
 
 def is_ip(text: str) -> bool:
     """Strict: no leading zeros, no zone, no IPv4-mapped IPv6."""
+    if _IPV4.fullmatch(text):
+        return True
     try:
         address = ipaddress.ip_address(text)
     except ValueError:

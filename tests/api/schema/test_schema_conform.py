@@ -1,4 +1,6 @@
 import copy
+from calendar import monthrange
+from itertools import product
 from typing import Any
 
 import pytest
@@ -16,6 +18,7 @@ from kajitori.api.schema import (
     conform_definition,
     definition_of,
     duplicate_fields,
+    scalars,
     strict_error,
     strict_messages,
 )
@@ -277,6 +280,17 @@ def test_a_time_keeps_the_four_digits_of_its_year(given: str, shown: str) -> Non
     lease["spec"] = {"renewTime": given}
     conform(LEASE, lease)
     assert lease["spec"] == {"renewTime": shown}
+
+
+@pytest.mark.parametrize(("parse", "end"), [(scalars.timestamp, "Z"), (scalars.micro_timestamp, ".000001Z")])
+def test_a_time_is_accepted_only_on_a_day_that_exists(parse: Any, end: str) -> None:
+    for year, month, day in product((2027, 2028), range(1, 13), range(1, 32)):
+        text = f"{year}-{month:02}-{day:02}T23:59:59{end}"
+        if day <= monthrange(year, month)[1]:
+            assert parse(text) == text
+        else:
+            with pytest.raises(ValueError, match="day out of range"):
+                parse(text)
 
 
 def test_a_type_with_a_decoder_of_its_own_is_refused_before_others() -> None:

@@ -17,6 +17,8 @@ def test_labels(text: str, expected: list[str]) -> None:
     ("text", "problem"),
     [
         ("1.2.3.4", ""),
+        ("255.249.199.0", ""),
+        ("1.2.3.256", "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"),
         ("FE80::1", ""),
         ("01.2.3.4", "must not have leading 0s"),
         ("::ffff:1.2.3.4", "must not be an IPv4-mapped IPv6 address"),

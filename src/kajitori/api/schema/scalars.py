@@ -13,7 +13,11 @@ from kajitori.api.times import utc_text
 INT32_MIN, INT32_MAX = -(2**31), 2**31 - 1
 INT64_MIN, INT64_MAX = -(2**63), 2**63 - 1
 
-_CANONICAL_TIME = re.compile(r"\d{4}-(0[1-9]|1[0-2])-(0[1-9]|[12]\d)T([01]\d|2[0-3]):[0-5]\d:[0-5]\dZ", re.ASCII)
+_DAY = r"(?:(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8])|(?:0[13-9]|1[0-2])-(?:29|30)|(?:0[13578]|1[02])-31)"
+"""Any day of the year but February 29."""
+_SECOND = rf"\d{{4}}-{_DAY}T(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d"
+_CANONICAL_TIME = re.compile(rf"{_SECOND}Z", re.ASCII)
+_CANONICAL_MICRO_TIME = re.compile(rf"{_SECOND}\.\d{{6}}Z", re.ASCII)
 _LAYOUT = "2006-01-02T15:04:05Z07:00"
 _MICRO_LAYOUT = "2006-01-02T15:04:05.000000Z07:00"
 _PARTS = (
@@ -44,6 +48,8 @@ def timestamp(text: str) -> str:
 
 def micro_timestamp(text: str) -> str:
     """A metav1.MicroTime, which requires six fractional digits."""
+    if _CANONICAL_MICRO_TIME.fullmatch(text):
+        return text
     return utc_text(_parse_time(text, _MICRO_LAYOUT), "microseconds")
 
 
