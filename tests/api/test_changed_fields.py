@@ -1,16 +1,19 @@
-"""The single walk over a new object finds the same fields as the general comparison."""
+"""The single walk over a new or changed object finds the same fields as the general comparison."""
 
 import copy
+from unittest.mock import patch
 
+import orjson
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from kajitori.api.apps import DEPLOYMENT
 from kajitori.api.core import CONFIG_MAP, EVENT, POD, SERVICE
+from kajitori.api.patch import managed_fields
 from kajitori.api.patch.field_sets import to_fields_v1
 from kajitori.api.patch.managed_fields import STRIPPED, update
-from kajitori.api.patch.typed import changed_fields, compare
+from kajitori.api.patch.typed import changed_fields, compare, merge
 from kajitori.api.rbac import CLUSTER_ROLE
 from kajitori.api.schema import conform
 from kajitori.api.schema.conform import empty_object
@@ -98,4 +101,39 @@ def test_of_anything(old, new):
     node = resource_node(CONFIG_MAP)
     old, new = {"data": old, "other": old}, {"data": new, "other": new}
     changes = compare(node, old, new)
-    assert (changed_fields(node, old, new) or {}) == to_fields_v1(changes.added | changes.modified)
+    removed = []
+    assert (changed_fields(node, old, new, removed=removed) or {}) == to_fields_v1(changes.added | changes.modified)
+    assert bool(removed) == bool(changes.removed)
+
+
+def _some(**fields):
+    return st.fixed_dictionaries({}, optional=fields)
+
+
+_TEXTS = st.sampled_from(("a", "b"))
+_MAPS = st.dictionaries(_TEXTS, _TEXTS)
+_CONDITION = st.fixed_dictionaries({"type": _TEXTS}, optional={"status": _TEXTS, "lastProbeTime": st.none() | _TEXTS})
+_PODS = st.fixed_dictionaries(
+    {"metadata": _some(name=_TEXTS, labels=_MAPS, finalizers=st.lists(_TEXTS, unique=True))},
+    optional={
+        "spec": _some(nodeName=_TEXTS, nodeSelector=_MAPS, securityContext=_some(runAsUser=st.integers(0, 1))),
+        "status": _some(phase=_TEXTS, conditions=st.lists(_CONDITION, max_size=2)),
+    },
+)
+
+
+@given(st.lists(st.tuples(_PODS, st.booleans(), _TEXTS, st.sampled_from(("", "status"))), max_size=5))
+def test_the_short_way_of_an_update_records_what_the_general_one_does(writes):
+    def recorded():
+        pod = {"metadata": {"generateName": "p-"}}
+        update(POD, pod, None, "creator", "0")
+        for time, (sent, adds, manager, subresource) in enumerate(writes, 1):
+            new = merge(resource_node(POD), pod, sent) if adds else sent
+            new = {**new, "metadata": {**new["metadata"]}}
+            update(POD, new, pod, manager, str(time), subresource)
+            pod = new
+            yield orjson.dumps(pod["metadata"].get("managedFields"))
+
+    with patch.object(managed_fields, "_add", return_value=False):
+        expected = list(recorded())
+    assert list(recorded()) == expected

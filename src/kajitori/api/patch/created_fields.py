@@ -10,7 +10,7 @@ from typing import Any
 import orjson
 
 from kajitori.api.meta import Object
-from kajitori.api.patch.typed import MISSING, changed_fields, child_of
+from kajitori.api.patch.typed import CONTAINERS, MISSING, changed_fields, child_of
 from kajitori.api.remembering import keep
 from kajitori.api.resource import Resource
 from kajitori.api.schema.conform import empty_object
@@ -18,7 +18,6 @@ from kajitori.api.schema.nodes import STRUCT, Node
 from kajitori.api.schema.structural import resource_node
 
 _REMEMBERED, _REMEMBERED_BYTES_MAX = 2048, 8192
-_CONTAINERS = frozenset((dict, list))
 _SHAPE_FIELDS_MAX = 32
 
 _Shape = tuple[tuple[str, ...], tuple[Any, ...]]
@@ -45,7 +44,7 @@ def fields_below(resource: Resource, name: str, value: Any) -> Object | None:
 
 
 def _fields(resource: Resource, path: str, node: Node, old: Any, value: Any) -> Object | None:
-    if type(value) not in _CONTAINERS:
+    if type(value) not in CONTAINERS:
         return changed_fields(node, old, value)
     same = _shape(value) or orjson.dumps(value)
     if type(same) is bytes and len(same) > _REMEMBERED_BYTES_MAX:
@@ -69,7 +68,7 @@ def _shape(value: Any) -> _Shape | None:
     which of their values are empty. None for any other value."""
     if not isinstance(value, dict):
         return None
-    if len(value) > _SHAPE_FIELDS_MAX or not _CONTAINERS.isdisjoint(map(type, value.values())):
+    if len(value) > _SHAPE_FIELDS_MAX or not CONTAINERS.isdisjoint(map(type, value.values())):
         return None
     # Users choose the names in a map, and nobody has checked them yet.
     if sum(map(len, value)) > _REMEMBERED_BYTES_MAX:

@@ -7,14 +7,19 @@ from typing import Any
 import orjson
 
 Identity = Callable[[Any], Hashable]
+_CONTAINERS = (dict, list)
 
 
 def itself(item: Any) -> Hashable:
-    return orjson.dumps(item, option=orjson.OPT_SORT_KEYS) if isinstance(item, dict | list) else item
+    return orjson.dumps(item, option=orjson.OPT_SORT_KEYS) if isinstance(item, _CONTAINERS) else item
 
 
 def by_key(merge_key: str) -> Identity:
-    return lambda item: itself(item.get(merge_key)) if isinstance(item, dict) else itself(item)
+    def identity(item: Any) -> Hashable:
+        key = item.get(merge_key) if isinstance(item, dict) else item
+        return key if type(key) is str else itself(key)
+
+    return identity
 
 
 def places(items: Iterable[Any], identity: Identity) -> dict[Hashable, int]:
@@ -32,8 +37,10 @@ def in_order(merged: list[Any], *, wanted: list[Any], present: list[Any], identi
     merged by comparing their first items: if `present` has both, its order decides; otherwise the patch's item comes
     first.
     """
-    ordered, before, unknown = places(wanted, identity), places(present, identity), len(present)
-    known = [(identity(item), item) for item in merged]
+    ordered, known = places(wanted, identity), list(zip(map(identity, merged), merged, strict=True))
+    if len(ordered) == len(known) and (by_name := dict(known)).keys() == ordered.keys():  # the patch names all items
+        return [by_name[name] for name in ordered]
+    before, unknown = places(present, identity), len(present)
     named = deque(sorted((k for k in known if k[0] in ordered), key=lambda k: ordered[k[0]]))
     others = deque(sorted((k for k in known if k[0] not in ordered), key=lambda k: before.get(k[0], unknown)))
     result: list[Any] = []

@@ -41,6 +41,48 @@ def holds(document: Object, path: Path) -> bool:
     return not node or "." in node
 
 
+def reaches(document: Object, path: Path) -> bool:
+    """Whether a set in fieldsV1 form has this path, or one below it."""
+    node: Any = document
+    for element in path:
+        node = node.get(element)
+        if node is None:
+            return False
+    return True
+
+
+def overlap(one: Object, other: Object) -> bool:
+    """Whether two sets in fieldsV1 form have a common member."""
+    for element, mine in one.items():
+        theirs = other.get(element)
+        if theirs is None or element == ".":
+            continue
+        if (_is_member(mine) and _is_member(theirs)) or overlap(mine, theirs):
+            return True
+    return False
+
+
+def united(one: Object, other: Object) -> Object:
+    """The union of two sets in fieldsV1 form. It shares parts with both, and is `one` if that lacks nothing."""
+    added: Object = {}
+    for element, theirs in other.items():
+        mine = one.get(element)
+        if mine is None:
+            added[element] = theirs
+        elif mine != theirs:
+            both = united(mine or _MEMBER, theirs or _MEMBER)
+            if both is not mine and both is not _MEMBER:
+                added[element] = both
+    return dict(sorted((one | added).items())) if added else one
+
+
+_MEMBER: Object = {".": {}}
+
+
+def _is_member(node: Object) -> bool:
+    return not node or "." in node
+
+
 def to_fields_v1(paths: Iterable[Path]) -> Object:
     """Writes a set as fieldsV1. Paths are sorted, so a path precedes those below it; that is how `.` gets set."""
     root: Object = {}

@@ -10,10 +10,10 @@ from typing import NamedTuple
 
 from kajitori.api.meta import Object
 from kajitori.api.patch.created_fields import fields_below
-from kajitori.api.patch.field_sets import EMPTY, FieldSet, from_fields_v1, holds, to_fields_v1
+from kajitori.api.patch.field_sets import EMPTY, FieldSet, from_fields_v1, holds, overlap, to_fields_v1, united
 from kajitori.api.patch.given_managers import is_version, knows, readable
-from kajitori.api.patch.reset_fields import nobodys_at_creation, written_here
-from kajitori.api.patch.typed import InvalidList, compare
+from kajitori.api.patch.reset_fields import nobodys_at_creation, writes_all, written_here
+from kajitori.api.patch.typed import InvalidList, changed_fields, compare
 from kajitori.api.resource import Resource
 from kajitori.api.schema.conform import empty_object
 from kajitori.api.schema.structural import resource_node
@@ -133,7 +133,8 @@ def entries(owners: Iterable[tuple[Owner, Owned]]) -> list[Object]:
     """The entries in upstream's order: by operation, time, manager, version, subresource. Owners without fields are
     left out."""
     kept = [(owner, owned) for owner, owned in owners if not owned.empty]
-    kept.sort(key=lambda pair: (pair[0].operation, pair[1].time, *pair[0]))
+    if len(kept) > 1:
+        kept.sort(key=lambda pair: (pair[0].operation, pair[1].time, pair[0]))
     return [_entry(owner, owned) for owner, owned in kept]
 
 
@@ -143,7 +144,7 @@ def _entry(owner: Owner, owned: Owned) -> Object:
         del entry["manager"]
     if owned.time:
         entry["time"] = owned.time
-    entry |= {"fieldsType": "FieldsV1", "fieldsV1": owned.document}
+    entry["fieldsType"], entry["fieldsV1"] = "FieldsV1", owned.document
     if owner.subresource:
         entry["subresource"] = owner.subresource
     return entry
@@ -153,7 +154,8 @@ def unmanaged(obj: Object) -> Object:
     """The object without its managedFields; it shares everything else with the original."""
     if "managedFields" not in obj.get("metadata", ()):
         return obj
-    metadata = {key: value for key, value in obj["metadata"].items() if key != "managedFields"}
+    metadata = {**obj["metadata"]}
+    del metadata["managedFields"]
     return {**obj, "metadata": metadata}
 
 
@@ -167,9 +169,10 @@ def update(resource: Resource, new: Object, old: Object | None, manager: str, no
     if managers is None or (not managers and old is not None):
         new["metadata"].pop("managedFields", None)
         return
-    for unknown in [owner for owner in managers if not knows(resource, owner.api_version)]:
-        del managers[unknown]
     owner = Owner(manager, UPDATE, resource.api_version, subresource)
+    for other in list(managers):
+        if other.api_version != owner.api_version and not knows(resource, other.api_version):
+            del managers[other]
     if old is None and not managers:
         try:
             fields = _fields_of_new(resource, new)
@@ -180,14 +183,45 @@ def update(resource: Resource, new: Object, old: Object | None, manager: str, no
         return
     live = empty_object(resource) if old is None else unmanaged(old)
     try:
-        changes = compare(resource_node(resource), live, unmanaged(new))
+        if not _add(resource, managers, owner, live, unmanaged(new), now):
+            _transfer(resource, managers, owner, live, unmanaged(new), now)
     except InvalidList:  # ownership cannot be determined
         new["metadata"].pop("managedFields", None)
         return
-    written = written_here(resource, subresource, changes.added | changes.modified)
-    _take(managers, owner, written, written_here(resource, subresource, changes.removed), now)
-    _cap(managers)
+    if len(managers) > UPDATE_MANAGERS_MAX:
+        _cap(managers)
     write_managers(new, managers)
+
+
+def _transfer(resource: Resource, managers: Managers, owner: Owner, live: Object, new: Object, now: str) -> None:
+    changes = compare(resource_node(resource), live, new)
+    written = written_here(resource, owner.subresource, changes.added | changes.modified)
+    _take(managers, owner, written, written_here(resource, owner.subresource, changes.removed), now)
+
+
+def _add(resource: Resource, managers: Managers, owner: Owner, live: Object, new: Object, now: str) -> bool:
+    """Does what `_transfer` does without building sets, for the usual write that removes no field, takes none from
+    another manager, and changes none that nobody may own. Returns False for any other."""
+    removed: list[str] = []
+    fields = changed_fields(resource_node(resource), live, new, removed=removed)
+    if removed:
+        return False
+    if not fields:
+        return True
+    if _has_stripped(fields) or not writes_all(resource, owner.subresource, fields):
+        return False
+    for other, owned in managers.items():
+        if other != owner and overlap(fields, owned.document):
+            return False
+    before = managers.get(owner)
+    managers[owner] = Owned(None, now, united(before.document, fields) if before else fields)
+    return True
+
+
+def _has_stripped(fields: Object) -> bool:
+    if "f:apiVersion" in fields or "f:kind" in fields:
+        return True
+    return "f:metadata" in fields and any(holds(fields, path) for path in STRIPPED)
 
 
 def _fields_of_new(resource: Resource, new: Object) -> Object:

@@ -8,13 +8,19 @@ a kind lists them: `Writes.resets` and `Subresource.resets`.
 from collections.abc import Set
 from functools import lru_cache
 
-from kajitori.api.patch.field_sets import FieldSet, Path, without_below
+from kajitori.api.meta import Object
+from kajitori.api.patch.field_sets import FieldSet, Path, reaches, without_below
 from kajitori.api.resource import Resource
 
 
 def written_here(resource: Resource, subresource: str, paths: FieldSet | Set[Path]) -> FieldSet:
     """Those of the paths that this endpoint writes."""
     return without_below(frozenset(paths), _reset(resource, subresource))
+
+
+def writes_all(resource: Resource, subresource: str, fields: Object) -> bool:
+    """Whether this endpoint writes all of a set in fieldsV1 form."""
+    return not any(path[0] in fields and reaches(fields, path) for path in _reset(resource, subresource))
 
 
 @lru_cache(maxsize=1024)

@@ -5,6 +5,7 @@ The client-side apply of kubectl sends such patches.
 """
 
 from collections.abc import Callable
+from itertools import chain
 from typing import Any
 
 import orjson
@@ -27,6 +28,7 @@ from kajitori.api.schema.nodes import Node, node_of
 _DIRECTIVE, _RETAIN_KEYS = "$patch", "$retainKeys"
 _ELEMENT_ORDER, _DELETE_PRIMITIVES = "$setElementOrder/", "$deleteFromPrimitiveList/"
 _LISTS = (_ELEMENT_ORDER, _DELETE_PRIMITIVES)
+_CONTAINERS = (dict, list)
 _NO_MERGE_KEY = "cannot merge lists without merge key for struct"
 _BAD_RETAIN_KEYS = "invalid patch format of retainKeys"
 _BAD_PRIMITIVE_LIST = "invalid patch format of primitive list"
@@ -52,16 +54,20 @@ def apply_definition(obj: Object, patch: Any, definition: str) -> Object:
 def _merge_map(original: Object, patch: Object, node: Node | None) -> Object:
     if _DIRECTIVE in patch:
         return _directed(patch)
-    _retain_keys(original, patch)
-    _ordered_lists(original, patch, node)
+    has_directives = "$" in "".join(patch)
+    if has_directives:
+        _retain_keys(original, patch)
+        _ordered_lists(original, patch, node)
     for key, value in patch.items():
-        if key.startswith(_DELETE_PRIMITIVES):
+        if has_directives and key.startswith(_DELETE_PRIMITIVES):
             name = key.removeprefix(_DELETE_PRIMITIVES)
             if name in original and isinstance(value, list):
                 original[name] = _without(original[name], value, _merge_key(name, node)[1])
             continue
         if value is None:
             original.pop(key, None)
+        elif type(value) not in _CONTAINERS:
+            original[key] = value
         elif key not in original or type(original[key]) is not type(value):
             if not _is_directive(value):
                 original[key] = _plain(value)
@@ -69,10 +75,8 @@ def _merge_map(original: Object, patch: Object, node: Node | None) -> Object:
             original[key] = value
         elif isinstance(value, dict):
             original[key] = _merge_map(original[key], value, node.child(key) if node else None)
-        elif isinstance(value, list):
-            original[key] = _merge_list(original[key], value, key, node)
         else:
-            original[key] = value
+            original[key] = _merge_list(original[key], value, key, node)
     return original
 
 
@@ -150,10 +154,10 @@ def _merge_list(original: list[Any], patch: list[Any], key: str, node: Node | No
 
 def _element_type(*lists: list[Any]) -> type:
     """The common type of all elements. There must be at least one."""
-    first, *others = (type(item) for items in lists for item in items)
+    first, *others = map(type, chain(*lists))
     if first is list:
         raise not_applicable()
-    if first is type(None) or any(other is not first for other in others):
+    if first is type(None) or others.count(first) != len(others):
         raise broken(f"list element types are not identical: {go_map(list(lists))}")
     return first
 
@@ -181,7 +185,8 @@ def _merge_items(
             raise _unknown_directive(item)
     if replace:
         return plain, [], plain
-    original = [found for found in original if identity(found) not in deleted]
+    if deleted:
+        original = [found for found in original if identity(found) not in deleted]
     merged, known = list(original), places(original, identity)
     for item in plain:
         wanted = _key_value(item, merge_key)
@@ -256,8 +261,13 @@ def _check_order(change: Any, order: list[Any], identity: Callable[[Any], Any]) 
 def _plain(value: Any) -> Any:
     """A value of the patch that has no counterpart in the object: it loses its nulls and the maps marked by
     `$patch`."""
+    text = orjson.dumps(value)
+    return _stripped(value) if b"null" in text or b"$patch" in text else value
+
+
+def _stripped(value: Any) -> Any:
     if isinstance(value, dict):
-        return {key: _plain(item) for key, item in value.items() if item is not None and not _is_directive(item)}
+        return {key: _stripped(item) for key, item in value.items() if item is not None and not _is_directive(item)}
     if isinstance(value, list):
-        return [_plain(item) for item in value if not _is_directive(item)]
+        return [_stripped(item) for item in value if not _is_directive(item)]
     return value

@@ -6,9 +6,12 @@ replaced if they are lists.
 """
 
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import Any, Final
+
+import orjson
 
 from kajitori.api.meta import Object
 from kajitori.api.patch.field_sets import FieldSet, Path, key_of, value_of
@@ -23,6 +26,7 @@ class _Missing:
 MISSING: Final = _Missing()
 Below = Callable[[str, Node, Any, Any], Object | None]
 _DEDUCED = Node(ANY)
+CONTAINERS = frozenset((dict, list))
 
 
 class InvalidList(ValueError):
@@ -43,7 +47,8 @@ def _atomic_list(node: Node) -> bool:
 
 def child_of(node: Node, name: str) -> Node:
     """The type of a field or of a map's value."""
-    return node.child(name) or _DEDUCED
+    known = node.fields.get(name)
+    return known.node if known else node.element or _DEDUCED
 
 
 def _element(node: Node) -> Node:
@@ -63,6 +68,8 @@ def element_of(node: Node, item: Any, path: Path = ()) -> str:
     if not isinstance(item, dict):
         what = "a null element" if item is None else "non-map elements"
         raise InvalidList(f"associative list with keys may not have {what}")
+    if len(node.list_keys) == 1 and type(text := item.get(node.list_keys[0])) is str:
+        return f"k:{orjson.dumps({node.list_keys[0]: text}).decode()}"
     keys: Object = {}
     defaults = _element(node).key_defaults
     for name in node.list_keys:
@@ -154,8 +161,7 @@ def _compare(node: Node, old: Any, new: Any, path: Path, found: Comparison) -> N
     both_empty = not _has_items(old) and not _has_items(new)
     if _is_map(node, one) and not node.atomic and not both_empty:
         for name, before, after in _pairs(node, old, new):
-            if before is not after:
-                _compare(child_of(node, name), before, after, (*path, field_element(name)), found)
+            _compare(child_of(node, name), before, after, (*path, field_element(name)), found)
     elif _is_list(node, one) and not _atomic_list(node) and not both_empty:
         before_items, after_items = _items(node, old), _items(node, new)
         for name in before_items | after_items:
@@ -169,70 +175,87 @@ def _has_items(value: Any) -> bool:
     return isinstance(value, dict | list) and bool(value)
 
 
-def _pairs(node: Node, old: Any, new: Any) -> Iterator[tuple[str, Any, Any]]:
-    """The children of two maps. In an existing map, an absent field counts as null if Go always writes it."""
-    before: Object = old if isinstance(old, dict) else {}
-    after: Object = new if isinstance(new, dict) else {}
-    for name in before | after:
-        absent = None if name in node.nulls else MISSING
-        yield (
-            name,
-            before.get(name, absent if isinstance(old, dict) else MISSING),
-            after.get(name, absent if isinstance(new, dict) else MISSING),
-        )
+def _pairs(node: Node, old: Any, new: Any) -> list[tuple[str, Any, Any]]:
+    """The children of two maps, without those that are plainly equal. In an existing map, an absent field counts as
+    null if Go always writes it."""
+    before, after = _children(node, old), _children(node, new)
+    pairs = [
+        (name, was, value)
+        for name, value in after.items()
+        if (was := before.get(name, MISSING)) is not value and (was != value or type(was) is not type(value))
+    ]
+    if not before.keys() <= after.keys():
+        pairs += [(name, was, MISSING) for name, was in before.items() if name not in after]
+    return pairs
 
 
-def changed_fields(node: Node, old: Any, new: Any, below: Below | None = None) -> Object | None:
-    """The added and modified fields that `compare` would find, but as a fieldsV1 trie; None if there are none.
+def _children(node: Node, value: Any) -> Object:
+    if not isinstance(value, dict):
+        return {}
+    return dict.fromkeys(node.nulls) | value if node.nulls else value
 
-    A create computes this for the whole object, so it takes a single walk without building paths and sets. `below` does
-    the same for a child: it gets the child's name, type, old value and new value.
+
+def changed_fields(
+    node: Node, old: Any, new: Any, below: Below | None = None, removed: list[str] | None = None
+) -> Object | None:
+    """The added and modified fields that `compare` would find, but as a fieldsV1 trie; None if there are none. Its
+    parts are shared and must not be changed.
+
+    Most writes need only this, so it takes a single walk without building paths and sets. `below` does the same for a
+    child: it gets the child's name, type, old value and new value. `removed` gets the names of removed children, at
+    any depth.
     """
     if old is MISSING:
         return _all_fields(node, new)
     if old == new and type(old) is type(new):
         return None
-    found: Object = {}
-    filled = _has_items(old) or _has_items(new)
+    if not (type(old) in CONTAINERS and old) and not (type(new) in CONTAINERS and new):
+        return {}
     one = new if old is None else old
-    if filled and _is_map(node, one) and not node.atomic:
-        for name, before, after in _pairs(node, old, new):
-            if after is MISSING:
-                continue
-            child = child_of(node, name)
-            part = below(name, child, before, after) if below else changed_fields(child, before, after)
-            if part is not None:
-                found[field_element(name)] = part
-    elif filled and _is_list(node, one) and not _atomic_list(node):
-        before_items = _items(node, old)
-        for name, item in _items(node, new).items():
-            part = changed_fields(_element(node), before_items.get(name, MISSING), item)
-            if part is not None:
-                found[name] = part
+    is_map = _is_map(node, one) and not node.atomic
+    if is_map:
+        pairs = _pairs(node, old, new)
+    elif _is_list(node, one) and not _atomic_list(node):
+        olds, news = _items(node, old), _items(node, new)
+        pairs = [(name, olds.get(name, MISSING), news.get(name, MISSING)) for name in olds | news]
     else:
         return {}
+    found: Object = {}
+    for name, before, after in pairs:
+        if after is MISSING:
+            if removed is not None:
+                removed.append(name)
+            continue
+        child = child_of(node, name) if is_map else _element(node)
+        part = below(name, child, before, after) if below else changed_fields(child, before, after, None, removed)
+        if part is not None:
+            found[f"f:{name}" if is_map else name] = part
     return dict(sorted(found.items())) if found else None
 
 
 def _all_fields(node: Node, new: Any) -> Object:
     """The fieldsV1 trie of a value that did not exist before."""
-    if not new or not isinstance(new, dict | list):
+    if type(new) not in CONTAINERS or not new:
         return {}
     found: Object
     if isinstance(new, dict):
         if node.atomic or node.kind not in (STRUCT, MAP, ANY):
             return {}
-        known, other = node.fields, node.element or _DEDUCED
-        found = {
-            f"f:{name}": _all_fields(known[name].node if name in known else other, value) for name, value in new.items()
-        }
+        if new.keys() <= node.fields.keys() and CONTAINERS.isdisjoint(map(type, new.values())):
+            return _leaves(tuple(new))
+        found = {f"f:{name}": _all_fields(child_of(node, name), value) for name, value in new.items()}
     else:
-        if node.kind != LIST or _atomic_list(node):
+        if _atomic_list(node):
             return {}
         element = _element(node)
         found = {name: _all_fields(element, item) for name, item in _items(node, new).items()}
     found["."] = {}
     return dict(sorted(found.items()))
+
+
+@lru_cache(maxsize=256)
+def _leaves(names: tuple[str, ...]) -> Object:
+    return {element: {} for element in sorted((".", *map(field_element, names)))}
 
 
 def merge(node: Node, live: Any, config: Any) -> Any:
