@@ -65,6 +65,7 @@ DEPLOYMENT = Resource(
     counts_generation=True,
     counts_annotations=True,
     warnings=workloads_warnings.named_workload_warnings,
+    writes=Writes(ignores_status=True),
 )
 
 REPLICA_SET = Resource(
@@ -89,6 +90,7 @@ REPLICA_SET = Resource(
     prepare_update=keep_status,
     counts_generation=True,
     warnings=workloads_warnings.named_workload_warnings,
+    writes=Writes(ignores_status=True),
 )
 
 STATEFUL_SET = Resource(
@@ -113,7 +115,7 @@ STATEFUL_SET = Resource(
     prepare_update=workloads.prepare_stateful_set_update,
     counts_generation=True,
     warnings=workloads_warnings.stateful_set_warnings,
-    writes=Writes(name_errors=names.label_errors),
+    writes=Writes(name_errors=names.label_errors, ignores_status=True),
 )
 
 RESOURCES = (

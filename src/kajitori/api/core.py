@@ -244,7 +244,7 @@ POD = Resource(
     admits_empty="overhead",
     counts_generation=True,
     warnings=pod_specs_warnings.pod_warnings,
-    writes=Writes(checks_as_new=1),
+    writes=Writes(checks_as_new=1, ignores_status=True),
     deletes=Deletes(shows_object=True, grace_period_s=deletion_grace_s),
 )
 

@@ -22,6 +22,9 @@ class Writes:
     """A PUT creates the object when there is none."""
     unconditional_update: bool = True
     """A PUT may leave out the resourceVersion that it replaces."""
+    ignores_status: bool = False
+    """`default` changes only the spec, and `validate` does not read the status. A status update that leaves the spec,
+    labels and annotations alone then needs neither."""
     resets: tuple[str, ...] = ()
     """Fields that an update puts back, in dots, so that no manager comes to own them; the status is always one."""
     changes_first: bool = False

@@ -71,12 +71,15 @@ def conform(resource: Resource, obj: Object, *, keep_nulls: bool = False, stored
             structural.drop_nulls(resource.schema, obj)
         return unknown
     if stored is not None:
-        return _conform_changes(resource, obj, stored)
+        _set_aside(obj, stored, _LARGE_PARTS)
+        if type(metadata := obj.get("metadata")) is dict:
+            _set_aside(metadata, stored["metadata"], _LARGE_METADATA)
     spec = obj.get("spec")
-    if type(spec) is not dict:
-        return conform_definition(resource.definition, obj, kind=resource.kind, version=resource.version)
-    empty = bool(resource.admits_empty) and spec.get(resource.admits_empty) == {}
-    unknown = _conform_but_spec(resource, obj, spec)
+    empty = type(spec) is dict and bool(resource.admits_empty) and spec.get(resource.admits_empty) == {}
+    if type(spec) is dict and stored is None:  # a changed spec seldom equals another
+        unknown = _conform_but_spec(resource, obj, spec)
+    else:
+        unknown = conform_definition(resource.definition, obj, kind=resource.kind, version=resource.version)
     if empty:
         obj["spec"][resource.admits_empty] = {}
     return unknown
@@ -89,13 +92,6 @@ class _Conforming(NamedTuple):
 
 
 _LARGE_PARTS, _LARGE_METADATA = ("spec", "status"), ("managedFields", "ownerReferences")
-
-
-def _conform_changes(resource: Resource, obj: Object, stored: Object) -> list[str]:
-    _set_aside(obj, stored, _LARGE_PARTS)
-    if type(metadata := obj.get("metadata")) is dict:
-        _set_aside(metadata, stored["metadata"], _LARGE_METADATA)
-    return conform(resource, obj)
 
 
 def _set_aside(new: Object, old: Object, names: tuple[str, ...]) -> None:

@@ -4,6 +4,7 @@ Import it only when a policy matches, because it loads the expression language.
 """
 
 from collections.abc import Iterator
+from copy import deepcopy
 from typing import Any
 
 from kajitori.api.cel.costs import OBJECT_LIMIT
@@ -96,7 +97,7 @@ def _applied(obj: Object, value: Any, kind: Resource, *, described: bool = True)
         why = f"may not mutate atomic arrays, maps or structs: {', '.join(atomic)}"
         raise MutationFailed(f"error applying patch: invalid ApplyConfiguration: {why}")
     try:
-        merged: Object = typed.merge(node, obj, config)
+        merged: Object = typed.merge(node, deepcopy(obj), config)  # `obj` may share parts with the stored object
         conform(kind, merged)
     except (StatusError, typed.InvalidList) as error:
         why = error.message if isinstance(error, StatusError) else str(error)

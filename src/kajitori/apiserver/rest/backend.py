@@ -61,7 +61,7 @@ class Current:
     revision: int
     shown: bytes | None = None
     decoded: Object | None = None
-    """The result of `decode`, where a request needed it before its first attempt."""
+    """The result of `decode`, where it is known before the first attempt."""
 
     def decode(self, resource: Resource) -> Object:
         """A private copy in the given version."""
@@ -117,11 +117,13 @@ def shown_bytes(resource: Resource, value: bytes, revision: int, obj: Object) ->
     return orjson.dumps(in_version(resource, orjson.loads(with_revision(value, revision))))
 
 
-def cached(backend: Backend, resource: Resource, namespace: str, name: str) -> Current | None:
-    """From memory, possibly a moment old."""
+def cached(backend: Backend, resource: Resource, namespace: str, name: str, *, shared: bool = False) -> Current | None:
+    """From memory, possibly a moment old. With `shared`, `decoded` may be an object that nobody may change."""
     key = f"{namespace}/{name}" if resource.namespaced else name
     entry = backend.cache.kind(resource).get(key)
-    return Current(entry.body, entry.revision) if entry is not None else None
+    if entry is None:
+        return None
+    return Current(entry.body, entry.revision, None, backend.cache.pending_pods.get(entry) if shared else None)
 
 
 async def newest(backend: Backend, resource: Resource, namespace: str, name: str) -> Current | None:

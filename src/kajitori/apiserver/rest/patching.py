@@ -28,6 +28,7 @@ from kajitori.apiserver.rest.patch_documents import (
     decode_patch,
     media_of_patch,
 )
+from kajitori.apiserver.rest.scopes import shares_spec
 from kajitori.apiserver.rest.updating import change_object, change_or_create
 from kajitori.kit.numbers import parse_unsigned
 from kajitori.kit.syntax_errors import literal
@@ -138,7 +139,7 @@ def result_of_patch(
 ) -> Object:
     """Apply the patch to a document, and check the result's kind, schema, namespace and name."""
     told = patch_messages(context.body, document) if options.field_validation in (STRICT, WARN) else []
-    wanted = _apply(resource, media, current, document)
+    wanted = _apply(resource, media, current, document, context.attributes.subresource)
     if media == STRATEGIC_PATCH:  # the merge goes by the resource's type, so a type in the patch means nothing
         wanted = {**wanted, "kind": resource.kind, "apiVersion": resource.api_version}
     if resource.schema is not None:
@@ -194,17 +195,23 @@ def _another_type(resource: Resource, kind: str, api_version: Any, name: str) ->
     return Invalid.of(api_version.rpartition("/")[0], kind, name, wrong)
 
 
-def _apply(resource: Resource, media: str, current: Object, document: Any) -> Object:
-    """The result shares its managedFields with `current` unless the patch names them: they take longest to copy."""
+def _apply(resource: Resource, media: str, current: Object, document: Any, subresource: str = "") -> Object:
+    """The result shares its managedFields with `current`, and at some endpoints its spec, unless the patch names them:
+    they take longest to copy."""
     if media == JSON_PATCH:
         return json_patch.apply(current, document)
     managers, patch_metadata = (current.get("metadata") or {}).get("managedFields"), document.get("metadata", {})
-    shares = managers and isinstance(patch_metadata, dict) and not any("managedFields" in key for key in patch_metadata)
-    if shares:
+    shares_managers = managers and isinstance(patch_metadata, dict) and "managedFields" not in " ".join(patch_metadata)
+    if shares_managers:
         current = {**current, "metadata": {**current["metadata"], "managedFields": _SHARED}}
+    spec = current.get("spec") if shares_spec(resource, subresource) and "spec" not in " ".join(document) else None
+    if spec:
+        current = {**current, "spec": _SHARED}
     wanted = (
         strategic.apply(current, document, resource) if media == STRATEGIC_PATCH else merge.apply(current, document)
     )
-    if shares and (wanted.get("metadata") or {}).get("managedFields") == _SHARED:
+    if shares_managers and (wanted.get("metadata") or {}).get("managedFields") == _SHARED:
         wanted["metadata"]["managedFields"] = managers
+    if spec and wanted.get("spec") == _SHARED:
+        wanted["spec"] = spec
     return wanted

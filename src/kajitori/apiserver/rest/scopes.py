@@ -19,6 +19,11 @@ def scope_of(resource: Resource, subresource: str) -> Merge | None:
     return part.merge if part is not None else None
 
 
+def shares_spec(resource: Resource, subresource: str) -> bool:
+    """Whether a write here may share an unchanged spec with the stored object, because no step changes it in place."""
+    return subresource == "status" and resource.writes.ignores_status
+
+
 def _all_but_status(new: Object, old: Object) -> Object:
     if "status" in old:
         new["status"] = old["status"]

@@ -14,6 +14,7 @@ from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest import metadata as object_meta
 from kajitori.apiserver.rest.decoding import shown_as_sent
 from kajitori.apiserver.rest.generations import content_of
+from kajitori.apiserver.rest.scopes import shares_spec
 from kajitori.apiserver.store.documents import stored_resource
 
 _BY_BOTH_SHARED_RULES = (
@@ -47,7 +48,8 @@ def _errors(resource: Resource, new: Object, old: Object, subresource: str) -> l
     errors += object_meta.validate_update(resource, new["metadata"], old["metadata"])
     if errors:
         errors = each_time(resource, errors, subresource)
-    own, changes = _own_errors(resource, new, old), []
+    own = [] if shares_spec(resource, subresource) and _is_only_status(new, old) else _own_errors(resource, new, old)
+    changes: list[FieldError] = []
     if own and resource.schema is None and content_of(new) == content_of(old):
         # An earlier version may have stored what is rejected now. Its status must still move, and its finalizers go.
         stored = _own_errors(resource, old, old)
@@ -55,6 +57,11 @@ def _errors(resource: Resource, new: Object, old: Object, subresource: str) -> l
     if (validate_update := resource.validate_update_of(subresource)) is not None:
         changes = validate_update(new, old)
     return errors + ([*changes, *own] if resource.writes.changes_first else [*own, *changes])
+
+
+def _is_only_status(new: Object, old: Object) -> bool:
+    after, before = new["metadata"], old["metadata"]
+    return bool(after.get("labels") == before.get("labels") and after.get("annotations") == before.get("annotations"))
 
 
 def _own_errors(resource: Resource, new: Object, old: Object) -> list[FieldError]:

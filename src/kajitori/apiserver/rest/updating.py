@@ -36,7 +36,7 @@ from kajitori.apiserver.rest.graceful_deletion import may_go
 from kajitori.apiserver.rest.identity import check_namespace, check_path, check_resource_version, uid_differs
 from kajitori.apiserver.rest.options import write_options
 from kajitori.apiserver.rest.ownership import manager_of
-from kajitori.apiserver.rest.scopes import settle
+from kajitori.apiserver.rest.scopes import settle, shares_spec
 from kajitori.apiserver.rest.update_errors import check_update
 from kajitori.apiserver.store.documents import key_in_store, with_revision
 from kajitori.storage import interface as stores
@@ -53,7 +53,7 @@ async def update(backend: Backend, context: RequestContext) -> tuple[int, bytes]
     resource, subresource = context.resource, context.attributes.subresource
     assert resource is not None
     options = write_options(context.query, "UpdateOptions")
-    current = _cached(backend, resource, context)
+    current = cached(backend, resource, context.namespace, context.name)
     stored = None
     if current is not None and resource.schema is None:
         stored = current.decoded = current.decode(resource)
@@ -73,10 +73,6 @@ async def update(backend: Backend, context: RequestContext) -> tuple[int, bytes]
 
     change = Change(lambda current: obj, options, manager, subresource, copies=True)
     return await change_or_create(backend, resource, context, change, new if creates else None, current)
-
-
-def _cached(backend: Backend, resource: Resource, context: RequestContext) -> Current | None:
-    return cached(backend, resource, context.namespace if resource.namespaced else "", context.name)
 
 
 async def change_or_create(
@@ -110,7 +106,8 @@ async def change_object(
     """The response's bytes. The first attempt takes the cached state, and the store's own follows when that is
     stale."""
     namespace = context.namespace if resource.namespaced else ""
-    current, fresh = current or _cached(backend, resource, context), False
+    is_shared = change.copies and shares_spec(resource, change.subresource)
+    current, fresh = current or cached(backend, resource, namespace, context.name, shared=is_shared), False
     for _ in range(PATCH_ATTEMPTS):
         if current is None:
             current, fresh = await newest(backend, resource, namespace, context.name), True
@@ -151,7 +148,9 @@ async def _attempt(
         raise uid_differs(resource, context.namespace, context.name, uid, actual, dry_run=options.dry_run)
     if resource.namespaced and not wanted["metadata"].get("namespace"):
         wanted["metadata"]["namespace"] = context.namespace
-    if resource.default is not None:
+    if shares_spec(resource, subresource) and "spec" in old and wanted.get("spec") == old["spec"]:
+        wanted["spec"] = old["spec"]
+    elif resource.default is not None:
         await aside.run(size, resource.default, wanted)
     request = AdmissionRequest(
         user=context.user,

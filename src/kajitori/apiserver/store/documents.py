@@ -94,7 +94,7 @@ def with_revision(value: bytes, revision: int) -> bytes:
                 "are decrypted when they are rewritten)"
             ) from None
         raise
-    return b'%b"resourceVersion":"%d",%b' % (value[:at], revision, value[at:])
+    return b"".join((value[:at], b'"resourceVersion":"%d",' % revision, value[at:]))
 
 
 def revised(body: bytes, old: int, new: int) -> bytes:

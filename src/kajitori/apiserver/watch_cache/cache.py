@@ -20,6 +20,7 @@ from kajitori.apiserver.watch_cache.dispatch import Outbox
 from kajitori.apiserver.watch_cache.entry import CachedEvent
 from kajitori.apiserver.watch_cache.events_before_start import EarlierEvents
 from kajitori.apiserver.watch_cache.kind_cache import KindCache
+from kajitori.apiserver.watch_cache.pending_pods import PendingPods
 from kajitori.apiserver.watch_cache.selection import Selection
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, Timer
@@ -65,6 +66,7 @@ class WatchCache:
         self.under_way: dict[str, tuple[bytes, Object]] = {}
         """This server's writes that the watch has not shown yet, by key: their bytes, and the objects that they mean,
         so that nobody decodes them. The server's parts share the objects, which must not change any more."""
+        self.pending_pods = PendingPods()
         self.on_change: Callable[[], None] = lambda: None
         self.recorder: Recorder | None = None
 
@@ -184,6 +186,8 @@ class WatchCache:
         event = kind.apply(key, record, revision, self._clock.monotonic(), document)
         if event is None:
             return
+        if kind.resource is POD:
+            self.pending_pods.follow(event, document)
         if not self._untold:
             asyncio.get_running_loop().call_soon(self.tell)
         self._untold.append((kind, event))

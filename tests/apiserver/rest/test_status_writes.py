@@ -1,0 +1,100 @@
+"""A status update shares the stored spec, and a pending pod is not decoded again. No client can tell."""
+
+from copy import deepcopy
+
+import orjson
+import pytest
+
+from kajitori.api.core import POD
+from kajitori.api.registry import BUILTIN
+from kajitori.apiserver.watch_cache import pending_pods
+from tests.support.apiserver.world import DEPLOYMENT, within
+
+PODS = "/api/v1/namespaces/other/pods"
+STATUS = f"{PODS}/p/status"
+POLICIES = "/apis/admissionregistration.k8s.io/v1"
+MERGE, STRATEGIC = "application/merge-patch+json", "application/strategic-merge-patch+json"
+CONTAINERS = [{"name": "c", "image": "other"}]
+
+
+def kept(world, name="p"):
+    entry = world.server.cache.kind(POD).get(f"other/{name}")
+    return world.server.cache.pending_pods.get(entry)
+
+
+async def stored(world, name="p"):
+    await world.clock.settle()
+    return orjson.loads((await world.ask("root", "GET", f"{PODS}/{name}")).body)
+
+
+@pytest.mark.parametrize("resource", [each for each in BUILTIN if each.writes.ignores_status], ids=lambda r: r.kind)
+def test_kinds_that_say_so_default_and_validate_without_their_status(resource):
+    spec = DEPLOYMENT["spec"]["template"]["spec"] if resource is POD else DEPLOYMENT["spec"]
+    obj = {"metadata": {"name": "a"}, "spec": deepcopy(spec), "status": (unreadable := object())}
+    resource.default(obj)
+    assert obj == {"metadata": {"name": "a"}, "spec": obj["spec"], "status": unreadable}
+    assert resource.validate(obj) == []
+    assert resource.revalidate(obj, {**obj, "spec": {}}) == []
+
+
+def test_no_request_changes_the_pod_that_is_kept(tmp_path):
+    ready = {"conditions": [{"type": "Ready", "status": "True"}], "podIPs": [{"ip": "10.0.0.1"}]}
+    patches = [
+        ({"status": ready}, 200),
+        ({"metadata": {"labels": {"a": "b"}, "ownerReferences": None}}, 200),
+        ({"spec": {"containers": CONTAINERS, "nodeName": "n"}, "status": ready}, 200),
+        ({"spec": None}, 200),
+        ({"status": {"phase": 1}}, 422),
+        ({"status": {"podIPs": [{"ip": "x"}]}}, 422),
+        ({"metadata": {"annotations": {"kubernetes.io/config.mirror": "x"}}}, 422),
+    ]
+
+    async def scenario(world):
+        before = await stored(world)
+        assert kept(world) == before
+        for media in (MERGE, STRATEGIC):
+            for patch, code in patches:
+                response = await world.ask("root", "PATCH", f"{STATUS}?dryRun=All", patch, content_type=media)
+                assert response.status == code, (patch, response.body)
+                assert code != 200 or orjson.loads(response.body)["spec"] == before["spec"]
+                assert kept(world) == before
+
+    within(tmp_path, scenario)
+
+
+def test_a_policy_sees_the_spec_in_a_status_update_and_cannot_change_it(tmp_path):
+    changed = "Object.spec{containers: [Object.spec.containers{name: 'c', image: 'other'}]}"
+    expression = f"Object{{spec: {changed}, status: Object.status{{message: object.spec.containers[0].image}}}}"
+    rule = {"operations": ["UPDATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods/status"]}
+    policy = {
+        "matchConstraints": {"resourceRules": [rule]},
+        "reinvocationPolicy": "Never",
+        "mutations": [{"patchType": "ApplyConfiguration", "applyConfiguration": {"expression": expression}}],
+    }
+
+    async def scenario(world):
+        named = {"metadata": {"name": "m"}}
+        await world.make(f"{POLICIES}/mutatingadmissionpolicies", {**named, "spec": policy})
+        await world.make(f"{POLICIES}/mutatingadmissionpolicybindings", {**named, "spec": {"policyName": "m"}})
+        before = await stored(world)
+        await world.ask("root", "PATCH", STATUS, {"status": {"reason": "r"}}, patch=True)
+        after = await stored(world)
+        assert (after["spec"], after["status"]["message"]) == (before["spec"], "i")
+
+    within(tmp_path, scenario)
+
+
+def test_only_the_newest_state_of_a_few_pending_pods_is_kept(tmp_path, monkeypatch):
+    async def scenario(world):
+        await world.make(f"{PODS}/p/binding", {"metadata": {"name": "p"}, "target": {"name": "node-2"}})
+        assert await stored(world) == kept(world)
+        await world.ask("root", "PATCH", STATUS, {"status": {"phase": "Running"}}, patch=True)
+        assert (await stored(world))["spec"]["nodeName"] == "node-2" and kept(world) is None
+        monkeypatch.setattr(pending_pods, "PODS_MAX", 2)
+        large = {"annotations": {"a": "x" * pending_pods.BYTES_MAX}}
+        for name, more in (("a", {}), ("b", {}), ("c", {}), ("large", large)):
+            await world.make(PODS, {"metadata": {"name": name, **more}, "spec": {"containers": CONTAINERS}})
+        await world.clock.settle()
+        assert [name for name in ("a", "b", "c", "large") if kept(world, name)] == ["b", "c"]
+
+    within(tmp_path, scenario)
