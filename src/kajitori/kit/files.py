@@ -32,3 +32,13 @@ def draft_of(path: Path, mode: int = 0o600) -> Iterator[Path]:
         yield draft
     finally:
         draft.unlink(missing_ok=True)
+
+
+@contextmanager
+def short_path(path: Path) -> Iterator[str]:
+    """An alias of `path` that fits into the 108 bytes of a socket address. Raises OSError."""
+    directory = os.open(path.parent, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
+    try:
+        yield f"/proc/self/fd/{directory}/{path.name}"
+    finally:
+        os.close(directory)

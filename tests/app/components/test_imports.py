@@ -10,7 +10,7 @@ HEAVY = {"apsw", "dns", "google.protobuf", "grpc", "jwt", "nacl", "numpy", "re2"
 
 @pytest.mark.parametrize(
     ("component", "needed"),
-    [("apiserver", {"apsw", "jwt"}), ("controllers", {"numpy"}), ("node", {"dns", "google.protobuf", "grpc"})],
+    [("apiserver", {"apsw", "jwt"}), ("controllers", {"numpy"}), ("node", {"dns", "google.protobuf"})],
 )
 def test_a_component_imports_only_its_own_large_libraries(component, needed):
     program = f"import sys, kajitori.app.components.{component}; print(*sys.modules)"

@@ -8,11 +8,12 @@ import grpc.aio
 import pytest
 
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.files import short_path
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.plugins.api import registration_pb2 as pb
 from kajitori.kubelet.plugins.interface import CallFailed, PluginRejected
 from kajitori.kubelet.plugins.root import make_directories
-from kajitori.kubelet.plugins.sockets import SocketEndpoint, short_path
+from kajitori.kubelet.plugins.sockets import SocketEndpoint
 from kajitori.kubelet.plugins.watcher import PluginWatcher
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 

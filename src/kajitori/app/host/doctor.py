@@ -27,7 +27,7 @@ IP_MIN, IPTABLES_MIN = (5, 0), (1, 8)
 # The first version with members that learn before they vote.
 ETCD_MIN = (3, 4)
 GLIBC_MIN = (2, 31)
-PYTHON_PACKAGES = ("grpc", "google.protobuf", "dns", "envoy")
+PYTHON_PACKAGES = ("h2", "google.protobuf", "dns", "envoy")
 """Python modules that the extra `node` installs."""
 _PROGRAMS = (
     ("containerd", ("containerd", "--version"), CONTAINERD_MIN, "containerd"),

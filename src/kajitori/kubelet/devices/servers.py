@@ -6,10 +6,9 @@ They are separate servers, because a pod that may read the second must not be ab
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any
-
-import grpc.aio
 
 from kajitori.api.meta import Object, key_of
 from kajitori.kubelet.config import KubeletConfig
@@ -18,17 +17,19 @@ from kajitori.kubelet.devices.device_plugins import VERSION, check_registration
 from kajitori.kubelet.devices.manager import DeviceManager
 from kajitori.kubelet.devices.pod_resources import allocatable_message, pod_message
 from kajitori.kubelet.plugins.interface import DEVICE_PLUGIN, CallFailed, Plugin, PluginRejected
-from kajitori.kubelet.plugins.sockets import SocketEndpoint, short_path
+from kajitori.kubelet.plugins.sockets import SocketEndpoint
+from kajitori.rpc.messages import parse
+from kajitori.rpc.server import serving, unary
+from kajitori.rpc.status import RpcError
 
 logger = logging.getLogger(__name__)
 
 SOCKET = "kubelet.sock"
-CALLS_MAX = 64
-"""Concurrent calls per socket; further ones fail with ResourceExhausted."""
+MESSAGE_BYTES_MAX = 4 << 20
 CONNECT_PAUSES_S = (0.1, 0.2, 0.5, 1.0, 2.0, 5.0)
 """Some plugins register just before their own server listens."""
 
-Method = tuple[Any, Callable[[Any, Any], Awaitable[Any]]]
+Method = tuple[Any, Callable[[Any], Awaitable[Any]]]
 """The class of the request, and the handler."""
 
 
@@ -42,7 +43,7 @@ async def serve(manager: DeviceManager, config: KubeletConfig, pods: Callable[[]
 async def _serve_registration(manager: DeviceManager, directory: Path) -> None:
     """Removes the plugins' sockets first: that is their signal to register again."""
 
-    async def register(request: device_plugin_pb2.RegisterRequest, context: Any) -> device_plugin_pb2.Empty:
+    async def register(request: device_plugin_pb2.RegisterRequest) -> device_plugin_pb2.Empty:
         socket = directory / request.endpoint.lstrip("/")
         plugin = Plugin(DEVICE_PLUGIN, request.resource_name, (request.version,), SocketEndpoint(socket), socket)
         try:
@@ -52,7 +53,7 @@ async def _serve_registration(manager: DeviceManager, directory: Path) -> None:
             await _connect(manager, plugin)
         except (PluginRejected, CallFailed) as error:
             logger.warning("cannot register the device plugin for %s: %s", plugin.name, error)
-            await context.abort(grpc.StatusCode.UNKNOWN, str(error))
+            raise RpcError("Unknown", str(error)) from error
         return device_plugin_pb2.Empty()
 
     _remove_sockets(directory)
@@ -79,17 +80,17 @@ async def _connect(manager: DeviceManager, plugin: Plugin) -> None:
 async def _serve_pod_resources(manager: DeviceManager, directory: Path, pods: Callable[[], Iterable[Object]]) -> None:
     pb = pod_resources_pb2
 
-    async def list_pods(_request: Any, _context: Any) -> Any:
+    async def list_pods(_request: Any) -> Any:
         return pb.ListResponse(pod_resources=[pod_message(manager, pod) for pod in pods()])
 
-    async def get(request: Any, context: Any) -> Any:
+    async def get(request: Any) -> Any:
         pod = next((pod for pod in pods() if key_of(pod) == (request.pod_namespace, request.pod_name)), None)
         if pod is None:
             message = f"pod {request.pod_name} in namespace {request.pod_namespace} not found"
-            return await context.abort(grpc.StatusCode.UNKNOWN, message)
+            raise RpcError("Unknown", message)
         return pb.GetResponse(pod_resources=pod_message(manager, pod))
 
-    async def allocatable(_request: Any, _context: Any) -> Any:
+    async def allocatable(_request: Any) -> Any:
         return allocatable_message(manager)
 
     methods: dict[str, Method] = {
@@ -102,20 +103,15 @@ async def _serve_pod_resources(manager: DeviceManager, directory: Path, pods: Ca
 
 async def _serve(directory: Path, service: str, methods: Mapping[str, Method]) -> None:
     """Runs until cancelled. A node that cannot listen still runs pods without devices."""
-    handlers = {
-        name: grpc.unary_unary_rpc_method_handler(handler, kind.FromString, lambda reply: reply.SerializeToString())
-        for name, (kind, handler) in methods.items()
-    }
-    generic = grpc.method_handlers_generic_handler(service, handlers)
-    server = grpc.aio.server(handlers=[generic], maximum_concurrent_rpcs=CALLS_MAX)
-    with short_path(directory / SOCKET) as alias:
-        try:
-            server.add_insecure_port(f"unix:{alias}")
-        except RuntimeError:
-            logger.exception("cannot listen on %s", directory / SOCKET)
-            return
-        await server.start()
-        try:
+    handlers = {f"/{service}/{name}": unary(partial(_respond, method)) for name, method in methods.items()}
+    try:
+        async with serving(directory / SOCKET, handlers, MESSAGE_BYTES_MAX):
             await asyncio.get_running_loop().create_future()
-        finally:
-            await server.stop(None)
+    except OSError:
+        logger.exception("cannot listen on %s", directory / SOCKET)
+
+
+async def _respond(method: Method, request: bytes) -> bytes:
+    kind, handler = method
+    response: bytes = (await handler(parse(kind, request))).SerializeToString()
+    return response

@@ -2,17 +2,16 @@
 
 import asyncio
 
-import grpc
-import grpc.aio
-
 from kajitori.api.go_durations import duration_text
 from kajitori.api.protobuf.wire import bytes_field
-from kajitori.kit.addresses import GRPC_DIRECT, with_port
+from kajitori.kit.addresses import with_port
 from kajitori.kubelet.probes.http import PROBE_AGENT, Outcome, user_agent
-from kajitori.kubelet.runtime.cri_runtime import status_text
+from kajitori.rpc.channel import Channel
+from kajitori.rpc.status import RpcError
 
 CHECK = "/grpc.health.v1.Health/Check"
 SERVING = 1
+RECONNECT_S = 0.25
 _STATUS = ("UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN")
 
 
@@ -29,29 +28,38 @@ def _status(answer: bytes) -> int:
 async def probe_grpc(ip: str, port: int, service: str, timeout_s: float) -> Outcome:
     """A server that is about to listen has the whole time to do so."""
     address, limit = with_port(ip, port), duration_text(round(timeout_s * 10**9))
-    options = (GRPC_DIRECT, ("grpc.primary_user_agent", user_agent(PROBE_AGENT)))
-    async with grpc.aio.insecure_channel(address, options=options) as channel:
-        connected = False
-        try:
-            async with asyncio.timeout(timeout_s):
-                await channel.channel_ready()
-                connected = True
-                status = _status(await channel.unary_unary(CHECK)(_request(service)))
-        except TimeoutError:
-            if connected:
-                return Outcome(False, f"timeout: health rpc did not complete within {limit}")
-            why = "context deadline exceeded"
-            return Outcome(False, f'timeout: failed to connect service "{address}" within {limit}: {why}')
-        except grpc.aio.AioRpcError as error:
-            return Outcome(False, _failure(error))
+    channel, connected = Channel((ip, port), user_agent(PROBE_AGENT)), False
+    try:
+        async with asyncio.timeout(timeout_s):
+            await _connect(channel)
+            connected = True
+            status = _status(await channel.call(CHECK, _request(service)))
+    except TimeoutError:
+        if connected:
+            return Outcome(False, f"timeout: health rpc did not complete within {limit}")
+        why = "context deadline exceeded"
+        return Outcome(False, f'timeout: failed to connect service "{address}" within {limit}: {why}')
+    except RpcError as error:
+        return Outcome(False, _failure(error))
+    finally:
+        channel.close()
     if status == SERVING:
         return Outcome(True)
     name = _STATUS[status] if status < len(_STATUS) else str(status)
     return Outcome(False, f'service unhealthy (responded with "{name}")')
 
 
-def _failure(error: grpc.aio.AioRpcError) -> str:
-    if error.code() is grpc.StatusCode.UNIMPLEMENTED:
+async def _connect(channel: Channel) -> None:
+    while True:
+        try:
+            await channel.connect()
+            return
+        except RpcError:
+            await asyncio.sleep(RECONNECT_S)
+
+
+def _failure(error: RpcError) -> str:
+    if error.code == "Unimplemented":
         protocol = "the grpc health protocol (grpc.health.v1.Health)"
-        return f"error: this server does not implement {protocol}: {error.details()}"
-    return f"error: health rpc probe failed: {status_text(error)}"
+        return f"error: this server does not implement {protocol}: {error.details}"
+    return f"error: health rpc probe failed: {error}"

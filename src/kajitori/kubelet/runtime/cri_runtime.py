@@ -3,19 +3,11 @@
 Each method of the service is a path and a response type in one table; nothing here decides anything.
 """
 
-import os
 import re
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
-
-# Child processes are only ever spawned (fork and exec at once), but gRPC's handlers for plain forks would warn at each
-# of them.
-os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
-
-import grpc
-import grpc.aio
 
 from kajitori.kubelet.cri import events_pb2
 from kajitori.kubelet.cri import runtime_pb2 as pb
@@ -51,11 +43,13 @@ from kajitori.kubelet.runtime.interface import (
     SandboxRecord,
 )
 from kajitori.kubelet.runtime.labels import POD_UID
+from kajitori.rpc.channel import Channel
+from kajitori.rpc.messages import parse
+from kajitori.rpc.status import RpcError
 
 CALL_TIMEOUT_S = 120.0
 EXEC_MARGIN_S = 30.0
 """How much longer than its timeout a command may take."""
-MESSAGE_BYTES_MAX = 16 * 1024 * 1024
 
 _METHODS = {
     "RuntimeService": (
@@ -66,10 +60,13 @@ _METHODS = {
     "ImageService": ("ListImages ImageStatus PullImage RemoveImage ImageFsInfo",),
 }
 
+_PATHS = {
+    name: f"/runtime.v1.{service}/{name}" for service, names in _METHODS.items() for name in " ".join(names).split()
+}
+_SUBSCRIBE = "/containerd.services.events.v1.Events/Subscribe"
+
 _OPERATIONS = {
-    name: re.sub("(?<=[a-z])(?=[A-Z])", "_", name).lower().replace("pod_sandbox", "podsandbox")
-    for names in _METHODS.values()
-    for name in " ".join(names).split()
+    name: re.sub("(?<=[a-z])(?=[A-Z])", "_", name).lower().replace("pod_sandbox", "podsandbox") for name in _PATHS
 }
 """The names of the methods in metrics: `create_container`, `run_podsandbox`."""
 
@@ -80,25 +77,11 @@ _TOPICS: dict[str, tuple[RuntimeEventKind, Any]] = {
 }
 _FILTERS = [f'topic=="{topic}"' for topic in _TOPICS]
 
-_FAILURES: Mapping[Any, type[RuntimeFailure]] = {
-    grpc.StatusCode.UNAVAILABLE: RuntimeUnavailable,
-    grpc.StatusCode.NOT_FOUND: RuntimeNotFound,
-    grpc.StatusCode.DEADLINE_EXCEEDED: RuntimeDeadline,
+_FAILURES: Mapping[str, type[RuntimeFailure]] = {
+    "Unavailable": RuntimeUnavailable,
+    "NotFound": RuntimeNotFound,
+    "DeadlineExceeded": RuntimeDeadline,
 }
-
-
-def _failure(error: Any) -> RuntimeFailure:
-    return _FAILURES.get(error.code(), RuntimeFailure)(status_text(error))
-
-
-def status_code(error: Any) -> str:
-    """The code of a gRPC status as Go spells it."""
-    return "".join(word.capitalize() for word in str(error.code().name).split("_")).replace("Cancelled", "Canceled")
-
-
-def status_text(error: Any) -> str:
-    """A status of gRPC as Go's programs write it."""
-    return f"rpc error: code = {status_code(error)} desc = {error.details()}"
 
 
 def _given(method: str, answer: str) -> str:
@@ -114,40 +97,20 @@ class CriRuntime:
     def __init__(self, socket_path: str, figures: AgentFigures | None = None) -> None:
         """`figures` count the calls and their failures."""
         self._figures = figures or AgentFigures()
-        self._channel = grpc.aio.insecure_channel(
-            f"unix://{socket_path}",
-            options=[
-                ("grpc.max_receive_message_length", MESSAGE_BYTES_MAX),
-                ("grpc.initial_reconnect_backoff_ms", 100),
-                ("grpc.min_reconnect_backoff_ms", 100),
-                ("grpc.max_reconnect_backoff_ms", 1000),
-            ],
-        )
-        self._methods: dict[str, Callable[..., Awaitable[Any]]] = {}
-        for service, names in _METHODS.items():
-            for name in " ".join(names).split():
-                self._methods[name] = self._channel.unary_unary(
-                    f"/runtime.v1.{service}/{name}",
-                    request_serializer=getattr(pb, f"{name}Request").SerializeToString,
-                    response_deserializer=getattr(pb, f"{name}Response").FromString,
-                )
-        self._subscribe = self._channel.unary_stream(
-            "/containerd.services.events.v1.Events/Subscribe",
-            request_serializer=events_pb2.SubscribeRequest.SerializeToString,
-            response_deserializer=events_pb2.Envelope.FromString,
-        )
+        self._channel = Channel(socket_path)
 
     async def close(self) -> None:
-        await self._channel.close()
+        self._channel.close()
 
     async def _call(self, name: str, request: Any, timeout_s: float | None = CALL_TIMEOUT_S) -> Any:
         """With `timeout_s` None there is no time limit."""
         began_s = time.monotonic()
         try:
-            return await self._methods[name](request, timeout=timeout_s)
-        except grpc.aio.AioRpcError as error:
+            response = await self._channel.call(_PATHS[name], request.SerializeToString(), timeout_s)
+            return parse(getattr(pb, f"{name}Response"), response)
+        except RpcError as error:
             self._figures.runtime_errors.add(_OPERATIONS[name])
-            raise _failure(error) from None
+            raise _FAILURES.get(error.code, RuntimeFailure)(str(error)) from None
         finally:
             self._figures.runtime.add(time.monotonic() - began_s, _OPERATIONS[name])
 
@@ -288,13 +251,15 @@ class CriRuntime:
         await self._call("RemoveImage", pb.RemoveImageRequest(image=pb.ImageSpec(image=name)))
 
     async def events(self) -> AsyncIterator[RuntimeEvent]:
+        request = events_pb2.SubscribeRequest(filters=_FILTERS).SerializeToString()
         try:
-            async for envelope in self._subscribe(events_pb2.SubscribeRequest(filters=_FILTERS), wait_for_ready=False):
+            async for response in self._channel.stream(_SUBSCRIBE, request):
+                envelope = parse(events_pb2.Envelope, response)
                 kind, message = _TOPICS.get(envelope.topic, (None, None))
                 if kind is None or message is None:
                     continue
                 body = message.FromString(envelope.event.value)
                 if getattr(body, "id", "") in ("", body.container_id):
                     yield RuntimeEvent(kind, body.container_id)
-        except grpc.aio.AioRpcError as error:
-            raise RuntimeUnavailable(error.details() or "the event stream was interrupted") from None
+        except RpcError as error:
+            raise RuntimeUnavailable(error.details or "the event stream was interrupted") from None

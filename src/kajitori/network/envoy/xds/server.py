@@ -2,20 +2,19 @@
 
 import asyncio
 import contextlib
-import os
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
-
-import grpc
-import grpc.aio
 
 from kajitori.network.envoy.xds import SOCKET
 from kajitori.network.envoy.xds.conversation import Conversation, Response
 from kajitori.network.envoy.xds.encoding import decode, encode, field
+from kajitori.rpc import server
+from kajitori.rpc.connection import Stream
 
 _PACKAGE = "envoy.service.discovery.v3"
 _RESOURCE, _RESPONSE = f"{_PACKAGE}.Resource", f"{_PACKAGE}.DeltaDiscoveryResponse"
-_OPTIONS = (("grpc.max_receive_message_length", -1), ("grpc.max_send_message_length", -1))
+_METHOD = f"/{_PACKAGE}.AggregatedDiscoveryService/DeltaAggregatedResources"
+_MESSAGE_BYTES_MAX = 1 << 31
 """Envoy names all that it has in one message."""
 
 
@@ -23,11 +22,11 @@ _OPTIONS = (("grpc.max_receive_message_length", -1), ("grpc.max_send_message_len
 async def serving(directory: Path, converse: Callable[[], Conversation]) -> AsyncIterator[None]:
     """`converse` begins a conversation for each stream."""
 
-    async def stream(requests: AsyncIterator[bytes], _: object) -> AsyncIterator[bytes]:
+    async def handle(stream: Stream) -> None:
         conversation = converse()
 
         async def listen() -> None:
-            async for request in requests:
+            while (request := await stream.receive()) is not None:
                 conversation.hear(decode(f"{_PACKAGE}.DeltaDiscoveryRequest", request))
 
         listening = asyncio.ensure_future(listen())
@@ -38,29 +37,15 @@ async def serving(directory: Path, converse: Callable[[], Conversation]) -> Asyn
                 if listening.done():
                     listening.result()
                     return
-                yield encode_response(saying.result())
+                await stream.send(encode_response(saying.result()))
                 saying = asyncio.ensure_future(conversation.say())
         finally:
             conversation.is_over = True
             listening.cancel()
             saying.cancel()
 
-    handler = grpc.stream_stream_rpc_method_handler(stream)
-    handlers = grpc.method_handlers_generic_handler(
-        f"{_PACKAGE}.AggregatedDiscoveryService", {"DeltaAggregatedResources": handler}
-    )
-    server = grpc.aio.server(options=_OPTIONS)
-    server.add_generic_rpc_handlers((handlers,))
-    descriptor = os.open(directory, os.O_PATH | os.O_DIRECTORY)
-    try:
-        (directory / SOCKET).unlink(missing_ok=True)
-        # Through the descriptor, because the path of a socket may not be longer than 107 bytes.
-        server.add_insecure_port(f"unix:/proc/self/fd/{descriptor}/{SOCKET}")
-        await server.start()
+    async with server.serving(directory / SOCKET, {_METHOD: handle}, _MESSAGE_BYTES_MAX):
         yield
-    finally:
-        await server.stop(None)
-        os.close(descriptor)
 
 
 def encode_response(response: Response) -> bytes:

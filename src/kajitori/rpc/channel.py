@@ -1,0 +1,110 @@
+"""Calls to one gRPC server."""
+
+import asyncio
+import math
+import time
+from collections.abc import AsyncGenerator, Iterator
+from contextlib import contextmanager, suppress
+
+from kajitori.kit.addresses import with_port
+from kajitori.kit.version import VERSION
+from kajitori.rpc.connection import Connection, Headers, Stream
+from kajitori.rpc.status import RpcError, check_status
+
+MESSAGE_BYTES_MAX = 16 << 20
+_TIMEOUT_DIGITS_MAX = 10**8 - 1
+
+
+class Channel:
+    """`address` is the path of a Unix socket, or a host and a port. All calls share one connection, and a call that
+    finds none connects at once. `method` is a path: `/package.Service/Method`."""
+
+    def __init__(self, address: str | tuple[str, int], user_agent: str = f"kajitori/{VERSION}") -> None:
+        self._address = address
+        self._name = address if isinstance(address, str) else with_port(*address)
+        self._user_agent = user_agent
+        self._connection: Connection | None = None
+        self._connecting = asyncio.Lock()
+
+    async def call(self, method: str, request: bytes, timeout_s: float | None = None) -> bytes:
+        """The only response to a request. Raises RpcError."""
+        began_s = time.monotonic()
+        try:
+            async with asyncio.timeout(timeout_s):
+                with self._opened(await self.connect(), method, _deadline(timeout_s)) as stream:
+                    await _ask(stream, request)
+                    response = await stream.receive()
+                    if response is not None and await stream.receive() is not None:
+                        raise RpcError("Internal", "the server sent several responses")
+        except (TimeoutError, RpcError) as error:
+            # A server that notices the deadline first cancels the call.
+            if isinstance(error, RpcError) and (timeout_s is None or time.monotonic() - began_s < timeout_s):
+                raise
+            raise RpcError("DeadlineExceeded", "context deadline exceeded") from None
+        check_status(stream.headers)
+        if response is None:
+            raise RpcError("Internal", "the server sent no response")
+        return response
+
+    async def stream(self, method: str, request: bytes) -> AsyncGenerator[bytes, None]:
+        """The responses to a request, without a time limit. Raises RpcError."""
+        with self._opened(await self.connect(), method, ()) as stream:
+            await _ask(stream, request)
+            while (response := await stream.receive()) is not None:
+                yield response
+        check_status(stream.headers)
+
+    async def connect(self) -> Connection:
+        """Returns when the server has responded in HTTP/2. Raises RpcError."""
+        async with self._connecting:
+            if self._connection is None or not self._connection.is_open:
+                self._connection = connection = Connection(MESSAGE_BYTES_MAX)
+                try:
+                    await self._open(connection)
+                except BaseException:
+                    connection.close()
+                    raise
+            return self._connection
+
+    def close(self) -> None:
+        """Open calls fail with Unavailable."""
+        if self._connection is not None:
+            self._connection.close()
+
+    async def _open(self, connection: Connection) -> None:
+        loop = asyncio.get_running_loop()
+        try:
+            if isinstance(self._address, str):
+                await loop.create_unix_connection(lambda: connection, self._address)
+            else:
+                await loop.create_connection(lambda: connection, *self._address)
+        except OSError as error:
+            raise RpcError("Unavailable", f"cannot connect to {self._name}: {error.strerror or error}") from None
+        await connection.settled.wait()
+        if not connection.is_open:
+            raise RpcError("Unavailable", f"cannot connect to {self._name}: the server did not respond in HTTP/2")
+
+    @contextmanager
+    def _opened(self, connection: Connection, method: str, more: Headers) -> Iterator[Stream]:
+        authority = "localhost" if isinstance(self._address, str) else self._name
+        target = ((":method", "POST"), (":scheme", "http"), (":path", method), (":authority", authority))
+        usual = (("content-type", "application/grpc"), ("te", "trailers"), ("user-agent", self._user_agent))
+        stream = connection.open_stream()
+        try:
+            stream.send_headers((*target, *usual, *more))
+            yield stream
+        finally:
+            stream.close()
+
+
+async def _ask(stream: Stream, request: bytes) -> None:
+    with suppress(RpcError):  # the server may respond before it has read everything; otherwise `receive` fails too
+        await stream.send(request, end=True)
+
+
+def _deadline(timeout_s: float | None) -> Headers:
+    if timeout_s is None:
+        return ()
+    if (milliseconds := max(math.ceil(timeout_s * 1000), 1)) <= _TIMEOUT_DIGITS_MAX:
+        return (("grpc-timeout", f"{milliseconds}m"),)
+    return (("grpc-timeout", f"{min(math.ceil(timeout_s), _TIMEOUT_DIGITS_MAX)}S"),)
