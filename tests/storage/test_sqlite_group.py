@@ -1,8 +1,12 @@
 """Groups of every size are stored like the same writes one by one."""
 
+import random
+from itertools import count
+
 import apsw
 import pytest
 
+from kajitori.storage import sqlite_group
 from kajitori.storage.interface import Event, Record
 from kajitori.storage.sqlite_file import open_writer
 from kajitori.storage.sqlite_group import GroupStatements
@@ -37,6 +41,24 @@ def test_one_key_several_times_in_a_group(connection):
     statements.store([first, second, put("/b", 4), Event("/a", 5, None, second.record), put("/a", 6)])
     found = statements.current(["/a", "/b", "/c"])
     assert found == {"/a": Record("/a", b"value 6", 6, 6), "/b": Record("/b", b"value 4", 4, 4)}
+
+
+def test_kept_records_are_the_stored_ones_after_any_writes(connection, monkeypatch):
+    monkeypatch.setattr(sqlite_group, "RECENT_MAX", 3)
+    monkeypatch.setattr(sqlite_group, "RECENT_BYTES_MAX", len(b"value 99"))
+    statements, rng, stored, revisions = GroupStatements(connection), random.Random(1), {}, count(2)
+    keys = [f"/{name}" for name in "abcde"]
+    for _ in range(60):
+        events = []
+        for key in rng.choices(keys, k=rng.randint(1, 4)):
+            if key in stored and rng.random() < 0.3:
+                events.append(Event(key, next(revisions), None, stored.pop(key)))
+            else:
+                events.append(put(key, next(revisions), stored.get(key)))
+                stored[key] = events[-1].record
+        statements.store(events)
+        assert statements.current(keys) == stored
+        assert len(statements._recent) <= 3
 
 
 def test_a_group_that_fails_leaves_nothing(connection):

@@ -101,18 +101,16 @@ class SqliteStorage:
         return await self._read(lambda: self._reader.scan(prefix, start, limit, at))
 
     async def commit(self, change: Change, expect: Revision | None = None) -> Revision:
-        return await self._write(Commit(change, expect))
+        await self._take_room()
+        return await self._submit(Commit(change, expect))
 
     async def commit_together(self, commits: Sequence[Commit]) -> list[Revision | StorageError]:
         """The result or the error of each commit, without a task for each. They are decided in order, one by one."""
-        await self._whole()
         answers: list[asyncio.Future[Revision]] = []
-        for commit in commits:
-            await self._room.acquire()
-            if self._closed is not None:
-                self._room.release()
-                break
-            answers.append(self._submit(commit))
+        with suppress(Unavailable):  # the store is closed
+            for commit in commits:
+                await self._take_room()
+                answers.append(self._submit(commit))
         results: list[Revision | StorageError] = []
         for answer in answers:
             try:
@@ -145,7 +143,8 @@ class SqliteStorage:
     async def compact(self, before: Revision) -> None:
         if before > self._log.newest:
             raise FutureRevision(before, self._log.newest)
-        await self._write(Compact(before))
+        await self._take_room()
+        await self._submit(Compact(before))
         self._log.forget(before)
 
     async def take_turn(self, task: str, since: Revision) -> bool:
@@ -206,14 +205,14 @@ class SqliteStorage:
         await self._whole()
         return await self._read(lambda: self._reader.events(prefix, after))
 
-    async def _write(self, request: Request) -> Revision:
+    async def _take_room(self) -> None:
+        """Waits until a request may be submitted. Raises Unavailable if the store is closed."""
         if self._check is not None:
             await self._whole()
         await self._room.acquire()
         if self._closed is not None:
             self._room.release()
             raise self._closed
-        return await self._submit(request)
 
     def _submit(self, request: Request) -> asyncio.Future[Revision]:
         answer: asyncio.Future[Revision] = self._loop.create_future()
