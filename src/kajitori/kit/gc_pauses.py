@@ -30,6 +30,8 @@ BETWEEN_STEPS_S = 0.002
 COUNT_EVERY_S, COUNT_AFTER_CPU_S = 1.0, 0.1
 """Python subtracts freed objects from the new ones, so it never collects while a cache is being replaced, and later
 looks at all of it at once. A large process therefore counts its unfrozen objects itself."""
+FEW_GARBAGE, UNSEARCHED_MAX = 20, 3
+"""After such a collection found this little, the next ones only freeze, and leave any cycles to `old_cycles`."""
 LOGGED_FROM_S = 0.02
 PAUSE_MESSAGE = "longest garbage collection pause so far: %.0f ms, and %.0f ms of CPU time"
 
@@ -60,6 +62,7 @@ class _ShortCollections:
         self._longest = (LOGGED_FROM_S, 0.0)
         self._counted_at_s = time.process_time()
         self._counting: Timer | None = None
+        self._unsearched = 0
         self._next_step: Timer | None = None
         self._steps: Generator[None, None, None] | None = None
         self._spent_s = 0.0
@@ -101,9 +104,12 @@ class _ShortCollections:
         if time.process_time() - self._counted_at_s < COUNT_AFTER_CPU_S:
             return
         self._counted_at_s = time.process_time()
+        if self._unsearched:
+            self._unsearched -= 1
+            gc.freeze()
         # In one call: while the lists exist, another thread could not finish a tuple that it is building.
-        if sum(map(len, map(gc.get_objects, range(3)))) > YOUNG_MAX // 2:
-            gc.collect()
+        elif sum(map(len, map(gc.get_objects, range(3)))) > YOUNG_MAX // 2 and gc.collect() <= FEW_GARBAGE:
+            self._unsearched = UNSEARCHED_MAX
 
     def _plan(self) -> None:
         wait_s = max(THOROUGH_AFTER_S, self._spent_s / THOROUGH_SHARE_MAX)
