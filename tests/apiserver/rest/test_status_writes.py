@@ -7,6 +7,7 @@ import pytest
 
 from kajitori.api.core import POD
 from kajitori.api.registry import BUILTIN
+from kajitori.apiserver.requests.interfaces import ANONYMOUS, AdmissionRequest, Operation
 from kajitori.apiserver.watch_cache import pending_pods
 from tests.support.apiserver.world import DEPLOYMENT, within
 
@@ -96,5 +97,20 @@ def test_only_the_newest_state_of_a_few_pending_pods_is_kept(tmp_path, monkeypat
             await world.make(PODS, {"metadata": {"name": name, **more}, "spec": {"containers": CONTAINERS}})
         await world.clock.settle()
         assert [name for name in ("a", "b", "c", "large") if kept(world, name)] == ["b", "c"]
+
+    within(tmp_path, scenario)
+
+
+def test_plugins_that_ignore_the_status_do_nothing_when_they_are_called_for_it(tmp_path):
+    async def scenario(world):
+        (chain,) = world.server.backend.admission
+        for plugin in [each for each in chain._offered if each.ignores_status]:
+            for resource in [each for each in BUILTIN if each.has_subresource("status")]:
+                if plugin.kinds is None or (resource.group, resource.plural) in plugin.kinds:
+                    old = {"metadata": {}}
+                    request = AdmissionRequest(ANONYMOUS, Operation.UPDATE, resource, "gone", "a", {}, old, "status")
+                    await plugin.mutate(request)
+                    await plugin.validate(request)
+                    assert (request.object, request.warnings) == ({}, [])
 
     within(tmp_path, scenario)

@@ -22,6 +22,7 @@ class PodTopologyLabels(Plugin):
     """Gives a pod that is created for a node the node's zone and region. Other pods get them when they are bound."""
 
     kinds = frozenset((PODS,))
+    ignores_status = True
 
     def __init__(self, objects: Objects) -> None:
         self._objects = objects
@@ -41,6 +42,7 @@ class PodResizeValidator(Plugin):
     """Rejects to resize a pod beyond what its node can allocate to pods (KEP-1287)."""
 
     kinds = frozenset((PODS,))
+    ignores_status = True
 
     def __init__(self, objects: Objects) -> None:
         self._objects = objects

@@ -22,6 +22,7 @@ Amounts = dict[str, Quantity]
 
 class LimitRanger(Plugin):
     kinds = frozenset((PODS, _CLAIMS))
+    ignores_status = True
 
     def __init__(self, objects: Objects) -> None:
         self._objects = objects

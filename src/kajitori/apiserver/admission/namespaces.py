@@ -15,6 +15,8 @@ _IMMORTAL = ("default", "kube-system", "kube-public")
 
 
 class NamespaceLifecycle(Plugin):
+    ignores_status = True
+
     def __init__(self, objects: Objects) -> None:
         self._objects = objects
 

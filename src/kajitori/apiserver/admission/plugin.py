@@ -39,6 +39,8 @@ class Plugin:
     included."""
 
     kinds: frozenset[Kind] | None = None
+    ignores_status = False
+    """Whether the plugin does nothing in a write to the status subresource, so that it need not be called."""
     judges_copies = False
     """Whether `validate` is also called for a create that `rests_on` allows to be repeated, because it counts or
     reserves something."""
@@ -110,7 +112,7 @@ class Chain(Plugin):
         self._off = frozenset(off)
         self._plugins = tuple(plugin for plugin in plugins if name_of_plugin(plugin) not in off)
         self._figures = figures
-        self._by_kind: dict[Kind, _Concerned] = {}
+        self._by_kind: dict[tuple[str, str, bool], _Concerned] = {}
 
     async def mutate(self, request: AdmissionRequest) -> None:
         plugins, figures = self._for(request).mutating, self._figures
@@ -208,11 +210,12 @@ class Chain(Plugin):
         return Chain([*self._offered, *more], self._figures, (self._off - {*on}) | {*off})
 
     def _for(self, request: AdmissionRequest) -> _Concerned:
-        kind = kind_of(request)
-        found = self._by_kind.get(kind)
+        resource, is_status = request.resource, request.subresource == "status"
+        found = self._by_kind.get(key := (resource.group, resource.plural, is_status))
         if found is None:
-            caring = [p for p in self._plugins if p.kinds is None or kind in p.kinds]
-            found = self._by_kind[kind] = _Concerned(
+            of_kind = (p for p in self._plugins if p.kinds is None or kind_of(request) in p.kinds)
+            caring = [p for p in of_kind if not (is_status and p.ignores_status)]
+            found = self._by_kind[key] = _Concerned(
                 tuple(p for p in caring if type(p).mutate is not Plugin.mutate),
                 tuple(p for p in caring if type(p).validate is not Plugin.validate),
                 tuple(p for p in caring if p.judges_copies),

@@ -54,6 +54,7 @@ class DropSchedulingGroup(Plugin):
     """While the gate GenericWorkload is off, drops the field unless the stored object already has it."""
 
     kinds = frozenset(SPECS)
+    ignores_status = True
 
     async def mutate(self, request: AdmissionRequest) -> None:
         if request.object is None or request.subresource:

@@ -14,6 +14,7 @@ class Priority(Plugin):
     """Resolves a pod's priority class, and allows only one global default class."""
 
     kinds = frozenset((PODS, _PRIORITY_CLASSES))
+    ignores_status = True
 
     def __init__(self, objects: Objects) -> None:
         self._objects = objects
@@ -80,6 +81,7 @@ class DefaultTolerationSeconds(Plugin):
     drop them get them again."""
 
     kinds = frozenset((PODS,))
+    ignores_status = True
 
     def __init__(self, not_ready_s: int, unreachable_s: int) -> None:
         self._stays_s = {"node.kubernetes.io/not-ready": not_ready_s, "node.kubernetes.io/unreachable": unreachable_s}

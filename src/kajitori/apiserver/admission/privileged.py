@@ -15,6 +15,7 @@ _LISTS = ("containers", "initContainers", "ephemeralContainers")
 
 class PrivilegedContainers(Plugin):
     kinds = frozenset(SPECS)
+    ignores_status = True
 
     async def validate(self, request: AdmissionRequest) -> None:
         kind = kind_of(request)

@@ -114,6 +114,7 @@ class ResourceQuota(Plugin):
     """The plugin. It runs last, so that nothing is reserved for requests that another plugin rejects."""
 
     judges_copies = True
+    ignores_status = True
 
     def __init__(self, objects: Objects, ledger: QuotaLedger) -> None:
         self._objects = objects

@@ -17,6 +17,7 @@ _WITHOUT = "Pod Overhead set without corresponding RuntimeClass defined Overhead
 
 class RuntimeClass(Plugin):
     kinds = frozenset((PODS,))
+    ignores_status = True
 
     def __init__(self, objects: Objects) -> None:
         self._objects = objects

@@ -30,6 +30,7 @@ _ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 
 class ServiceAccount(Plugin):
     kinds = frozenset((PODS,))
+    ignores_status = True
 
     def __init__(self, objects: Objects, clock: Clock, rng: random.Random) -> None:
         self._objects = objects
