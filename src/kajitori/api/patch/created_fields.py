@@ -35,6 +35,8 @@ def forget_kinds() -> None:
 
 def fields_below(resource: Resource, name: str, value: Any) -> Object | None:
     """The fields that a create set below one field of the object. They are shared and must not be changed."""
+    if value and type(value) not in CONTAINERS and resource.schema is None:  # differs from the empty value, if any
+        return {}
     root = resource_node(resource)
     absent = None if name in root.nulls else MISSING
     found = _fields(resource, name, child_of(root, name), _empty(resource).get(name, absent), value)

@@ -41,6 +41,8 @@ from kajitori.api.schema.nodes import (
 )
 
 _ZERO = {STRING: "", BOOL: False, INT32: 0, INT64: 0, FLOAT: 0, INT_OR_STRING: 0, QUANTITY: "0", BYTES: ""}
+_UNCHECKED = {STRING: str, BOOL: bool}
+"""Kinds for which every value of the right type conforms."""
 _TEXTS = {TIME: scalars.timestamp, MICRO_TIME: scalars.micro_timestamp}
 
 
@@ -219,12 +221,12 @@ def _struct(node: Node, obj: Object, at: Place | None, unknown: list[str]) -> No
         if value is None:
             del obj[key]
             continue
-        child = field.node
-        if child.kind == STRING and type(value) is str:
+        child, given = field.node, type(value)
+        if given is _UNCHECKED.get(child.kind):
             if field.omit_empty and not value:
                 del obj[key]
             continue
-        if type(value) is _Conforming:
+        if given is _Conforming:
             obj[key] = value.value
             continue
         new = _value(child, value, (at, key, definition), unknown)
@@ -249,6 +251,8 @@ def _empty(node: Node) -> Object:
 
 def _value(node: Node, value: Any, at: Place, unknown: list[str]) -> Any:
     kind = node.kind
+    if (scalar := _SCALARS.get(kind)) is not None:
+        return scalar(node, value, at)
     if kind == STRUCT:
         if type(value) is not dict:
             raise _mismatch(at, value, node)
@@ -260,8 +264,6 @@ def _value(node: Node, value: Any, at: Place, unknown: list[str]) -> Any:
         return _map(node, value, at, unknown)
     if kind == ANY:
         return value
-    if kind in _SCALARS:
-        return _SCALARS[kind](node, value, at)
     return _schema_choice(node, value, at, unknown)
 
 

@@ -78,7 +78,9 @@ class NodeGraph:
             self._count(node, targets, 1)
 
     def _count(self, node: str, targets: frozenset[Target], step: int) -> None:
-        named = self._named.setdefault(node, Counter())
+        named = self._named.get(node)
+        if named is None:
+            named = self._named[node] = Counter()
         for target in targets:
             named[target] += step
             if not named[target]:

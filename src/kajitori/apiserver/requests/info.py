@@ -32,7 +32,7 @@ _CACHED_PATH_MAX = 512
 """Longer paths are parsed again: anybody can send them, and they must not fill the memory."""
 
 
-@lru_cache(maxsize=8192)
+@lru_cache(maxsize=1024)
 def _parse_cached(method: str, path: str) -> RequestInfo:
     return _parse(method, path)
 

@@ -39,7 +39,9 @@ class Selection:
             return False
         if not self.labels.empty and not self.labels.matches(entry.labels):
             return False
-        return self.fields.empty or self.fields.matches(entry.fields)
+        if len(terms := self.fields.requirements) == 1:
+            return (entry.field(terms[0].field) == terms[0].value) is terms[0].equal
+        return not terms or self.fields.matches(entry.fields)
 
     def classify(self, event: CachedEvent) -> str | None:
         """The event's type for this selection: ADDED if the object enters it, DELETED if it leaves; None if the event
