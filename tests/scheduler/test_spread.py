@@ -2,7 +2,11 @@
 
 import pytest
 
+from kajitori.kit.clock import VirtualClock
+from kajitori.scheduler.plugins import spread
 from kajitori.scheduler.plugins.spread import PodTopologySpread
+from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.state import SchedulerState
 
 ZONE, HOSTNAME = "topology.kubernetes.io/zone", "kubernetes.io/hostname"
 
@@ -118,3 +122,21 @@ def test_preemption_may_help_on_a_node_that_fails_by_skew_before_it_lacks_a_labe
     world.run(pod(labels={"app": "x"}), "labelled")
     decision = world.decide(pod(labels={"app": "x"}, topologySpreadConstraints=hard))
     assert [world.nodes.names[row] for row in decision.preemptible] == ["labelled", "no-rack"]
+
+
+@pytest.mark.parametrize("counts", [(0, 0, 0, 0), (3, 0, 1, 9), (2, 1, 5, 0), (4, 4, 4, 1)])
+@pytest.mark.parametrize("max_skew", [1, 3])
+def test_the_shortcut_for_hostnames_scores_like_the_general_formula(counts, max_skew) -> None:
+    """The last node is not feasible."""
+    state = SchedulerState(VirtualClock(), {})
+    for number, count in enumerate(counts):
+        state.put_node({"metadata": {"name": f"n{number}", "labels": {HOSTNAME: f"n{number}"}}})
+        for each in range(count):
+            metadata = {"name": f"p{number}-{each}", "uid": f"{number}-{each}", "labels": {"a": "b"}, "namespace": "x"}
+            state.put_pod({"metadata": metadata, "spec": {"nodeName": f"n{number}", "containers": []}})
+    rule = {"topologyKey": HOSTNAME, "maxSkew": max_skew, "whenUnsatisfiable": "ScheduleAnyway"}
+    spec = {"containers": [], "topologySpreadConstraints": [rule | {"labelSelector": {"matchLabels": {"a": "b"}}}]}
+    view, cluster = PodView({"metadata": {"name": "new", "namespace": "x"}, "spec": spec}), state.cluster
+    feasible = cluster.nodes.mask_of(["n0", "n1", "n2"])
+    general = spread._fewest_best(spread._crowd(view, view.spread[0], (), feasible, cluster).round(), feasible)
+    assert PodTopologySpread().score(view, cluster, feasible).tolist() == general.tolist()

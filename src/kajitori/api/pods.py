@@ -7,7 +7,7 @@ as the scheduler counts them.
 from collections.abc import Collection, Iterable, Mapping
 from enum import StrEnum
 
-from kajitori.api.meta import Object, annotations_of, condition_is, condition_of, is_deleting
+from kajitori.api.meta import Object, annotations_of, condition_of
 from kajitori.api.quantity import Quantity, milli, parse, value
 
 Amounts = dict[str, int]
@@ -52,7 +52,7 @@ TERMINAL = ("Succeeded", "Failed")
 
 
 def is_terminal(pod: Object) -> bool:
-    return phase(pod) in TERMINAL
+    return (pod.get("status") or {}).get("phase") in TERMINAL
 
 
 def deletion_grace_s(pod: Object, asked_s: int | None) -> int:
@@ -71,7 +71,8 @@ def phase(pod: Object) -> str:
 
 def is_ready(pod: Object) -> bool:
     """Whether the pod may serve: its Ready condition is True."""
-    return condition_is(pod, "Ready")
+    condition = condition_of(pod, "Ready")
+    return condition is not None and condition.get("status") == "True"
 
 
 def node_name(pod: Object) -> str:
@@ -80,7 +81,7 @@ def node_name(pod: Object) -> str:
 
 def is_active(pod: Object) -> bool:
     """Whether the pod counts for its controller: it is neither over nor being deleted."""
-    return not is_terminal(pod) and not is_deleting(pod)
+    return not is_terminal(pod) and pod["metadata"].get("deletionTimestamp") is None
 
 
 def is_critical(pod: Object) -> bool:
@@ -181,6 +182,20 @@ def spec_in_force(pod: Object) -> Object:
         wanted = spec["resources"].get("requests") or {}
         found = _with_requests(found, {name: quantity for name, quantity in counted.items() if name in wanted})
     return found
+
+
+def may_be_resizing(pod: Object) -> bool:
+    """Whether `spec_in_force` may differ from the spec."""
+    spec, status = pod["spec"], pod.get("status") or {}
+    if spec.get("resources") and _requests_in_force(spec, status, False) is not None:
+        return True
+    for field, reported in (("containers", "containerStatuses"), ("initContainers", "initContainerStatuses")):
+        if statuses := status.get(reported):
+            containers = {container["name"]: container for container in spec.get(field) or ()}
+            for each in statuses:
+                if _requests_in_force(containers.get(each["name"], {}), each, False) is not None:
+                    return True
+    return False
 
 
 def _with_requests(bearer: Object, requests: Mapping[str, str]) -> Object:

@@ -264,7 +264,8 @@ class NodeTable:
         for resource, amount in pod.scored_requests.items():
             self.scored[resource][row] += sign * amount
         if sign > 0:
-            self.least_priority[row] = min(pod.priority, self.least_priority[row])
+            if pod.priority < self.least_priority.item(row):
+                self.least_priority[row] = pod.priority
         elif pod.priority == self.least_priority[row]:
             self.least_priority[row] = min((p.priority for p in self.pods[row].values()), default=NO_PODS)
         if pod.host_ports:

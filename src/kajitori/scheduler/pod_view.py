@@ -1,7 +1,7 @@
 """A pod as the scheduler needs it: parsed once, compared often."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from kajitori.api.meta import Object, is_deleting, labels_of, name_of, namespace_of, uid_of
@@ -9,7 +9,7 @@ from kajitori.api.pods import Amounts, HostPort
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.kit.once import once
 from kajitori.scheduler.disks import Disk
-from kajitori.scheduler.spec_view import Needs, has_container_statuses, needs_of, spec_view
+from kajitori.scheduler.spec_view import Needs, needs_follow_status, needs_of, spec_view
 
 DEFAULT_SCHEDULER = "default-scheduler"
 """The scheduler of pods that name none."""
@@ -29,6 +29,15 @@ class AffinityTerm:
     selector: LabelSelector
     topology_key: str = ""
     skips_deleting: bool = False
+    _hash: int = field(init=False, repr=False, compare=False)
+
+    def __post_init__(self) -> None:
+        parts = (self.namespaces, self.namespace_selector, self.selector, self.topology_key, self.skips_deleting)
+        object.__setattr__(self, "_hash", hash(parts))
+
+    def __hash__(self) -> int:
+        """Cached, because a decision looks a term up a dozen times."""
+        return self._hash
 
     def matches(self, pod: "PodView", namespaces: Mapping[str, Mapping[str, str]]) -> bool:
         """`namespaces` gives each namespace's labels."""
@@ -78,8 +87,8 @@ class PodView:
         self.deleting = is_deleting(pod)
         self.state: dict[str, Any] = {}
         """Data that plugins pass between the steps of one attempt, by plugin name. Each attempt starts empty."""
-        for field, values in _WITHOUT:
-            if not self.spec.get(field):
+        for name, values in _WITHOUT:
+            if not self.spec.get(name):
                 vars(self).update(values)
 
     def renew(self, pod: Object) -> None:
@@ -96,7 +105,7 @@ class PodView:
 
     @once
     def _needs(self) -> Needs:
-        return needs_of(self.document) if has_container_statuses(self.document) else self._of_spec.needs
+        return needs_of(self.document) if needs_follow_status(self.document) else self._of_spec.needs
 
     @property
     def requests(self) -> Amounts:
@@ -158,7 +167,7 @@ class PodView:
             fields = [f for f in term.get("matchFields") or () if f["key"] == "metadata.name" and f["operator"] == "In"]
             if not fields:
                 return None
-            named |= set.intersection(*(set(field.get("values") or ()) for field in fields))
+            named |= set.intersection(*(set(each.get("values") or ()) for each in fields))
         return frozenset(named) if terms else None
 
     @property
@@ -254,8 +263,8 @@ class PodView:
             return from_label_selector(None)
         extra = [
             {"key": key, "operator": operator, "values": [self.labels[key]]}
-            for field, operator in (("matchLabelKeys", "In"), ("mismatchLabelKeys", "NotIn"))
-            for key in term.get(field) or ()
+            for name, operator in (("matchLabelKeys", "In"), ("mismatchLabelKeys", "NotIn"))
+            for key in term.get(name) or ()
             if key in self.labels
         ]
         if extra:

@@ -166,7 +166,10 @@ class SchedulingQueue:
     def something_changed(self, event: Event | Change, but: Container[Hashable] = ()) -> None:
         """Requeue the pods that wait for such a change, except those in `but`, which must have been singled out."""
         event = Event(event) if isinstance(event, Change) else event
-        self._missed |= event.change
+        if event.change not in self._missed:  # a union of flags is slow
+            self._missed |= event.change
+        if not self._groups:
+            return
         for key, group in [each for each in self._groups.items() if each[0] not in but]:
             waiting = self._known[next(reversed(group.members))]
             if waiting.wakes_on & event.change and (

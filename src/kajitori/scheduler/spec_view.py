@@ -7,7 +7,15 @@ from functools import lru_cache
 import orjson
 
 from kajitori.api.meta import Object
-from kajitori.api.pods import Amounts, HostPort, host_ports, may_restart_all, pod_requests, spec_in_force
+from kajitori.api.pods import (
+    Amounts,
+    HostPort,
+    host_ports,
+    may_be_resizing,
+    may_restart_all,
+    pod_requests,
+    spec_in_force,
+)
 from kajitori.api.remembering import keep
 from kajitori.kit.once import once
 from kajitori.scheduler.disks import Disk, disks_of
@@ -69,7 +77,12 @@ _views: dict[bytes, SpecView] = {}
 
 
 def spec_view(spec: Object) -> SpecView:
-    text = orjson.dumps({**spec, "nodeName": ""})
+    # The volume of the service account's token has another name in each pod. A view reads neither it nor any mount.
+    alike = {**spec, "nodeName": "", "volumes": [each for each in spec.get("volumes") or () if "projected" not in each]}
+    for field in ("containers", "initContainers"):
+        if containers := spec.get(field):
+            alike[field] = [{**each, "volumeMounts": None} for each in containers]
+    text = orjson.dumps(alike)
     view = _views.get(text)
     if view is None:
         view = SpecView(spec)
@@ -88,12 +101,12 @@ class Needs:
 
 def needs_of(pod: Object) -> Needs:
     """The pod's requests. The pods of one controller ask for the same, so the result is cached for all of them."""
-    return _needs_in(spec_in_force(pod) if has_container_statuses(pod) else pod["spec"])
+    return _needs_in(spec_in_force(pod) if needs_follow_status(pod) else pod["spec"])
 
 
-def has_container_statuses(pod: Object) -> bool:
-    """Without them, a pod's needs follow from its spec."""
-    return bool((pod.get("status") or {}).get("containerStatuses"))
+def needs_follow_status(pod: Object) -> bool:
+    """Whether a resize is under way. Otherwise a pod's needs follow from its spec."""
+    return bool((pod.get("status") or {}).get("containerStatuses")) and may_be_resizing(pod)
 
 
 def _needs_in(spec: Object) -> Needs:

@@ -19,7 +19,7 @@ from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER, PodView
 from kajitori.scheduler.queue import BACKOFF, UNSCHEDULABLE_MAX_S, SchedulingQueue
 from kajitori.scheduler.queue_hints import QueueHints
 from kajitori.scheduler.records import DecisionRecords
-from kajitori.scheduler.spec_view import has_container_statuses, needs_of
+from kajitori.scheduler.spec_view import needs_follow_status, needs_of
 from kajitori.scheduler.storage_events import StorageEvents
 
 
@@ -158,9 +158,9 @@ class SchedulerState:
     def _put_bound(self, pod: Object, node: str, old: Object | None) -> None:
         uid, nodes = uid_of(pod), self.cluster.nodes
         self.placements.bound(uid)
-        updated = nodes.pod(uid) is not None
-        view = nodes.pod(uid) if nodes.node_of_pod(uid) == node else None
-        if view is None or _counts_differently(pod, view.document):
+        view = nodes.pod(uid)
+        updated = view is not None
+        if view is None or nodes.node_of_pod(uid) != node or _counts_differently(pod, view.document):
             view = PodView(pod)
             nodes.put_pod(view, node)
         elif labels_of(pod) != view.labels:  # a binding adds the node's topology labels
@@ -204,9 +204,9 @@ def _nominated_node(pod: Object) -> str:
 def _counts_differently(pod: Object, old: Object) -> bool:
     if is_deleting(pod) != is_deleting(old):
         return True
-    if pod["spec"] != {**old["spec"], "nodeName": node_name(pod)}:
+    if pod["spec"] is not old["spec"] and pod["spec"] != {**old["spec"], "nodeName": node_name(pod)}:
         return True
-    if not has_container_statuses(pod) and not has_container_statuses(old):
+    if not needs_follow_status(pod) and not needs_follow_status(old):
         return False
     return _resources(pod) != _resources(old) and needs_of(pod) != needs_of(old)
 

@@ -2,11 +2,14 @@
 
 from collections import Counter
 from collections.abc import Sequence
+from functools import lru_cache
 from math import log
 
 import numpy as np
 
 from kajitori.api.meta import Object, labels_of
+from kajitori.api.remembering import keep
+from kajitori.api.selectors import LabelSelector
 from kajitori.scheduler.framework import SCORE_MAX, Change, Cluster, Event, Filter, Score, Scores, first_reasons
 from kajitori.scheduler.match_counts import per_domain
 from kajitori.scheduler.node_table import ABSENT, Column, Mask, NodeTable
@@ -20,6 +23,7 @@ SYSTEM_DEFAULTS: list[Object] = [
     for key, skew in ((HOSTNAME, 3), ("topology.kubernetes.io/zone", 5))
 ]
 """The constraints by which upstream spreads the pods of a Service or a ReplicaSet that have none themselves."""
+_WORKLOADS_MAX = 256
 
 
 def _having(keys: tuple[str, ...], nodes: NodeTable) -> Mask:
@@ -31,6 +35,11 @@ def _having(keys: tuple[str, ...], nodes: NodeTable) -> Mask:
 
     mask: Mask = nodes.while_nodes_stay(("having", keys), compute)
     return mask
+
+
+def _nodes_having(key: str, nodes: NodeTable) -> int:
+    count: int = nodes.while_nodes_stay(("number having", key), lambda: np.count_nonzero(_having((key,), nodes)))
+    return count
 
 
 def _counted(pod: PodView, constraint: SpreadConstraint, keys: tuple[str, ...], cluster: Cluster) -> Mask:
@@ -91,13 +100,21 @@ class PodTopologySpread(Filter, Score):
             for hard in (False, True)
         }
         self._by_system = defaults is None
+        self._of_workloads: dict[tuple[bool, str, LabelSelector], list[SpreadConstraint]] = {}
 
     def _constraints(self, pod: PodView, cluster: Cluster, *, hard: bool) -> list[SpreadConstraint]:
         if pod.spread:
             return [constraint for constraint in pod.spread if constraint.hard is hard]
         wanted = self._defaults[hard]
         selector = cluster.default_selector(pod) if wanted else None
-        return [pod.spread_constraint(default, selector) for default in wanted] if selector is not None else []
+        if selector is None:
+            return []
+        workload = (hard, pod.namespace, selector)
+        found = self._of_workloads.get(workload)
+        if found is None:
+            found = [pod.spread_constraint(default, selector) for default in wanted]
+            keep(self._of_workloads, workload, found, _WORKLOADS_MAX)
+        return found
 
     def filter(self, pod: PodView, cluster: Cluster) -> Mask | None:
         if not pod.spread and not self._defaults[True]:
@@ -149,6 +166,10 @@ class PodTopologySpread(Filter, Score):
             # Upstream's default constraints do not require that a node have all the labels.
             keys = ()
         qualified = feasible & _having(keys, cluster.nodes)
+        soft = [constraint for constraint in soft if _nodes_having(constraint.term.topology_key, cluster.nodes)]
+        all_named = _nodes_having(HOSTNAME, cluster.nodes) == len(cluster.nodes)
+        if len(soft) == 1 and soft[0].term.topology_key == HOSTNAME and all_named:
+            return _fewest_on_node_best(soft[0], qualified, cluster)
         raw = np.zeros(cluster.nodes.rows)
         for constraint in soft:
             raw += _crowd(pod, constraint, keys, qualified, cluster)
@@ -173,7 +194,8 @@ def _crowd(
         domains += bool(np.count_nonzero(qualified > having))
     crowd: Scores = np.multiply(in_domain, log(domains + 2), dtype=np.float64)
     crowd += constraint.max_skew - 1
-    crowd[~having] = 0
+    if _nodes_having(key, nodes) < len(nodes):
+        crowd *= having
     return crowd
 
 
@@ -182,6 +204,32 @@ def _fewest_best(raw: Scores, qualified: Mask) -> Scores | None:
     if not len(among):
         return None
     least, most = among.item(among.argmin()), among.item(among.argmax())
-    scores = np.full(raw.shape, float(SCORE_MAX)) if most == 0 else np.floor(SCORE_MAX * (most + least - raw) / most)
+    scores = _normalized(raw, least, most)
     scores[~qualified] = 0
     return scores
+
+
+def _normalized(raw: Scores, least: float, most: float) -> Scores:
+    return np.full(raw.shape, float(SCORE_MAX)) if most == 0 else np.floor(SCORE_MAX * (most + least - raw) / most)
+
+
+def _fewest_on_node_best(constraint: SpreadConstraint, qualified: Mask, cluster: Cluster) -> Scores | None:
+    """The same result for a single constraint by hostname, computed only for the nodes that have matching pods."""
+    domains = int(np.count_nonzero(qualified))
+    if not domains:
+        return None
+    counts = cluster.counts.matching(constraint.term)
+    rows = (counts.astype(bool) & qualified).nonzero()[0]
+    found = counts[rows]
+    least = found.item(found.argmin()) if len(rows) == domains else 0
+    by_count = _scores_by_count(domains, constraint.max_skew, least, found.item(found.argmax()) if len(rows) else 0)
+    scores: Scores = qualified.astype(np.float64)
+    scores *= by_count.item(0)
+    scores[rows] = by_count[found]
+    return scores
+
+
+@lru_cache(maxsize=64)
+def _scores_by_count(domains: int, max_skew: int, least: int, most: int) -> Scores:
+    raw = np.rint(np.arange(most + 1) * log(domains + 2) + (max_skew - 1))
+    return _normalized(raw, raw.item(least), raw.item(most))
