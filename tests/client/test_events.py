@@ -154,30 +154,26 @@ def test_a_burst_is_not_sent_one_by_one(server):
     assert len(record(server, story)) == QUEUE_MAX
 
 
-def test_a_busy_component_sends_its_events_one_by_one(server):
-    under_way, most, busy = 0, [0, 0], True
+def test_a_busy_component_pauses_between_batches_of_events(server):
+    busy = True
 
     async def story(recorder, clock):
         nonlocal busy
         create = server.create
 
         async def slowly(*args, **options):
-            nonlocal under_way
-            under_way += 1
-            most[busy] = max(most[busy], under_way)
-            await clock.sleep(0.5)
-            under_way -= 1
+            await clock.sleep(0.1)
             return await create(*args, **options)
 
         server.create = slowly
         for number in range(100):
             recorder.event({**POD, "metadata": {**POD["metadata"], "name": f"p{number}"}}, "Normal", "Pulled", "x")
-        await clock.advance(10)
+        await clock.advance(1.45)
+        assert len(server.objects) == 3 * SENT_AT_ONCE
         busy = False
-        await clock.advance(50)
+        await clock.advance(1.1)
 
     assert len(record(server, story, lambda: busy)) == 100
-    assert most == [SENT_AT_ONCE, 1]
 
 
 def test_different_events_at_one_moment_are_all_kept(server):

@@ -9,7 +9,7 @@ import platform
 from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Generic, TypeVar
+from typing import Generic, NamedTuple, TypeVar
 
 from kajitori.api.meta import Object
 from kajitori.api.times import micro_timestamp, timestamp
@@ -26,8 +26,7 @@ BURST = 25.0
 REFILL_PER_S = 1 / 300
 
 
-@dataclass(frozen=True, slots=True)
-class Occurrence:
+class Occurrence(NamedTuple):
     """Something that happened to an object. `involved` is a v1.ObjectReference."""
 
     involved: Object

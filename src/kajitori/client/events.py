@@ -29,6 +29,7 @@ logger = logging.getLogger(__name__)
 QUEUE_MAX = 1000
 # A burst of a thousand pods makes a thousand events: too many to send one after the other.
 SENT_AT_ONCE = 8
+PAUSE_MAX_S = 1.0
 WARN_EVERY_S = 60.0
 # Upstream tries twelve times, ten seconds apart.
 TRIES = 12
@@ -42,8 +43,8 @@ WARNING = "Warning"
 class EventRecorder:
     """`event` never waits. Queued events are sent by a task that lives only while there is something to send.
 
-    `busy` says whether the component is making more important requests: events are sent one after the other then, as
-    upstream always does, and hold them up less.
+    `busy` says whether the component is making more important requests: on average, one event per round trip is sent
+    then, as upstream always does, so that they are held up less.
     """
 
     def __init__(
@@ -86,7 +87,9 @@ class EventRecorder:
         `field_path` names a part, such as `spec.containers{web}`; `action` names in one word what was being done, and
         `related` is another object that is involved.
         """
-        involved = object_reference(obj) | ({"fieldPath": field_path} if field_path else {})
+        involved = object_reference(obj)
+        if field_path:
+            involved["fieldPath"] = field_path
         other = object_reference(related) if related else None
         self._put(Occurrence(involved, type_, reason, message, self._clock.now(), action, other))
 
@@ -120,11 +123,15 @@ class EventRecorder:
     async def _send_all(self) -> None:
         while self._queue:
             batch = self._next_batch()
-            if len(batch) == 1 or self._busy():
-                for event, series in batch:
-                    await self._send(event, series)
-            else:
-                await asyncio.gather(*(self._send(event, series) for event, series in batch))
+            if len(batch) == 1:
+                await self._send(*batch[0])
+                continue
+            is_busy, began_s = self._busy(), self._clock.monotonic()
+            await asyncio.gather(*(self._send(event, series) for event, series in batch))
+            # A batch costs half as much per event, and takes about twice as long as a single request.
+            pause_s = (self._clock.monotonic() - began_s) * (len(batch) // 2)
+            if is_busy and pause_s > 0 and self._queue:
+                await self._clock.sleep(min(pause_s, PAUSE_MAX_S))
 
     def _next_batch(self) -> list[tuple[Occurrence, Series]]:
         """The next series to write, each one once: its count covers all its occurrences until now."""
