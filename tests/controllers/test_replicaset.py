@@ -6,6 +6,7 @@ from kajitori.api.apps import REPLICA_SET
 from kajitori.api.core import EVENT, POD, REPLICATION_CONTROLLER
 from kajitori.api.errors import Forbidden
 from kajitori.api.times import timestamp
+from kajitori.client.events import SENT_AT_ONCE
 from kajitori.controllers.pods import deletion_order
 from kajitori.controllers.replicaset import (
     ReplicaSetController,
@@ -234,7 +235,7 @@ def test_a_replication_controller_selects_by_a_plain_map(loops: Any) -> None:
 
 
 def test_events_do_not_hold_up_pods(loops: Any) -> None:
-    """While pods are being created, at most one event is on its way."""
+    """While pods are being created, at most one batch of events is on its way."""
     create = loops.api.create
     under_way = {POD: 0, EVENT: 0}
     events_beside_pods = 0
@@ -254,6 +255,36 @@ def test_events_do_not_hold_up_pods(loops: Any) -> None:
         await loops.clock.advance(30)
         assert len(loops.api.all(POD)) == 15
         assert len(loops.api.all(EVENT)) == 10  # the last six differ in their words only and are counted together
-        assert events_beside_pods == 1
+        assert 0 < events_beside_pods <= SENT_AT_ONCE
+
+    loops.run([ReplicaSetController], scenario)
+
+
+def test_a_slow_server_gets_fewer_statuses_and_the_last_one_at_once(loops: Any) -> None:
+    update, written = loops.api.update, []
+
+    async def slowly(resource: Any, obj: Any, **more: Any) -> Any:
+        await loops.clock.sleep(0.05)
+        written.append(obj["status"].get("readyReplicas", 0))
+        return await update(resource, obj, **more)
+
+    async def set_ready(pod: Any, ready: bool = True) -> None:
+        loops.api.edit(POD, pod["metadata"]["name"], lambda p: p.update(loops.running(p, ready)))
+        await loops.clock.advance(0.07)
+
+    async def scenario() -> None:
+        loops.api.update = slowly
+        loops.api.put(REPLICA_SET, make_set(20))
+        await loops.settle()
+        *others, last = loops.api.all(POD)
+        for pod in others:
+            await set_ready(pod)
+        await loops.settle()
+        assert written == [0, 5, 10, 15, 19]
+        await set_ready(others[0], ready=False)
+        assert written[-1] == 18
+        await set_ready(others[0])
+        await set_ready(last)
+        assert written[-2:] == [18, 20]
 
     loops.run([ReplicaSetController], scenario)

@@ -6,7 +6,7 @@ from typing import ClassVar
 
 from kajitori.api.apps import REPLICA_SET
 from kajitori.api.core import POD, REPLICATION_CONTROLLER
-from kajitori.api.meta import Object, ObjectKey, controller_of, is_deleting, labels_of, name_of, uid_of
+from kajitori.api.meta import Object, ObjectKey, condition_of, controller_of, is_deleting, labels_of, name_of, uid_of
 from kajitori.api.pods import is_active, is_ready, is_terminal
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector, from_label_selector, from_label_set
@@ -20,12 +20,23 @@ from kajitori.controllers.replicas import replicas_of
 
 # Upstream's burst limit: a large scale-up is spread over several rounds.
 WRITES_PER_ROUND_MAX = 500
+PAUSE_IN_WRITES, PAUSE_MAX_S = 6, 0.5
+"""While pods become ready, status writes are this many times their own latency apart: a busy server gets fewer."""
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
     create: int
     delete: list[Object]
+
+
+@dataclass(slots=True)
+class _Starting:
+    """A set whose pods are not all ready."""
+
+    unready: int
+    pause_s: float
+    is_queued: bool = False
 
 
 def plan(owner: Object, pods: list[Object], neighbours: Iterable[Object], now_s: float) -> Plan:
@@ -78,11 +89,12 @@ class ReplicaSetController(Controller):
         self.owners = context.index_by_controller(self.resource)
         self.pods = context.index_by_controller(POD)
         self.events = context.recorder(self.name)
+        self._starting: dict[ObjectKey, _Starting] = {}
 
     def sources(self) -> Iterable[Source]:
         return (
             own(self.resource),
-            owned(POD, self.resource.kind),
+            owned(POD, self.resource.kind, self._cannot_wait),
             mapped(POD, lambda pod: adopters(self.owners, pod, self.selector_of), only=ORPHANS),
         )
 
@@ -90,8 +102,28 @@ class ReplicaSetController(Controller):
     def selector_of(owner: Object) -> LabelSelector:
         return from_label_selector(owner["spec"].get("selector"))
 
+    def _cannot_wait(self, pod: Object, old: Object) -> bool:
+        """Whether a pod's change needs a reconciliation now. If it only became ready, and others have yet to, the set
+        is queued after a pause instead."""
+        if _membership(pod) != _membership(old):
+            return True
+        was_ready = is_ready(old)
+        if not is_ready(pod):
+            return was_ready
+        if was_ready:
+            return condition_of(pod, "Ready") != condition_of(old, "Ready")
+        key = ObjectKey(pod["metadata"]["namespace"], (controller_of(pod) or {}).get("name", ""))
+        starting = self._starting.get(key)
+        if starting is None or starting.unready <= 1 or not starting.pause_s:
+            return True
+        starting.unready -= 1
+        if not starting.is_queued:
+            starting.is_queued = True
+            self.queue.add_after(key, starting.pause_s)
+        return False
+
     async def reconcile(self, key: ObjectKey) -> float | None:
-        owner = self.owners.get(key)
+        owner, before = self.owners.get(key), self._starting.pop(key, None)
         if owner is None:
             return None
         # Pods that have ended are neither adopted nor released.
@@ -107,9 +139,13 @@ class ReplicaSetController(Controller):
         terminating = (
             sum(is_deleting(pod) and not is_terminal(pod) for pod in pods) if self.counts_terminating else None
         )
-        await self.writes.update_status(
-            self.resource, owner, status_of(owner, active, failure, now_s, terminating=terminating)
-        )
+        status = status_of(owner, active, failure, now_s, terminating=terminating)
+        starting = _Starting(len(active) - status.get("readyReplicas", 0), before.pause_s if before else 0.0)
+        if starting.unready:
+            self._starting[key] = starting
+        began_s = self.clock.monotonic()
+        if await self.writes.update_status(self.resource, owner, status) is not owner:
+            starting.pause_s = min(PAUSE_MAX_S, PAUSE_IN_WRITES * (self.clock.monotonic() - began_s))
         if error is not None:
             raise error
         return next_available_s(active, owner["spec"].get("minReadySeconds") or 0, now_s)
@@ -127,16 +163,17 @@ class ReplicaSetController(Controller):
 
     async def _carry_out(self, owner: Object, todo: Plan) -> tuple[Object | None, Exception | None]:
         if todo.create:
-            _, error = await in_growing_batches(todo.create, lambda _: self._create(owner))
+            wanted = pod_from_template(owner["spec"]["template"], owner)
+            _, error = await in_growing_batches(todo.create, lambda _: self._create(owner, wanted))
             reason = "FailedCreate"
         else:
             error = await all_at_once([self._delete(owner, pod) for pod in todo.delete])
             reason = "FailedDelete"
         return (None if error is None else {"reason": reason, "message": str(error)}), error
 
-    async def _create(self, owner: Object) -> None:
+    async def _create(self, owner: Object, wanted: Object) -> None:
         try:
-            pod = await self.writes.create(POD, pod_from_template(owner["spec"]["template"], owner))
+            pod = await self.writes.create(POD, wanted)
         except Exception as error:
             if not is_namespace_terminating(error):
                 self.events.event(owner, "Warning", "FailedCreate", f"Error creating: {error}")
@@ -150,6 +187,11 @@ class ReplicaSetController(Controller):
             self.events.event(owner, "Warning", "FailedDelete", f"Error deleting: {error}")
             raise
         self.events.event(owner, "Normal", "SuccessfulDelete", f"Deleted pod: {name_of(pod)}")
+
+
+def _membership(pod: Object) -> tuple[object, ...]:
+    metadata = pod["metadata"]
+    return metadata.get("labels"), metadata.get("ownerReferences"), metadata.get("deletionTimestamp"), is_terminal(pod)
 
 
 class ReplicationControllerController(ReplicaSetController):
