@@ -13,14 +13,17 @@ from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.client.transport import TransportSettings
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.gc_pauses import short_collections
-from kajitori.sim.nodes import SimConfig, SimulatedNodes
+from kajitori.sim.nodes import WORKERS_OF_PROCESS, SimConfig, SimulatedNodes
 
 
 async def simulate(kubeconfig: Path, nodes: int) -> None:
     clock = SystemClock()
-    client = HttpClient(read_kubeconfig(kubeconfig), clock, settings=TransportSettings(connections=64))
+    settings = TransportSettings(connections=64)
+    client = HttpClient(read_kubeconfig(kubeconfig), clock, settings=settings, needs_managers=False)
     cache = Cache(client, clock, trim=Compactor())
-    simulated = SimulatedNodes(SimConfig(nodes=nodes), client, cache, clock)
+    simulated = SimulatedNodes(
+        SimConfig(nodes=nodes, workers=WORKERS_OF_PROCESS, owns_cache=True), client, cache, clock
+    )
     with short_collections(clock, asyncio.get_running_loop().call_soon_threadsafe):
         await asyncio.gather(cache.run(), simulated.run())
 

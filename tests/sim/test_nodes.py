@@ -36,7 +36,7 @@ async def simulated(plane: ControlPlane, nodes: int) -> AsyncIterator[SimulatedN
 @asynccontextmanager
 async def simulated_by(client: Client, clock: VirtualClock, nodes: int) -> AsyncIterator[SimulatedNodes]:
     cache = Cache(client, clock)
-    simulation = SimulatedNodes(SimConfig(nodes=nodes, workers=2), client, cache, clock)
+    simulation = SimulatedNodes(SimConfig(nodes=nodes, workers=2, owns_cache=True), client, cache, clock)
     tasks = [asyncio.ensure_future(cache.run()), asyncio.ensure_future(simulation.run())]
     try:
         await asyncio.wait_for(simulation.ready.wait(), 60)

@@ -23,6 +23,7 @@ class HttpClient(WireClient):
         *,
         acts: bool = False,
         batches: bool = False,
+        needs_managers: bool = True,
     ) -> None:
         settings = settings or TransportSettings()
 
@@ -43,5 +44,5 @@ class HttpClient(WireClient):
             tokens = AccountTokens(WireClient(transport), clock)
             transport = ActingWire(transport, wire_for(nobody, batches), tokens)
         wire = MeasuredWire(transport, clock)
-        super().__init__(wire)
+        super().__init__(wire, needs_managers=needs_managers)
         self.families = wire.families

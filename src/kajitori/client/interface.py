@@ -86,7 +86,9 @@ class Client(Protocol):
         subresource: str | None = None,
         field_manager: str = "",
         force: bool = False,
-    ) -> Object: ...
+        minimal: bool = False,
+    ) -> Object:
+        """With `minimal`, the result is empty, and the server need not send the object (RFC 7240)."""
 
     async def delete(
         self,

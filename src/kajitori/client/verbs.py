@@ -1,8 +1,9 @@
 """The verbs of the `Client` interface as requests: paths, queries and bodies of the Kubernetes API conventions."""
 
 import re
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import aclosing
+from functools import partial
 from typing import Any
 from urllib.parse import quote, urlencode
 
@@ -12,9 +13,11 @@ from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.client.interface import Disconnected, ObjectList, PatchType, WatchEvent, WatchEventType
+from kajitori.client.lean_json import can_be_lean, loads_lean
 from kajitori.client.wire import Answer, Wire, lines, read_all
 
 JSON = {"Content-Type": "application/json"}
+_Loads = Callable[[bytes], Any]
 _PLAIN = re.compile(r"[A-Za-z0-9_.~/:-]*").fullmatch
 _EVENT_TYPES = {kind.value: kind for kind in WatchEventType}
 
@@ -39,10 +42,14 @@ _REASONS = {
 
 
 class WireClient:
-    """Implements `kajitori.client.interface.Client` over any `Wire`. Closing the client closes the wire."""
+    """Implements `kajitori.client.interface.Client` over any `Wire`. Closing the client closes the wire.
 
-    def __init__(self, wire: Wire) -> None:
+    Without `needs_managers`, objects may lack their managedFields. An update without them keeps the stored ones.
+    """
+
+    def __init__(self, wire: Wire, *, needs_managers: bool = True) -> None:
         self._wire = wire
+        self._needs_managers = needs_managers
 
     async def get(
         self, resource: Resource, name: str, namespace: str | None = None, *, subresource: str | None = None
@@ -67,11 +74,13 @@ class WireClient:
             "continue": continue_token,
             "resourceVersion": resource_version,
         }
-        found = await self._call("GET", _path(resource, namespace), query)
+        loads = partial(loads_lean, objects=-1) if self._loads(resource) is loads_lean else orjson.loads
+        found = await self._call("GET", _path(resource, namespace), query, loads=loads)
         items = found.get("items") or []
+        api_version, kind = resource.api_version, resource.kind
         for item in items:
-            item.setdefault("apiVersion", resource.api_version)
-            item.setdefault("kind", resource.kind)
+            item.setdefault("apiVersion", api_version)
+            item.setdefault("kind", kind)
         metadata = found.get("metadata") or {}
         return ObjectList(items, metadata.get("resourceVersion", ""), metadata.get("continue", ""))
 
@@ -85,7 +94,8 @@ class WireClient:
         subresource: str | None = None,
     ) -> Object:
         where = namespace or namespace_of(obj) or None
-        return await self._call("POST", _path(resource, where, name, subresource), body=orjson.dumps(obj))
+        path = _path(resource, where, name, subresource)
+        return await self._call("POST", path, body=orjson.dumps(obj), loads=self._loads(resource))
 
     async def update(self, resource: Resource, obj: Object, *, subresource: str | None = None) -> Object:
         path = _path(resource, namespace_of(obj), name_of(obj), subresource)
@@ -102,13 +112,16 @@ class WireClient:
         subresource: str | None = None,
         field_manager: str = "",
         force: bool = False,
+        minimal: bool = False,
     ) -> Object:
+        headers = {"Content-Type": patch_type.value}
         return await self._call(
             "PATCH",
             _path(resource, namespace, name, subresource),
-            {"fieldManager": field_manager, "force": "true" if force else ""},
+            {"fieldManager": field_manager, "force": "true" if force else ""} if field_manager or force else None,
             patch if isinstance(patch, bytes) else orjson.dumps(patch),
-            {"Content-Type": patch_type.value},
+            {**headers, "Prefer": "return=minimal"} if minimal else headers,
+            _ignore if minimal else self._loads(resource),
         )
 
     async def delete(
@@ -167,9 +180,10 @@ class WireClient:
         async with self._wire.stream(_target(_path(resource, namespace), query)) as (status, pieces):
             if status != 200:
                 raise error_of(Answer(status, {}, await read_all(pieces)))
+            loads = self._loads(resource)
             async with aclosing(lines(pieces)) as events:
                 async for line in events:
-                    yield _event(line, resource)
+                    yield _event(loads(line), resource)
 
     async def raw(
         self, method: str, path: str, body: bytes = b"", headers: dict[str, str] | None = None
@@ -180,6 +194,9 @@ class WireClient:
     async def close(self) -> None:
         await self._wire.close()
 
+    def _loads(self, resource: Resource) -> _Loads:
+        return orjson.loads if self._needs_managers or not can_be_lean(resource) else loads_lean
+
     async def _call(
         self,
         method: str,
@@ -187,12 +204,13 @@ class WireClient:
         query: dict[str, Any] | None = None,
         body: bytes = b"",
         headers: dict[str, str] | None = None,
+        loads: _Loads = orjson.loads,
     ) -> Object:
         sent = headers or (JSON if body else {})
         answer = await self._wire.request(method, _target(path, query) if query else path, body, sent)
         if not 200 <= answer.status < 300:
             raise error_of(answer)
-        return _document(answer.body, self._wire)
+        return _document(answer.body, self._wire, loads)
 
 
 def _path(resource: Resource, namespace: str | None, name: str | None = None, subresource: str | None = None) -> str:
@@ -205,9 +223,13 @@ def _target(path: str, query: dict[str, Any]) -> str:
     return f"{path}?{urlencode(given)}" if given else path
 
 
-def _document(body: bytes, wire: Wire) -> Object:
+def _ignore(_body: bytes) -> Object:
+    return {}
+
+
+def _document(body: bytes, wire: Wire, loads: _Loads) -> Object:
     try:
-        document = orjson.loads(body)
+        document = loads(body)
     except orjson.JSONDecodeError as error:
         raise Disconnected(f"{wire.address}: the response is not JSON ({error}): is this an API server?") from error
     return document  # type: ignore[no-any-return]
@@ -225,11 +247,11 @@ def error_of(answer: Answer) -> StatusError:
     return StatusError.from_status(status)
 
 
-def _event(line: bytes, resource: Resource) -> WatchEvent:
-    document = orjson.loads(line)
+def _event(document: Object, resource: Resource) -> WatchEvent:
     obj = document["object"]
     if document["type"] == "ERROR":
         raise StatusError.from_status(obj)
-    obj.setdefault("apiVersion", resource.api_version)
-    obj.setdefault("kind", resource.kind)
+    if "kind" not in obj or "apiVersion" not in obj:
+        obj.setdefault("apiVersion", resource.api_version)
+        obj.setdefault("kind", resource.kind)
     return WatchEvent(_EVENT_TYPES[document["type"]], obj)

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from itertools import chain, cycle, islice
 
 from kajitori.api.coordination import LEASE
-from kajitori.api.core import CONFIG_MAP, NODE
+from kajitori.api.core import CONFIG_MAP, NODE, POD
 from kajitori.api.csi import MANAGED_ANNOTATION
 from kajitori.api.errors import AlreadyExists, Conflict, NotFound, StatusError
 from kajitori.api.machines import SIMULATED
@@ -46,9 +46,12 @@ from kajitori.sim.volumes import SimulatedVolumes
 
 logger = logging.getLogger(__name__)
 
-RENEWED_AT_ONCE = 16
+WORKERS_OF_PROCESS = 96
+"""For a simulator with a process of its own: three full batches of statuses."""
+REGISTERED_AT_ONCE = 16
+RENEWED_AT_ONCE = 32
 """Leases that are renewed together share a transaction of the store, and cost half."""
-LATE_GROUPS_MAX = 32
+LATE_GROUPS_MAX = 16
 RETRY = Backoff(initial_s=0.2, max_s=10.0)
 
 
@@ -66,6 +69,8 @@ class SimConfig:
     """Whether the API server serves the logs, commands and metrics that rules describe."""
     fewest_writes: bool = False
     """For measurements of a control plane: pods get no events, and deleted ones no last status."""
+    owns_cache: bool = False
+    """Whether no other component reads the cache. Then only pods that have a node are watched."""
 
 
 class SimulatedNodes:
@@ -84,8 +89,9 @@ class SimulatedNodes:
         self._events = Events(client, clock)
         self._devices = SimulatedDevices(client)
         record = None if config.fewest_writes else self._events.record
-        self._volumes = SimulatedVolumes(self._numbers, client, cache, clock)
-        self._pods = SimulatedPods(self._numbers, client, cache, clock, self._queue, record, self._volumes)
+        pods = cache.informer(POD, field_selector="spec.nodeName!=" if config.owns_cache else "")
+        self._volumes = SimulatedVolumes(self._numbers, client, cache, pods, clock)
+        self._pods = SimulatedPods(self._numbers, client, self._nodes, pods, clock, self._queue, record, self._volumes)
         self._capacities: dict[str, Mapping[str, str]] = {shape.name: shape.capacity for shape in self._shapes}
         """The capacity that each node had at its last step."""
         self.ready = asyncio.Event()
@@ -96,7 +102,8 @@ class SimulatedNodes:
         await self._nodes.synced()
         await self._remove_extra()
         numbers = iter(self._numbers.values())
-        await asyncio.gather(*(self._register_each(numbers) for _ in range(self._config.workers)))
+        at_once = min(self._config.workers, REGISTERED_AT_ONCE)
+        await asyncio.gather(*(self._register_each(numbers) for _ in range(at_once)))
         await self._pods.informer.synced()
         await self._settings.synced()
         await self._volumes.synced()
@@ -198,7 +205,7 @@ class SimulatedNodes:
         now_s = self._clock.now()
         patch = {"spec": {"renewTime": micro_timestamp(now_s)}}
         try:
-            await self._client.patch(LEASE, name_of(node), patch, LEASE_NAMESPACE)
+            await self._client.patch(LEASE, name_of(node), patch, LEASE_NAMESPACE, minimal=True)
         except NotFound:
             await self._client.create(LEASE, new_lease(node, now_s), LEASE_NAMESPACE)
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
-from kajitori.api.core import CONFIG_MAP, NODE, POD, SECRET
+from kajitori.api.core import CONFIG_MAP, POD, SECRET
 from kajitori.api.errors import NotFound
 from kajitori.api.meta import (
     Object,
@@ -19,7 +19,7 @@ from kajitori.api.meta import (
 from kajitori.api.pods import TERMINAL, is_ready, is_terminal, node_name, phase
 from kajitori.api.resource_claims import ClaimProblem, failed_prepare_message
 from kajitori.api.times import timestamp
-from kajitori.client.cache import Cache
+from kajitori.client.cache import Informer
 from kajitori.client.events import NORMAL, WARNING
 from kajitori.client.interface import Client, PatchType, WatchEventType
 from kajitori.client.resource_claims import fetch_claims
@@ -48,7 +48,8 @@ class SimulatedPods:
         self,
         numbers: Mapping[str, int],
         client: Client,
-        cache: Cache,
+        nodes: Informer,
+        pods: Informer,
         clock: Clock,
         queue: WorkQueue[ObjectKey],
         record: Callable[[str, Object, Event], None] | None,
@@ -56,8 +57,8 @@ class SimulatedPods:
     ) -> None:
         self._volumes = volumes
         self._numbers, self._client, self._clock, self._queue, self._record = numbers, client, clock, queue, record
-        self._nodes = cache.informer(NODE)
-        self.informer = cache.informer(POD)
+        self._nodes = nodes
+        self.informer = pods
         self.informer.add_index(BY_NODE, _node_of)
         self._rules: tuple[Rule, ...] = ()
         self._addresses = Addresses()
@@ -169,8 +170,9 @@ class SimulatedPods:
     async def _patch(self, pod: Object, status: Object) -> None:
         # The status follows from this version of the pod, which may be outdated in the cache.
         patch = {"metadata": {"resourceVersion": pod["metadata"]["resourceVersion"]}, "status": status}
+        namespace, name = key_of(pod)
         await self._client.patch(
-            POD, name_of(pod), patch, namespace_of(pod), patch_type=PatchType.STRATEGIC, subresource="status"
+            POD, name, patch, namespace, patch_type=PatchType.STRATEGIC, subresource="status", minimal=True
         )
 
     async def _missing(self, pod: Object) -> references.Missing:
@@ -195,10 +197,10 @@ class SimulatedPods:
             return None
 
     def _resize_refusal(self, pod: Object) -> tuple[str, str] | None:
-        node = self._nodes.get(ObjectKey("", node_name(pod)))
         status = pod.get("status") or {}
+        node = self._nodes.get(ObjectKey("", node_name(pod))) if status.get("startTime") else None
         is_changed = status.get("observedGeneration") != pod["metadata"].get("generation")
-        if node is None or not status.get("startTime") or not (is_changed or condition_is(pod, RESIZE_PENDING)):
+        if node is None or not (is_changed or condition_is(pod, RESIZE_PENDING)):
             return None
         return resizing.refusal(pod, node, self.informer.by_index(BY_NODE, name_of(node)))
 

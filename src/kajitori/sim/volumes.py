@@ -4,13 +4,13 @@ from collections.abc import Container, Iterator, Mapping
 from contextlib import suppress
 
 from kajitori.api import csi
-from kajitori.api.core import NODE, PERSISTENT_VOLUME, POD
+from kajitori.api.core import NODE, PERSISTENT_VOLUME
 from kajitori.api.errors import AlreadyExists, NotFound, StatusError
 from kajitori.api.meta import Object, ObjectKey, is_deleting, name_of, namespace_of
 from kajitori.api.pod_claims import claims_of, used_volumes
 from kajitori.api.pods import is_terminal, node_name
 from kajitori.api.storage import CSI_DRIVER, CSI_NODE, VOLUME_ATTACHMENT
-from kajitori.client.cache import Cache
+from kajitori.client.cache import Cache, Informer
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock
 from kajitori.kit.keyed_tasks import KeyedTasks
@@ -20,11 +20,11 @@ BY_CLAIM, BY_NODE = "claim of a CSI volume", "node with CSI volumes"
 
 
 class SimulatedVolumes:
-    def __init__(self, names: Container[str], client: Client, cache: Cache, clock: Clock) -> None:
+    def __init__(self, names: Container[str], client: Client, cache: Cache, pods: Informer, clock: Clock) -> None:
         """`names` are those of the simulated nodes."""
         self._names = names
         self._client = client
-        self._nodes, self._pods = cache.informer(NODE), cache.informer(POD)
+        self._nodes, self._pods = cache.informer(NODE), pods
         self._volumes, self._drivers = cache.informer(PERSISTENT_VOLUME), cache.informer(CSI_DRIVER)
         self._attachments = cache.informer(VOLUME_ATTACHMENT)
         self._volumes.add_index(BY_CLAIM, _claim_of)

@@ -14,17 +14,17 @@ from kajitori.client.cache import Cache
 from kajitori.client.compaction import Compactor
 from kajitori.kit.clock import SystemClock
 from kajitori.sim.groups import shapes_of
-from kajitori.sim.nodes import SimConfig, SimulatedNodes
+from kajitori.sim.nodes import WORKERS_OF_PROCESS, SimConfig, SimulatedNodes
 
 
 async def run_simulator(options: ComponentOptions, stopping: asyncio.Event) -> None:
     """Run as many nodes as the record says; beside real nodes, the simulated ones are tainted."""
     record = require_record(Layout(options.data_dir))
     clock = SystemClock()
-    client = client_of(options, SIMULATOR, clock)
+    client = client_of(options, SIMULATOR, clock, needs_managers=False)
     cache = Cache(client, clock, trim=Compactor())
     shapes = shapes_of(json.loads(record.node_groups) if record.node_groups else record.simulated_nodes)
-    config = SimConfig(nodes=shapes, tainted=record.nodes > 0)
+    config = SimConfig(nodes=shapes, tainted=record.nodes > 0, workers=WORKERS_OF_PROCESS, owns_cache=True)
     nodes = SimulatedNodes(config, client, cache, clock)
 
     async def notify() -> None:

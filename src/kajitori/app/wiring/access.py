@@ -22,7 +22,9 @@ _MANY_CONNECTIONS = 64
 that a pod costs a fifth less than over 8 connections."""
 
 
-def client_of(options: ComponentOptions, identity: str, clock: Clock, *, acts: bool = False) -> HttpClient:
+def client_of(
+    options: ComponentOptions, identity: str, clock: Clock, *, acts: bool = False, needs_managers: bool = True
+) -> HttpClient:
     """The client for a component; `identity` names a file of `app.prepare`. Raises CommandError.
 
     With `acts`, that identity only watches and requests tokens; everything else is done as the service accounts.
@@ -31,8 +33,8 @@ def client_of(options: ComponentOptions, identity: str, clock: Clock, *, acts: b
         TransportSettings(connections=_MANY_CONNECTIONS) if identity in (CONTROL_PLANE, SCHEDULER, SIMULATOR) else None
     )
     access = access_of(options, identity)
-    batches = bool(access.socket) and (acts or identity == SIMULATOR)
-    return HttpClient(access, clock, _agent(identity), many, acts=acts, batches=batches)
+    batches = bool(access.socket) and (acts or identity in (SCHEDULER, SIMULATOR))
+    return HttpClient(access, clock, _agent(identity), many, acts=acts, batches=batches, needs_managers=needs_managers)
 
 
 def _agent(identity: str) -> str:
