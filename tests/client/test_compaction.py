@@ -72,3 +72,13 @@ def test_pods_of_one_node_share_its_addresses():
     kept = [compact(pod(n, phase="Running", **host))["status"] for n, host in enumerate(hosts)]
     assert kept == [{"phase": "Running", **host} for host in hosts]
     assert kept[0]["hostIPs"] is kept[2]["hostIPs"]
+
+
+def test_a_new_version_shares_its_spec_with_the_earlier_one_and_its_status_with_a_sibling():
+    compact = Compactor()
+    earlier = compact(pod(0, phase="Pending"))
+    sibling = compact(pod(1, phase="Running", conditions=[{"type": "Ready"}]))
+    later = compact(pod(0, phase="Running", conditions=[{"type": "Ready"}]), earlier)
+    assert later["spec"] is earlier["spec"]
+    assert later["status"] is sibling["status"]
+    assert earlier["status"] == {"phase": "Pending"}

@@ -4,6 +4,8 @@ import asyncio
 
 import orjson
 
+from kajitori.api.core import CONFIG_MAP, SECRET
+from kajitori.api.meta import ObjectKey
 from kajitori.client.cache import Cache
 from kajitori.controllers.kinds import Kinds
 from kajitori.testing.cluster import ControlPlane
@@ -66,3 +68,34 @@ def test_a_group_whose_server_is_silent_counts_as_failed_and_keeps_its_kinds(loo
     assert kinds.failed == {"example.com/v1": "stale GroupVersion discovery: example.com/v1"}
     assert [r.plural for r in kinds] == ["widgets"]
     assert kinds.by_kind("example.com/v1", "Widget").namespaced
+
+
+def test_other_tasks_run_while_cached_objects_are_replayed(monkeypatch) -> None:
+    """The smaller kind goes first, and an object that is deleted meanwhile is not reported as added afterwards."""
+    monkeypatch.setattr("kajitori.controllers.kinds.REPLAYED_AT_ONCE", 1)
+    seen = []
+
+    async def scenario() -> None:
+        async with ControlPlane() as plane:
+            for resource, names in ((CONFIG_MAP, "abcd"), (SECRET, "s")):
+                for name in names:
+                    await plane.client.create(resource, {"metadata": {"name": name}}, "default")
+            cache = Cache(plane.client, plane.clock)
+            maps, _ = cache.informer(CONFIG_MAP), cache.informer(SECRET)
+            running = asyncio.ensure_future(cache.run())
+            await cache.synced()
+
+            def note(resource, kind, obj, _old) -> None:
+                if resource in (CONFIG_MAP, SECRET) and obj["metadata"]["namespace"] == "default":
+                    seen.append(f"{kind} {obj['metadata']['name']}")
+                    if seen[-1] == "ADDED a":
+                        asyncio.get_running_loop().call_soon(maps._remove, ObjectKey("default", "c"), None)
+
+            kinds = Kinds(plane.client, cache.informer, cache, plane.clock)
+            kinds.subscribe(note)
+            await kinds.refresh()
+            running.cancel()
+            await asyncio.gather(running, return_exceptions=True)
+
+    asyncio.run(scenario())
+    assert seen == ["ADDED s", "ADDED a", "DELETED c", "ADDED b", "ADDED d"]

@@ -34,7 +34,8 @@ class Compactor:
         self._models: dict[tuple[str, str, str], Object] = {}
         """The latest object by kind, phase and owner's uid. The latest of any owner has the uid ""."""
 
-    def __call__(self, obj: Object) -> Object:
+    def __call__(self, obj: Object, earlier: Object | None = None) -> Object:
+        """`earlier` is the cached version of the object, whose metadata and spec are the closest."""
         metadata, kind = obj["metadata"], obj.get("kind", "")
         if not self._keeps_managers:
             metadata.pop("managedFields", None)
@@ -44,6 +45,8 @@ class Compactor:
         phase = (obj.get("status") or {}).get("phase", "")
         family, anyone = (kind, phase, owners[0]["uid"] if owners else ""), (kind, phase, "")
         model = models.pop(family, None) or models.get(anyone) or {}
+        if earlier is not None:
+            model = {**earlier, "status": model.get("status")} if _is_new_phase(phase, earlier) else earlier
         obj = _shared(obj, model)
         if phase and kind == "Pod" and obj["status"] is not model.get("status"):
             _share_addresses(obj["status"])
@@ -53,17 +56,30 @@ class Compactor:
         return obj
 
 
+def _is_new_phase(phase: str, earlier: Object) -> bool:
+    """Whether the status is closer to that of another object than to the earlier one."""
+    return bool(phase) and (phase == "Pending" or phase != (earlier.get("status") or {}).get("phase"))
+
+
 def _shared(new: Object, model: Object) -> Object:
     """An equal dictionary. It is built again, because a decoded one is a third larger and has keys of its own."""
-    result = model.copy() if new.keys() == model.keys() else {sys.intern(key): model.get(key) for key in new}
+    result = model.copy() if len(new) == len(model) else _fields(new, model)
     for key, other in result.items():
-        if (value := new[key]) != other:
+        try:
+            value = new[key]
+        except KeyError:
+            return _shared(new, _fields(new, model))
+        if value != other:
             if (kind := type(value)) is dict:
                 value = _shared(value, other if type(other) is dict else {})
             elif kind is list:
                 value = _shared_items(value, other if type(other) is list else [])
             result[key] = value
     return result
+
+
+def _fields(new: Object, model: Object) -> Object:
+    return {sys.intern(key): model.get(key) for key in new}
 
 
 def _shared_items(new: list[Any], model: list[Any]) -> list[Any]:

@@ -8,14 +8,16 @@ the server does not have that revision (410, or 504 for a future one). There is 
 import asyncio
 import logging
 import random
-from collections.abc import AsyncGenerator, Callable, Hashable
+from collections.abc import AsyncGenerator, Callable, Hashable, Iterable, Sequence
 from typing import cast
 
 from kajitori.api.errors import Expired, Gone, StatusError, Timeout
 from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.api.remembering import keep
 from kajitori.api.resource import Resource
+from kajitori.client.compaction import Compactor
 from kajitori.client.interface import Client, Disconnected, ObjectList, WatchEvent, WatchEventType
-from kajitori.client.object_store import IndexFunction, Objects, ObjectStore
+from kajitori.client.object_store import Condition, IndexFunction, Objects, ObjectStore
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 
@@ -36,6 +38,7 @@ BACKOFF = Backoff(initial_s=0.2, max_s=2.0, factor=2.0, jitter=0.5)
 SHORT_WATCH_S = 1.0
 # Smaller than upstream's 500: a page of decoded pods then fits the CPU's cache and causes no garbage collection.
 PAGE = 125
+_AUDIENCES_MAX = 256
 _VERSION = ("uid", "resourceVersion")
 
 
@@ -66,7 +69,9 @@ class Informer:
         self._rng = rng
         self._store = ObjectStore()
         self._handlers: tuple[tuple[Handler, Trait | None], ...] = ()
-        self._traits: set[Callable[[Object], Hashable]] = set()
+        self._traits: tuple[Callable[[Object], Hashable], ...] = ()
+        self._audiences: dict[tuple[Hashable, ...], list[Handler]] = {}
+        """The handlers of a change, by the values of the traits after and before it."""
         self._resource_version = ""
         self._failures = 0
         self._synced = asyncio.Event()
@@ -88,10 +93,14 @@ class Informer:
     def count(self, namespace: str) -> int:
         return self._store.count(namespace)
 
-    def add_index(self, name: str, function: IndexFunction) -> None:
+    def beside(self) -> Trait:
+        """The trait of objects in a namespace that has one of this informer's."""
+        return self._store.has_namespace_of, True
+
+    def add_index(self, name: str, function: IndexFunction, *, only: Condition | None = None) -> None:
         """`function` returns the values under which an object is found. The same function may be added again, but no
-        other."""
-        self._store.add_index(name, function)
+        other. `only` is a condition without which an object has no values; indexes share one call of it."""
+        self._store.add_index(name, function, only)
 
     def by_index(self, name: str, value: str) -> Objects:
         return self._store.by_index(name, value)
@@ -101,17 +110,15 @@ class Informer:
         the subscription. With `only`, a change is skipped unless the object has that trait before or after it."""
         for obj in self._store.list() if existing else ():
             if only is None or only[0](obj) == only[1]:
-                _tell(handler, WatchEventType.ADDED, obj, None)
+                tell((handler,), WatchEventType.ADDED, obj, None)
         entry = (handler, only)
-        self._handlers += (entry,)
-        if only is not None:
-            self._traits.add(only[0])
+        self._set_handlers((*self._handlers, entry))
+        return lambda: self._set_handlers(tuple(each for each in self._handlers if each is not entry))
 
-        def unsubscribe() -> None:
-            self._handlers = tuple(each for each in self._handlers if each is not entry)
-            self._traits = {trait[0] for _, trait in self._handlers if trait is not None}
-
-        return unsubscribe
+    def _set_handlers(self, handlers: tuple[tuple[Handler, Trait | None], ...]) -> None:
+        self._handlers = handlers
+        self._traits = tuple(dict.fromkeys(trait[0] for _, trait in handlers if trait is not None))
+        self._audiences = {}
 
     async def run(self) -> None:
         """Keep the cache up to date until cancelled."""
@@ -168,11 +175,11 @@ class Informer:
     def _take_page(self, page: ObjectList, collected: dict[ObjectKey, Object] | None) -> None:
         """Put the objects into `collected`, or else into the cache."""
         for obj in page.items:
-            kept = self._kept(obj, self._store.get(key_of(obj)))
+            key = key_of(obj)
             if collected is None:
-                self._put(key_of(kept), kept)
+                self._put(key, self._trim(obj) if self._trim else obj)
             else:
-                collected[key_of(kept)] = kept
+                collected[key] = self._kept(obj, self._store.get(key))
 
     def _kept(self, listed: Object, cached: Object | None) -> Object:
         """The cached object if it is unchanged, so that a relist does not double the memory."""
@@ -208,7 +215,11 @@ class Informer:
         if event.type is WatchEventType.DELETED:
             self._remove(key_of(obj), obj)
         elif event.type is not WatchEventType.BOOKMARK:
-            self._put(key_of(obj), self._trim(obj) if self._trim else obj)
+            key, trim = key_of(obj), self._trim
+            if isinstance(trim, Compactor):
+                self._put(key, trim(obj, self._store.get(key)))
+            else:
+                self._put(key, trim(obj) if trim else obj)
         self._resource_version = obj["metadata"]["resourceVersion"]
 
     def _put(self, key: ObjectKey, obj: Object) -> None:
@@ -228,15 +239,20 @@ class Informer:
             self._notify(WatchEventType.DELETED, final or old, old)
 
     def _notify(self, kind: WatchEventType, obj: Object, old: Object | None) -> None:
-        traits: list[Trait] | None
+        tell(self._audience(obj, old), kind, obj, old)
+
+    def _audience(self, obj: Object, old: Object | None) -> Sequence[Handler]:
         try:
-            traits = [(function, function(each)) for each in (obj, old) if each for function in self._traits]
+            values = tuple([function(each) for each in (obj, old) if each for function in self._traits])
+            found = self._audiences.get(values)
         except Exception:
             logger.exception("a trait of %s failed; calling all handlers", key_of(obj))
-            traits = None
-        for handler, only in self._handlers:
-            if only is None or traits is None or only in traits:
-                _tell(handler, kind, obj, old)
+            return [handler for handler, _ in self._handlers]
+        if found is None:
+            traits = list(zip(self._traits * 2, values, strict=False))
+            found = [handler for handler, only in self._handlers if only is None or only in traits]
+            keep(self._audiences, values, found, _AUDIENCES_MAX)
+        return found
 
 
 def without_managers(obj: Object) -> Object:
@@ -251,9 +267,10 @@ def _unknown_revision(error: Exception) -> bool:
     return isinstance(error, Expired | Gone) or (isinstance(error, Timeout) and error.is_too_large)
 
 
-def _tell(handler: Handler, kind: WatchEventType, obj: Object, old: Object | None) -> None:
+def tell(handlers: Iterable[Handler], kind: WatchEventType, obj: Object, old: Object | None) -> None:
     """A handler that raises has a bug: the error is logged, and the other handlers are still called."""
-    try:
-        handler(kind, obj, old)
-    except Exception:
-        logger.exception("handler of %s %s failed", kind, key_of(obj))
+    for handler in handlers:
+        try:
+            handler(kind, obj, old)
+        except Exception:
+            logger.exception("handler of %s %s failed", kind, key_of(obj))

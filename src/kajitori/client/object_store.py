@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Iterator
 from kajitori.api.meta import Object, ObjectKey
 
 IndexFunction = Callable[[Object], Iterable[str]]
+Condition = Callable[[Object], bool]
 Objects = list[Object]
 _ByKey = dict[ObjectKey, Object]
 
@@ -18,6 +19,7 @@ class ObjectStore:
         self._by_namespace: dict[str, _ByKey] = {}
         self._functions: dict[str, IndexFunction] = {}
         self._indexes: dict[str, dict[str, _ByKey]] = {}
+        self._by_condition: dict[Condition | None, list[tuple[IndexFunction, dict[str, _ByKey]]]] = {}
 
     def __len__(self) -> int:
         return len(self._objects)
@@ -31,11 +33,15 @@ class ObjectStore:
     def list(self, namespace: str | None = None) -> Objects:
         return list((self._objects if namespace is None else self._by_namespace.get(namespace, {})).values())
 
+    def has_namespace_of(self, obj: Object) -> bool:
+        return obj["metadata"].get("namespace", "") in self._by_namespace
+
     def count(self, namespace: str) -> int:
         return len(self._by_namespace.get(namespace, ()))
 
-    def add_index(self, name: str, function: IndexFunction) -> None:
-        """Adding the same index again does nothing; another function under the same name is a ValueError."""
+    def add_index(self, name: str, function: IndexFunction, only: Condition | None = None) -> None:
+        """Adding the same index again does nothing; another function under the same name is a ValueError. `function`
+        must return nothing for an object that fails `only`."""
         taken = self._functions.get(name)
         if taken is not None:
             if taken != function:
@@ -43,6 +49,7 @@ class ObjectStore:
             return
         self._functions[name] = function
         index = self._indexes[name] = {}
+        self._by_condition.setdefault(only, []).append((function, index))
         for key, obj in self._objects.items():
             _enter(index, function(obj), key, obj)
 
@@ -56,9 +63,11 @@ class ObjectStore:
             self._unindex(key, old)
         self._objects[key] = obj
         _enter(self._by_namespace, (key.namespace,), key, obj)
-        for name, function in self._functions.items():
-            if values := function(obj):
-                _enter(self._indexes[name], values, key, obj)
+        for only, indexes in self._by_condition.items():
+            if only is None or only(obj):
+                for function, index in indexes:
+                    if values := function(obj):
+                        _enter(index, values, key, obj)
         return old
 
     def remove(self, key: ObjectKey) -> Object | None:
@@ -70,9 +79,10 @@ class ObjectStore:
         return old
 
     def _unindex(self, key: ObjectKey, old: Object) -> None:
-        for name, function in self._functions.items():
-            if index := self._indexes[name]:  # most indexes of pods are empty
-                _leave(index, function(old), key)
+        for indexes in self._by_condition.values():
+            for function, index in indexes:
+                if index:  # most indexes of pods are empty
+                    _leave(index, function(old), key)
 
 
 def _enter(index: dict[str, _ByKey], values: Iterable[str], key: ObjectKey, obj: Object) -> None:

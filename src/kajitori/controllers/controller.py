@@ -9,9 +9,8 @@ from typing import Any, ClassVar, Generic, TypeVar
 
 from kajitori.api.errors import AlreadyExists, Conflict, Forbidden, NotFound, StatusError
 from kajitori.api.meta import Object, ObjectKey, controller_of, key_of, namespace_of
-from kajitori.api.pod_claims import claims_of
 from kajitori.api.resource import Resource
-from kajitori.client.informer import Handler, Informer, Trait
+from kajitori.client.informer import Handler, Trait
 from kajitori.client.interface import Disconnected, WatchEventType
 from kajitori.controllers.context import Context
 from kajitori.kit.backoff import Backoff
@@ -40,21 +39,17 @@ def _controller_kind(obj: Object) -> str:
     return str(owner["kind"]) if owner else ""
 
 
-def _has_claims(pod: Object) -> bool:
-    if pod["spec"].get("resourceClaims") or "extendedResourceClaimStatus" in (pod.get("status") or ()):
-        return True
-    return next(claims_of(pod), None) is not None
+def has_claims(pod: Object) -> bool:
+    for volume in pod["spec"].get("volumes") or ():
+        if "persistentVolumeClaim" in volume or "ephemeral" in volume:
+            return True
+    return bool(pod["spec"].get("resourceClaims")) or "extendedResourceClaimStatus" in (pod.get("status") or ())
 
 
 ORPHANS: Trait = (_controller_kind, "")
 """Objects without a controller."""
-WITH_CLAIMS: Trait = (_has_claims, True)
+WITH_CLAIMS: Trait = (has_claims, True)
 """Pods with PersistentVolumeClaims, ephemeral volumes or ResourceClaims."""
-
-
-def beside(others: Informer) -> Trait:
-    """Objects in a namespace that has one of the `others`."""
-    return (lambda obj: others.count(namespace_of(obj)) > 0), True
 
 
 def own(resource: Resource, changed: Callable[[Object, Object], bool] | None = None) -> Source:
@@ -174,14 +169,15 @@ class Controller(Loop[ObjectKey]):
                     self.queue.add(key)
 
     def _handler(self, source: Source) -> Handler:
+        keys, changed, modified = source.keys, source.changed, WatchEventType.MODIFIED
+
         def handle(kind: WatchEventType, obj: Object, old: Object | None) -> None:
-            if kind is WatchEventType.MODIFIED and old is not None:
-                if source.changed is not None and not source.changed(obj, old):
-                    return
-                for key in {*source.keys(obj), *source.keys(old)}:
-                    self.queue.add(key)
+            if kind is modified and old is not None:
+                if changed is None or changed(obj, old):
+                    for key in {*keys(obj), *keys(old)}:
+                        self.queue.add(key)
                 return
-            for key in source.keys(obj):
+            for key in keys(obj):
                 self.queue.add(key)
 
         return handle

@@ -23,7 +23,7 @@ from kajitori.api.policy import POD_DISRUPTION_BUDGET
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import Controller, Source, beside, mapped, own
+from kajitori.controllers.controller import Controller, Source, mapped, own
 from kajitori.controllers.replicas import replicas_of, resolve
 
 # An eviction that was granted no longer counts if the pod's deletion has not begun within this time.
@@ -137,7 +137,7 @@ class DisruptionController(Controller):
     def sources(self) -> Iterable[Source]:
         return (
             own(POD_DISRUPTION_BUDGET),
-            mapped(POD, self._covering, changed=_matters, only=beside(self.budgets)),
+            mapped(POD, self._covering, changed=_matters, only=self.budgets.beside()),
             *(
                 mapped(resource, self._in_namespace, changed=_resized)
                 for resource in (DEPLOYMENT, REPLICA_SET, STATEFUL_SET, REPLICATION_CONTROLLER)

@@ -12,11 +12,11 @@ from typing import Any
 import orjson
 
 from kajitori.api import pod_groups
-from kajitori.api.meta import Object
+from kajitori.api.meta import Object, key_of
 from kajitori.api.registry import BUILTIN, Registry
 from kajitori.api.resource import Resource
 from kajitori.client.cache import Cache
-from kajitori.client.informer import Informer
+from kajitori.client.informer import Handler, Informer, tell
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock, within
 
@@ -29,6 +29,8 @@ LISTED_WITHIN_S = 30.0
 """The longest delay that a kind causes for the others when it cannot be listed, as when its conversion webhook is down.
 Upstream waits as long.
 """
+REPLAYED_AT_ONCE = 250
+"""Cached objects that are passed to the handlers before other tasks may run: 150,000 pods take seconds."""
 _AGGREGATED = "APIGroupDiscoveryList"
 _ACCEPTED = f"application/json;g=apidiscovery.k8s.io;v=v2;as={_AGGREGATED},application/json"
 _NEEDED = {"delete", "list", "watch"}
@@ -47,6 +49,8 @@ class Kinds:
         self._by_group_kind: dict[tuple[str, str], Resource] = {}
         self._watched: dict[tuple[str, str], tuple[Resource, Informer, Callable[[], None]]] = {}
         self._handlers: list[KindHandler] = []
+        self._unreplayed: dict[Informer, Handler] = {}
+        """Followed kinds whose cached objects the handlers have yet to get."""
         self._ready = asyncio.Event()
         self.failed: dict[str, str] = {}
         """Group versions whose discovery failed last time, with the reason."""
@@ -93,9 +97,20 @@ class Kinds:
         for identity, resource in wanted.items():
             if identity not in self._watched:
                 self._follow(identity, resource)
+        await self._replay()
         if not self._ready.is_set():
             await self._listed()
             self._ready.set()
+
+    async def _replay(self) -> None:
+        """The smallest kinds go first, so that most owners are known before their dependents."""
+        for informer, cached in sorted(((each, each.list()) for each in self._unreplayed), key=lambda e: len(e[1])):
+            for number, listed in enumerate(cached, 1):
+                if (obj := informer.get(key_of(listed))) is not None:
+                    tell((self._unreplayed[informer],), WatchEventType.ADDED, obj, None)
+                if number % REPLAYED_AT_ONCE == 0:
+                    await asyncio.sleep(0)
+            del self._unreplayed[informer]
 
     async def _listed(self) -> None:
         awaited = [(resource, informer) for resource, informer, _ in self._watched.values() if not informer.has_synced]
@@ -115,11 +130,13 @@ class Kinds:
             for handler in self._handlers:
                 handler(resource, kind, obj, old)
 
-        self._watched[identity] = (resource, informer, informer.subscribe(handle))
+        self._watched[identity] = (resource, informer, informer.subscribe(handle, existing=False))
+        self._unreplayed[informer] = handle
 
     def _forget(self, identity: tuple[str, str]) -> None:
         resource, informer, unsubscribe = self._watched.pop(identity)
         unsubscribe()
+        self._unreplayed.pop(informer, None)
         for obj in informer.list():
             for handler in self._handlers:
                 handler(resource, WatchEventType.DELETED, obj, obj)

@@ -22,7 +22,7 @@ from kajitori.api.meta import (
 from kajitori.api.pods import is_terminal, node_name
 from kajitori.api.resource_claims import CONSUMERS_MAX, FINALIZER, as_consumer, claim_references
 from kajitori.controllers.context import BY_CONTROLLER, Context
-from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, mapped, own
+from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, has_claims, mapped, own
 
 OF_POD = "resource.kubernetes.io/pod-claim-name"
 BY_TEMPLATE = "templates of claims of pods"
@@ -78,7 +78,7 @@ class PodClaimController(Controller):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self.pods = context.informer(POD)
-        self.pods.add_index(BY_TEMPLATE, _templates)
+        self.pods.add_index(BY_TEMPLATE, _templates, only=has_claims)
         self.claims = context.index_by_controller(RESOURCE_CLAIM)
         self.templates = context.informer(RESOURCE_CLAIM_TEMPLATE)
         self.events = context.recorder("resource_claim")
@@ -136,7 +136,7 @@ class ClaimReleaseController(Controller):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self.pods = context.informer(POD)
-        self.pods.add_index(BY_CLAIM, lambda pod: list(map(str, claims_of(pod))))
+        self.pods.add_index(BY_CLAIM, lambda pod: list(map(str, claims_of(pod))), only=has_claims)
         self.claims = context.informer(RESOURCE_CLAIM)
 
     def sources(self) -> Iterable[Source]:

@@ -7,13 +7,14 @@ Upstream counts "expectations" for the same purpose. Only one worker at a time w
 
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable
+from functools import partial
 from typing import Any, TypeVar
 
 from kajitori.api.errors import NotFound, StatusError, Timeout
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.client.cache import Cache, Informer
-from kajitori.client.interface import Client, Disconnected, PatchType
+from kajitori.client.interface import Client, Disconnected, PatchType, WatchEventType
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.kit.deadlines import Deadlines
@@ -52,7 +53,7 @@ class Writes:
         if kind in self._informers:
             return
         self._informers[kind] = informer
-        informer.subscribe(lambda _type, obj, _old: self._seen(kind, obj))
+        informer.subscribe(partial(self._seen, kind))
 
     async def _answered(self, write: Awaitable[T]) -> T:
         self.under_way += 1
@@ -149,7 +150,9 @@ class Writes:
         )
         return True
 
-    def _seen(self, kind: Hashable, obj: Object) -> None:
+    def _seen(self, kind: Hashable, _event: WatchEventType, obj: Object, _old: Object | None) -> None:
+        if not self._waiting:
+            return
         key = key_of(obj)
         for satisfied, future in self._waiting.get((kind, key), ()):
             if not future.done() and satisfied(self._informers[kind].get(key)):

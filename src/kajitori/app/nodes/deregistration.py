@@ -7,7 +7,7 @@ import logging
 from kajitori.api.coordination import LEASE
 from kajitori.api.core import NODE, POD
 from kajitori.api.errors import NotFound, StatusError
-from kajitori.api.machines import OF_FIRST_MACHINE, machine_addresses
+from kajitori.api.machines import OF_FIRST_MACHINE, SIMULATED, machine_addresses
 from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, uid_of
 from kajitori.app.state.record import ClusterRecord
 from kajitori.client.interface import Client, Disconnected
@@ -43,7 +43,8 @@ async def forget_departed(client: Client, record: ClusterRecord, clock: Clock, m
     failures = 0
     while True:
         try:
-            for name in departed((await client.list(NODE)).items, record, machine_id):
+            real = await client.list(NODE, label_selector=f"!{SIMULATED}")
+            for name in departed(real.items, record, machine_id):
                 logger.info("%s is no longer in this cluster; removing it and its pods", name)
                 await let_go(client, name)
             return

@@ -19,6 +19,7 @@ from kajitori.api.meta import (
 )
 from kajitori.api.pods import is_terminal
 from kajitori.api.selectors import LabelSelector, from_label_selector
+from kajitori.client.interface import WatchEventType
 from kajitori.controllers.context import BY_CONTROLLER, Context
 from kajitori.controllers.controller import Controller, Source, is_namespace_terminating, mapped, own, owned
 from kajitori.controllers.deployment import revisions, scaling
@@ -44,9 +45,17 @@ class DeploymentController(Controller):
             own(DEPLOYMENT),
             owned(REPLICA_SET, "Deployment"),
             mapped(REPLICA_SET, lambda rs: adopters(self.deployments, rs, _selector_of)),
-            # The strategy Recreate waits until the last old pod has ended.
-            mapped(POD, self._recreating, changed=lambda new, old: is_terminal(new) != is_terminal(old)),
         )
+
+    def attach(self) -> None:
+        super().attach()
+        self.pods.subscribe(self._on_pod, existing=False)
+
+    def _on_pod(self, kind: WatchEventType, pod: Object, old: Object | None) -> None:
+        """The strategy Recreate waits until the last old pod has ended."""
+        if old is not None and (kind is WatchEventType.DELETED or (is_terminal(pod) and not is_terminal(old))):
+            for key in self._recreating(old):
+                self.queue.add(key)
 
     def _recreating(self, pod: Object) -> list[ObjectKey]:
         owner = controller_of(pod)

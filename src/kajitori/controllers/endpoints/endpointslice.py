@@ -8,7 +8,7 @@ from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of,
 from kajitori.api.pods import node_name
 from kajitori.controllers.batches import all_at_once
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import Controller, Source, beside, mapped, own
+from kajitori.controllers.controller import Controller, Source, mapped, own
 from kajitori.controllers.endpoints import slices, topology
 from kajitori.controllers.endpoints.service_pods import (
     HEADLESS_LABEL,
@@ -56,7 +56,7 @@ class EndpointSliceController(Controller):
     def sources(self) -> Iterable[Source]:
         return (
             own(SERVICE, changed=_service_changed),
-            mapped(POD, self._selecting, changed=matters, only=beside(self.services)),
+            mapped(POD, self._selecting, changed=matters, only=self.services.beside()),
             mapped(ENDPOINT_SLICE, _service_of),
             mapped(NODE, self._served_from, changed=lambda new, old: _zone(new) != _zone(old)),
             mapped(

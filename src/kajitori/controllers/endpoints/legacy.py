@@ -18,7 +18,7 @@ from kajitori.api.meta import (
 )
 from kajitori.api.pods import is_ready, node_name
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import Controller, Source, beside, mapped, own
+from kajitori.controllers.controller import Controller, Source, mapped, own
 from kajitori.controllers.endpoints.service_pods import (
     HEADLESS_LABEL,
     address_type,
@@ -53,7 +53,7 @@ class EndpointsController(Controller):
     def sources(self) -> Iterable[Source]:
         return (
             own(SERVICE, changed=lambda new, old: new["spec"] != old["spec"] or labels_of(new) != labels_of(old)),
-            mapped(POD, self._selecting, changed=matters, only=beside(self.services)),
+            mapped(POD, self._selecting, changed=matters, only=self.services.beside()),
             mapped(ENDPOINTS, self._mine),
         )
 

@@ -65,16 +65,15 @@ def owner_refs(obj: Object) -> tuple[OwnerRef, ...]:
     references = obj["metadata"].get("ownerReferences") or ()
     return _shared(
         tuple(
-            OwnerRef(r["uid"], r["apiVersion"], r["kind"], r["name"], bool(r.get("blockOwnerDeletion")))
-            for r in references
+            [(r["uid"], r["apiVersion"], r["kind"], r["name"], bool(r.get("blockOwnerDeletion"))) for r in references]
         )
     )
 
 
 @lru_cache(maxsize=256)
-def _shared(owners: tuple[OwnerRef, ...]) -> tuple[OwnerRef, ...]:
+def _shared(owners: tuple[tuple[Uid, str, str, str, bool], ...]) -> tuple[OwnerRef, ...]:
     """The pods of one controller have equal owners."""
-    return owners
+    return tuple(OwnerRef(*each) for each in owners)
 
 
 class Graph:

@@ -116,6 +116,8 @@ class TaintEvictionController(Controller):
         that a pod on a node that has long been tainted has its full time too.
         """
         self._replacements = Replacements()
+        self._evicting: set[str] = set()
+        """The nodes that have a NoExecute taint."""
 
     def sources(self) -> Iterable[Source]:
         return (
@@ -130,17 +132,25 @@ class TaintEvictionController(Controller):
         )
 
     def attach(self) -> None:
+        self.nodes.subscribe(self._note_taints)
         self.pods.subscribe(self._meet)
         super().attach()
 
+    def _note_taints(self, kind: WatchEventType, node: Object, _old: Object | None) -> None:
+        if kind is not WatchEventType.DELETED and no_execute(node):
+            self._evicting.add(name_of(node))
+        else:
+            self._evicting.discard(name_of(node))
+
     def _meet(self, kind: WatchEventType, pod: Object, _old: Object | None) -> None:
-        node = self.nodes.get(ObjectKey("", node_name(pod))) if kind is WatchEventType.ADDED else None
+        if not self._evicting or kind is not WatchEventType.ADDED:
+            return
+        node = self.nodes.get(ObjectKey("", node_name(pod)))
         if node is not None and patience_s(pod, no_execute(node)) is not None:
             self._met[key_of(pod)] = Meeting(uid_of(pod), self.clock.monotonic(), came=True)
 
     def _tainted(self, pod: Object) -> list[ObjectKey]:
-        key, node = key_of(pod), self.nodes.get(ObjectKey("", node_name(pod)))
-        return [key] if key in self._met or (node is not None and no_execute(node)) else []
+        return [key_of(pod)] if node_name(pod) in self._evicting or (self._met and key_of(pod) in self._met) else []
 
     def _on_node(self, node: Object) -> list[ObjectKey]:
         return [key_of(pod) for pod in self.pods.by_index(BY_NODE, name_of(node))]

@@ -49,7 +49,7 @@ class PodGarbageCollector(Controller):
 
     def sources(self) -> Iterable[Source]:
         return (
-            mapped(POD, self._suspicious),
+            mapped(POD, self._suspicious, changed=_was_bound_or_is_deleted),
             mapped(
                 NODE,
                 lambda node: [key_of(p) for p in self.pods.by_index(BY_NODE, name_of(node))],
@@ -123,6 +123,10 @@ class PodGarbageCollector(Controller):
             pod = await self.writes.update_status(POD, pod, status | {"phase": "Failed", "observedGeneration": seen})
         await self.writes.delete(POD, pod, grace_period_s=0)
         self._deleted.add(namespace_of(pod), why)
+
+
+def _was_bound_or_is_deleted(new: Object, old: Object) -> bool:
+    return new["spec"].get("nodeName") != old["spec"].get("nodeName") or is_deleting(new)
 
 
 def _ended(pod: Object) -> list[str]:

@@ -25,7 +25,7 @@ from kajitori.api.pod_claims import claims_of, used_volumes
 from kajitori.api.pods import is_terminal
 from kajitori.api.storage import CSI_DRIVER, VOLUME_ATTACHMENT
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, mapped
+from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, has_claims, mapped
 from kajitori.controllers.volumes.attach_events import AttachEvents
 from kajitori.controllers.volumes.attach_plan import Observed, is_exclusive, plan
 
@@ -45,7 +45,7 @@ class AttachDetachController(Controller):
         self.drivers = context.informer(CSI_DRIVER)
         self.attachments = context.informer(VOLUME_ATTACHMENT)
         self._events = AttachEvents(context.recorder("attachdetach-controller"), context.clock)
-        self.pods.add_index(BY_CLAIM, _claims_of_scheduled)
+        self.pods.add_index(BY_CLAIM, _claims_of_scheduled, only=has_claims)
         self.volumes.add_index(
             BY_VOLUME, lambda volume: [found.unique_name] if (found := csi.volume_id(volume)) else []
         )
@@ -53,7 +53,9 @@ class AttachDetachController(Controller):
         self.nodes.add_index(BY_VOLUME, csi.attached_names)
         self.attachments.add_index(BY_PERSISTENT_VOLUME, lambda each: [_persistent_volume_of(each)])
         self.attachments.add_index(BY_NODE, lambda each: [each["spec"]["nodeName"]])
-        self.pods.add_index(BY_NODE, lambda pod: [pod["spec"]["nodeName"]] if _claims_of_scheduled(pod) else [])
+        self.pods.add_index(
+            BY_NODE, lambda pod: [pod["spec"]["nodeName"]] if _claims_of_scheduled(pod) else [], only=has_claims
+        )
         self._unwanted_since_s: dict[VolumeId, dict[str, float]] = {}
         self._node_locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 

@@ -9,7 +9,7 @@ from kajitori.api.pods import is_terminal, node_name
 from kajitori.api.storage import STORAGE_CLASS
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, mapped, own
+from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, has_claims, mapped, own
 from kajitori.controllers.volumes.free import FreeVolumes
 from kajitori.controllers.volumes.matching import (
     BIND_COMPLETED,
@@ -56,7 +56,7 @@ class ClaimBinder(Controller):
         self.volumes = context.informer(PERSISTENT_VOLUME)
         self.classes = context.informer(STORAGE_CLASS)
         self.pods = context.informer(POD)
-        self.pods.add_index(BY_CLAIM, claim_values)
+        self.pods.add_index(BY_CLAIM, claim_values, only=has_claims)
         self.events = context.recorder(self.name)
         self.claims.add_index(BY_CLASS, looking_in)
         self.claims.add_index(BY_VOLUME, _volume_named)

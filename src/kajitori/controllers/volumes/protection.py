@@ -11,7 +11,7 @@ from kajitori.api.pods import is_terminal, node_name
 from kajitori.api.resource import Resource
 from kajitori.api.storage import VOLUME_ATTRIBUTES_CLASS
 from kajitori.controllers.context import Context
-from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, mapped, own
+from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, has_claims, mapped, own
 
 CLAIM_FINALIZER = "kubernetes.io/pvc-protection"
 VOLUME_FINALIZER = "kubernetes.io/pv-protection"
@@ -61,7 +61,7 @@ class ClaimProtection(Protection):
         super().__init__(context)
         context.informer(PERSISTENT_VOLUME_CLAIM)
         self.pods = context.informer(POD)
-        self.pods.add_index(BY_CLAIM, claim_values)
+        self.pods.add_index(BY_CLAIM, claim_values, only=has_claims)
 
     def sources(self) -> Iterable[Source]:
         return (
