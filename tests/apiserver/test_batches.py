@@ -232,3 +232,13 @@ def test_the_wait_for_a_slot_counts_against_the_timeout():
         return [type(each) for each in outcomes.result()]
 
     assert asyncio.run(main()) == [Disconnected] * 6
+
+
+def test_a_minimal_response_has_only_the_bodies_of_failures():
+    async def application(request):
+        return json_response({"a": 1}, 409 if "/b/" in request.path else 201)
+
+    body = b"\n".join(b"POST /api/v1/namespaces/team/pods/%b/binding {}" % name for name in (b"a", b"b"))
+    for headers, first in (({"prefer": "return=minimal"}, b""), ({}, b'{"a":1}')):
+        response = asyncio.run(with_batches(application)(Request("POST", PATH, Query(), headers, body)))
+        assert separated(response.body) == [(201, first), (409, b'{"a":1}')]

@@ -25,7 +25,9 @@ def with_batches(application: Application) -> Application:
         except BadRequest as error:
             return status_response(error)
         responses = await asyncio.gather(*map(application, requests))
-        return Response(200, joined([(each.status, each.body) for each in responses]), "application/octet-stream")
+        is_minimal = batch.headers.get("prefer") == "return=minimal"
+        parts = [(each.status, b"" if is_minimal and each.status < 300 else each.body) for each in responses]
+        return Response(200, joined(parts), "application/octet-stream")
 
     def respond(request: Request) -> Coroutine[Any, Any, Response]:
         return split(request) if request.path == PATH and request.method == "POST" else application(request)
