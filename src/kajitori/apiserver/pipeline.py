@@ -125,12 +125,13 @@ class Pipeline:
                 if request.trail is not None:
                     request.trail.panicked(error)
                 response = status_response(InternalError("Internal error occurred: the server's log has the details"))
-        if request.trail is not None:
-            response = request.trail.ended(response, info)
+        trail, request.trail = request.trail, None  # as a cycle, they would keep the body until the next collection
+        if trail is not None:
+            response = trail.ended(response, info)
         if response is CONNECTION_TAKEN:
             return response
         response.lines = request.answer_lines
-        if request.trail is None and user is None:
+        if trail is None and user is None:
             response.lines += _name_of(request)
         if warnings:
             response = with_warnings(response, warnings)

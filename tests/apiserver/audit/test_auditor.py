@@ -1,6 +1,7 @@
 """Requests through a whole server, and their entries in the audit log."""
 
 import asyncio
+import sys
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
 
@@ -385,5 +386,15 @@ def test_the_outcome_of_a_deletion_is_told_at_every_level() -> None:
         await ask(plane, "DELETE", f"{CONFIG_MAPS}/c")
         assert kept.documents[-1]["responseStatus"]["status"] == "Success"
         assert kept.documents[-1]["responseStatus"]["details"]["name"] == "c"
+
+    audited(scenario)
+
+
+def test_an_audited_request_is_freed_without_the_garbage_collector() -> None:
+    async def scenario(plane: ControlPlane, kept: Kept) -> None:
+        body = CREATED + b" "
+        references = sys.getrefcount(body)
+        assert (await ask(plane, "POST", CONFIG_MAPS, body)).status == 201
+        assert sys.getrefcount(body) == references
 
     audited(scenario)
