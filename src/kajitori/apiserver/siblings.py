@@ -85,8 +85,8 @@ class Siblings:
             return function
         return lambda *arguments: self.call("first", name, *arguments)
 
-    def in_all(self, name: str, function: Callable[..., Awaitable[None]]) -> Callable[..., Awaitable[None]]:
-        """A function that runs in all workers that respond."""
+    def in_all(self, name: str, function: Callable[..., Awaitable[T | None]]) -> Callable[..., Awaitable[T | None]]:
+        """A function that runs in all workers that respond. It returns the first result that is not None."""
         self.offer(name, function)
         return lambda *arguments: self.call("all", name, *arguments)
 

@@ -16,10 +16,9 @@ from hypothesis import strategies as st
 
 from kajitori.api import core
 from kajitori.apiserver.encryption.configuration import KmsSettings, read_encryption
-from kajitori.apiserver.encryption.envelope import Seed, Wrapped, packed, unpacked, wrapped
+from kajitori.apiserver.encryption.envelope import Seed, packed, unpacked, wrapped
 from kajitori.apiserver.encryption.kms import KmsProvider
 from kajitori.apiserver.encryption.kms_api import api_pb2 as api
-from kajitori.apiserver.encryption.kms_service import PluginFailed, Status
 from kajitori.apiserver.encryption.metrics import EncryptionFigures
 from kajitori.apiserver.encryption.plugins import kms_providers
 from kajitori.apiserver.encryption.providers import WrongKey
@@ -30,6 +29,7 @@ from kajitori.kit.exposition import exposition
 from kajitori.storage.interface import Put, Storage, Unavailable
 from kajitori.storage.memory import MemoryStorage
 from kajitori.testing.cluster import ControlPlane
+from tests.support.apiserver.kms import Plugin
 
 PLACE = "/registry/core/secrets/default/s"
 CONFIGURATION = """apiVersion: apiserver.config.k8s.io/v1
@@ -40,45 +40,6 @@ resources:
   - kms: {apiVersion: v2, name: vault, endpoint: "unix://SOCKET", timeout: 60s}
   - identity: {}
 """
-
-
-def masked(data: bytes, key_id: str) -> bytes:
-    """Encrypts and decrypts."""
-    mask = hashlib.sha256(key_id.encode()).digest() * (len(data) // 32 + 1)
-    return bytes(a ^ b for a, b in zip(data, mask, strict=False))
-
-
-class Plugin:
-    """A KMS plugin in this process."""
-
-    def __init__(self) -> None:
-        self.key_id = "key-1"
-        self.encrypts_with = ""
-        self.version = "v2"
-        self.healthz = "ok"
-        self.down = ""
-        self.calls: list[str] = []
-
-    async def status(self) -> Status:
-        self._called("status")
-        return Status(self.version, self.healthz, self.key_id)
-
-    async def encrypt(self, secret: bytes) -> Wrapped:
-        self._called("encrypt")
-        key_id = self.encrypts_with or self.key_id
-        return wrapped(key_id, masked(secret, key_id), {"vault.example.com": b"1"})
-
-    async def decrypt(self, wrap: Wrapped) -> bytes:
-        self._called("decrypt")
-        return masked(wrap.source, wrap.key_id)
-
-    def _called(self, name: str) -> None:
-        self.calls.append(name)
-        if self.down:
-            raise PluginFailed(self.down)
-
-    async def close(self) -> None:
-        self.calls.append("close")
 
 
 class World:

@@ -11,6 +11,8 @@ from kajitori.api import core
 from kajitori.apiserver.admission.plugin_settings import EventLimit, PluginSettings
 from kajitori.apiserver.admission.quota_sharing import KEPT_S
 from kajitori.apiserver.admission.quotas import QuotaLedger
+from kajitori.apiserver.encryption.kms_service import PluginFailed
+from kajitori.apiserver.encryption.shared_seeds import SharedSeeds, SharingPlugin
 from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.requests.interfaces import User
@@ -21,6 +23,7 @@ from kajitori.apiserver.siblings import Siblings, committed, shared_memory
 from kajitori.apiserver.workers.switchboard import Switchboard
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.link import Link
+from tests.support.apiserver.kms import Plugin
 from tests.support.storage.replicas import hosted, stalled
 
 ADMIN, ANN = User("root", ("system:masters",)), User("ann", ("system:authenticated",))
@@ -233,5 +236,18 @@ def test_only_the_first_worker_runs_loops_and_all_report_one_that_has_ended(play
         first.guard._report_end(ended)
         assert (await second.ask("GET", check)).status == 500
         first.guard._siblings.ended_loops = 0
+
+    play(scenario)
+
+
+def test_a_worker_gets_a_kms_seed_from_another_while_the_plugin_is_down(play):
+    async def scenario(first, second, clock):
+        plugin = Plugin()
+        seeds = [SharedSeeds(each.server.config.siblings) for each in (first, second)]
+        wrap = await SharingPlugin(plugin, "unix:a", seeds[0]).encrypt(b"seed")
+        plugin.down = "no such socket"
+        assert await SharingPlugin(plugin, "unix:a", seeds[1]).decrypt(wrap) == b"seed"
+        with pytest.raises(PluginFailed, match="no such socket"):
+            await SharingPlugin(plugin, "unix:other", seeds[1]).decrypt(wrap)
 
     play(scenario)

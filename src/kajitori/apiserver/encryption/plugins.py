@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 
 from kajitori.apiserver.encryption.configuration import KmsSettings
 from kajitori.apiserver.encryption.metrics import EncryptionFigures
+from kajitori.apiserver.encryption.shared_seeds import SharedSeeds, SharingPlugin
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import Clock
 
@@ -12,7 +13,9 @@ if TYPE_CHECKING:  # the module needs gRPC
     from kajitori.apiserver.encryption.kms import KmsProvider
 
 
-def kms_providers(clock: Clock, figures: EncryptionFigures) -> Callable[[KmsSettings], "KmsProvider"]:
+def kms_providers(
+    clock: Clock, figures: EncryptionFigures, seeds: SharedSeeds | None = None
+) -> Callable[[KmsSettings], "KmsProvider"]:
     """The `kms` argument of `read_encryption`. The returned function raises BadConfiguration if gRPC is not
     installed."""
 
@@ -27,6 +30,7 @@ def kms_providers(clock: Clock, figures: EncryptionFigures) -> Callable[[KmsSett
             figures.called(settings.name, method, duration_s, outcome)
 
         plugin = GrpcPlugin(settings.address, settings.timeout_s, clock.monotonic, observe)
-        return KmsProvider(settings, plugin, clock, figures)
+        used = plugin if seeds is None else SharingPlugin(plugin, settings.address, seeds)
+        return KmsProvider(settings, used, clock, figures)
 
     return provider

@@ -39,8 +39,9 @@ class Switchboard:
             raise LinkError("apiserver-1 is restarting")
         return await link.call(name, *arguments)
 
-    async def _all(self, name: str, *arguments: Any) -> None:
-        await asyncio.gather(*(self._ask(link, name, *arguments) for link in self._links.values()))
+    async def _all(self, name: str, *arguments: Any) -> Any:
+        results = await asyncio.gather(*(self._ask(link, name, *arguments) for link in self._links.values()))
+        return next((result for result in results if result is not None), None)
 
     async def _ask(self, link: Link, name: str, *arguments: Any) -> Any:
         try:

@@ -177,7 +177,7 @@ async def _serve(
     is_first = is_leading(siblings)
     has_groups = GENERIC_WORKLOAD in enabled_gates(Flags(record.controllers).list("feature-gates"))
     registry = Registry((*settings.versions.resources, *(pod_groups.RESOURCES if has_groups else ())))
-    encrypted = await encrypted_storage(storage, settings.encryption_file, clock)
+    encrypted = await encrypted_storage(storage, settings.encryption_file, clock, siblings)
     served = replace(settings.server, journal=_journal(layout, record), siblings=siblings)
     server = ApiServer(encrypted.storage if encrypted else storage, registry, clock, served)
     if encrypted is not None:

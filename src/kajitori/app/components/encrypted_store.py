@@ -7,8 +7,10 @@ from pathlib import Path
 from kajitori.apiserver.encryption.configuration import Encryption, read_encryption
 from kajitori.apiserver.encryption.metrics import EncryptionFigures
 from kajitori.apiserver.encryption.plugins import kms_providers
+from kajitori.apiserver.encryption.shared_seeds import SharedSeeds
 from kajitori.apiserver.encryption.storage import EncryptedStorage
 from kajitori.apiserver.server import ApiServer
+from kajitori.apiserver.siblings import Siblings
 from kajitori.kit.clock import Clock
 from kajitori.storage.interface import Storage, StorageError
 
@@ -20,10 +22,11 @@ class Encrypted:
     storage: EncryptedStorage
     figures: EncryptionFigures
     clock: Clock
+    seeds: SharedSeeds | None = None
 
     def read(self, path: Path) -> Encryption:
         """Raises BadConfiguration."""
-        return read_encryption(path, kms_providers(self.clock, self.figures))
+        return read_encryption(path, kms_providers(self.clock, self.figures, self.seeds))
 
     def attach(self, server: ApiServer, *, reloads: bool) -> None:
         """Add the storage's health check and metrics to the server, with upstream's names."""
@@ -44,12 +47,14 @@ class Encrypted:
             log.warning("some objects do not match the encryption configuration until the next start: %s", error)
 
 
-async def encrypted_storage(storage: Storage, path: Path | None, clock: Clock) -> Encrypted | None:
+async def encrypted_storage(
+    storage: Storage, path: Path | None, clock: Clock, siblings: Siblings | None = None
+) -> Encrypted | None:
     """The storage with encryption; None without a configuration file. Raises BadConfiguration."""
     if path is None:
         return None
-    figures = EncryptionFigures(clock)
-    encryption = read_encryption(path, kms_providers(clock, figures))
+    figures, seeds = EncryptionFigures(clock), SharedSeeds(siblings) if siblings is not None else None
+    encryption = read_encryption(path, kms_providers(clock, figures, seeds))
     found = EncryptedStorage(storage, encryption, clock, figures)
     await found.begin()
-    return Encrypted(found, figures, clock)
+    return Encrypted(found, figures, clock, seeds)
