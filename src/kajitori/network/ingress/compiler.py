@@ -2,7 +2,7 @@
 
 Each Ingress, backend and certificate is compiled by itself: one that cannot be served is left out with a notice to its
 owner, whatever is wrong with it. The results are remembered per Ingress and per host, so a change costs the work on the
-hosts that it touches.
+hosts that it touches, and in a large host on its paths.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -19,8 +19,9 @@ from kajitori.network.envoy.resources.routes import Routes
 from kajitori.network.envoy.resources.rules import PassedHost, Rule
 from kajitori.network.envoy.resources.settings import ClientAuth
 from kajitori.network.envoy.resources.table import merged
+from kajitori.network.ingress import host_paths
 from kajitori.network.ingress.hosts import Host, needs_of, plan_host
-from kajitori.network.ingress.needs import AllNeeds
+from kajitori.network.ingress.needs import AllNeeds, HostPath
 from kajitori.network.ingress.ports import Ports, compile_ports
 from kajitori.network.ingress.readings import Known, Readings
 
@@ -42,6 +43,7 @@ class Compiler:
         self._needs = AllNeeds()
         self._routes = Routes(config.https_port)
         self._hosts: dict[str, Host] = {}
+        self._large: dict[str, host_paths.HostPaths] = {}
         self._with_default: dict[ObjectKey, Known] = {}
         self._with_tls: dict[ObjectKey, Known] = {}
         self._passed: dict[str, PassedHost] = {}
@@ -60,7 +62,11 @@ class Compiler:
         external names for which `lookup` may find something else than in the last call; for endpoints see `move`."""
         needs, stale = self._needs, self._needs.owners(changed)
         hosts = {owner for owner in stale if isinstance(owner, str)}
-        keys = [owner for owner in stale if not isinstance(owner, str)]
+        keys = [owner for owner in stale if isinstance(owner, ObjectKey)]
+        for owner in stale:
+            if isinstance(owner, HostPath):
+                hosts.add(owner.host)
+                self._large[owner.host].note(owner.path)
         for key, (before, after) in self._readings.update(ingresses, rejected, keys, lookup, self._config).items():
             hosts |= self._take_ingress(key, before, after, lookup)
         hosts = {name for name in hosts if self._plan(name, lookup)}
@@ -99,6 +105,8 @@ class Compiler:
         _put(self._with_tls, key, after if after.reading.tls else None)
         if before.reading.tls != after.reading.tls or (after.reading.tls and before.rank != after.rank):
             self._are_ports_stale = True
+        for name in (before.by_host.keys() | after.by_host.keys()) & self._large.keys():
+            self._large[name].take(key, before, after)
         hosts = self._readings.hosts_of(before) | self._readings.hosts_of(after)
         return hosts | {_DEFAULT} if default or before.reading.default else hosts
 
@@ -110,13 +118,29 @@ class Compiler:
             rules = (oldest.reading.default,) if oldest and oldest.reading.default else ()
             after = Host(rules, needs_of(rules, lookup))
         else:
-            after = plan_host(name, self._readings.for_host(name), lookup)
+            after = self._plan_by_path(name, lookup) or plan_host(name, self._readings.for_host(name), lookup)
         _put(self._hosts, name, None if after == _NO_HOST else after)
         _put(self._passed, name, after.passed)
         _put(self._clients, name, after.client)
         self._needs.replace(name, before.needs, after.needs, lookup)
         self._are_ports_stale |= (before.passed, before.client) != (after.passed, after.client)
         return before.rules != after.rules
+
+    def _plan_by_path(self, name: str, lookup: Lookup) -> Host | None:
+        """None for a host that is small, or whose paths depend on each other."""
+        keys, paths = self._readings.with_rules_for(name), self._large.get(name)
+        if len(keys) < host_paths.INGRESSES_MIN:
+            if paths:
+                self._large.pop(name).forget(lookup)
+            return None
+        if paths is None:
+            paths = self._large[name] = host_paths.HostPaths(name, self._needs)
+            for key in keys:
+                paths.take(key, Known(), self._readings.known[key])
+        if paths.is_separable:
+            return paths.plan(lookup)
+        paths.forget(lookup)
+        return None
 
     def _compile_ports(self, lookup: Lookup, changed: Collection[ObjectKey]) -> tuple[Ports, set[str]]:
         """Also returns the hosts that may have got or lost a certificate."""

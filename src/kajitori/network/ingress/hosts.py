@@ -28,10 +28,12 @@ class Host:
     client: ClientAuth | None = None
 
 
-def plan_host(name: str, offers: Sequence[tuple[Known, Sequence[Rule]]], lookup: Lookup) -> Host:
-    """`offers` are those of `Readings.for_host`."""
+def plan_host(
+    name: str, offers: Sequence[tuple[Known, Sequence[Rule]]], lookup: Lookup, *, may_pass: bool = True
+) -> Host:
+    """`offers` are those of `Readings.for_host`. Without `may_pass`, no Ingress asks for TLS passthrough."""
     routing = route([Reading(tuple(rules)) for _, rules in offers], only=name)
-    own = [Reading(tuple(known.by_host.get(name, ()))) for known, _ in offers if not known.is_rejected]
+    own = [Reading(tuple(known.by_host.get(name, ()))) for known, _ in offers if may_pass and not known.is_rejected]
     passed, notices = passed_hosts(own, lambda rule: target_of(rule, lookup.service))
     notices += routing.notices
     notices += [Notice(rule.owner, NO_BACKEND, f"{rule.host}{rule.path} {_LONELY}") for rule in routing.lonely]

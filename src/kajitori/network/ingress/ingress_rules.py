@@ -94,7 +94,7 @@ def _path_rules(spec: dict[str, Any], owner: ObjectKey, every: Settings) -> Iter
             exact = kind == "Exact" and not pattern
             # ingress-nginx compares such paths letter by letter.
             within = kind == "ImplementationSpecific" and not written.endswith("/")
-            text = written if exact or pattern else _without_slash(written)
+            text = written if exact or pattern else without_slash(written)
             backend, host = backend_of(path.get("backend"), owner.namespace), _host_of(entry)
             yield Rule(host, text, exact, backend, owner, settings, within=within, pattern=pattern, written=written)
 
@@ -104,7 +104,7 @@ def _for_path(settings: Settings, path: str) -> Settings:
         settings = replace(settings, rewrite_target="")
     is_literal = not (settings.use_regex or settings.rewrite_target) and ";" not in path
     if settings.stickiness and not settings.stickiness.path and is_literal:
-        settings = replace(settings, stickiness=replace(settings.stickiness, path=canonical(_without_slash(path))))
+        settings = replace(settings, stickiness=replace(settings.stickiness, path=canonical(without_slash(path))))
     if path.startswith(ACME):
         return replace(settings, https_redirect=False, force_https_redirect=False, auth=None, external_auth=None)
     return settings
@@ -135,7 +135,7 @@ def _tls_entries(
             yield TlsEntry(hosts, ruled - {""}, "" in ruled or not ruled, secret, owner, aliases)
 
 
-def _without_slash(path: str) -> str:
+def without_slash(path: str) -> str:
     """Prefix paths are compared element by element, so a slash at the end makes no difference."""
     return path.rstrip("/") or "/"
 
@@ -162,7 +162,7 @@ def route(readings: Sequence[Reading], only: str | None = None) -> Routing:
 def _place(rule: Rule) -> tuple[object, ...]:
     """A canary takes requests of the rule in the same place. It has to be in the namespace of that rule, so that nobody
     gets requests for others."""
-    return rule.owner.namespace, rule.host, _without_slash(rule.written), rule.exact, rule.within, rule.fallback
+    return rule.owner.namespace, rule.host, without_slash(rule.written), rule.exact, rule.within, rule.fallback
 
 
 def _with_canary(rule: Rule, canary: Rule | None, notices: list[Notice]) -> Rule:
@@ -200,7 +200,7 @@ def _in_order(rules: Sequence[Rule], notices: list[Notice]) -> list[Rule]:
     found: dict[tuple[object, ...], Rule] = {}
     # ingress-nginx tries patterns of equal length in descending order.
     descending = sorted(rules, key=lambda rule: (rule.path, rule.exact) if rule.pattern else ("", False), reverse=True)
-    for rule in sorted(descending, key=_precedence):
+    for rule in sorted(descending, key=precedence):
         kind = None if rule.pattern else (rule.exact, rule.within)
         first = found.setdefault((rule.host, rule.path, kind, rule.settings.scheme), rule)
         if first.owner != rule.owner and first.written == rule.written and not rule.fallback:
@@ -208,7 +208,7 @@ def _in_order(rules: Sequence[Rule], notices: list[Notice]) -> list[Rule]:
     return list(found.values())
 
 
-def _precedence(rule: Rule) -> tuple[bool, int, bool, bool]:
+def precedence(rule: Rule) -> tuple[bool, int, bool, bool]:
     if rule.pattern:
         return rule.fallback, -max(len(rule.path), len(rule.written)), True, False
     return rule.fallback, -len(rule.path), not rule.exact, rule.within

@@ -1,6 +1,7 @@
 """What Ingresses and hosts need beside their routes, and the sum of that for all of them."""
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from kajitori.api.meta import ObjectKey
@@ -12,8 +13,16 @@ from kajitori.network.envoy.resources.table import Table
 from kajitori.network.ingress.claims import Claims
 
 Resource = dict[str, Any]
-Owner = ObjectKey | str
-"""An Ingress or a host."""
+
+
+@dataclass(frozen=True, slots=True)
+class HostPath:
+    host: str
+    path: str
+
+
+Owner = ObjectKey | str | HostPath
+"""An Ingress, a host, or one path of a large host."""
 
 
 class Needs(NamedTuple):

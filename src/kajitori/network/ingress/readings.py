@@ -90,6 +90,9 @@ class Readings:
         """The hosts whose routes depend on an Ingress."""
         return {*known.by_host, *(alias for _, alias in (*known.aliases, *self._aliases.of(known.by_host)))}
 
+    def with_rules_for(self, host: str) -> Collection[ObjectKey]:
+        return self._hosts.owners.get(host, ())
+
     def for_host(self, host: str) -> Sequence[tuple[Known, Sequence[Rule]]]:
         """The Ingresses by rank, each with its rules for this host and for those of which it is an alias."""
         hosts = {host, *(source for _, source in self._aliased.of([host]))}
