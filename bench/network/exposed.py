@@ -49,6 +49,7 @@ SHAPES = {
     "tls": "h{number}.example.com",
     "paths": "h{hundred}.example.com",
     "one-host": "example.com",
+    "no-host": "",
 }
 """The host of each Ingress. With `limits` each has a rate limit, and with `tls` all share a certificate."""
 
@@ -146,7 +147,7 @@ async def cost(change: Callable[[int], tuple[str, str]], pid: int) -> str:
     envoy_s, agent_s = cpu_s(pid) - envoy_s, time.process_time() - agent_s
     host, path = places[-1]
     # Without backends, a request that finds its rule gets 503, or a redirect to HTTPS.
-    status = (await asyncio.to_thread(ask, LISTEN.http_port, host.replace("*", "any"), path)).status
+    status = (await asyncio.to_thread(ask, LISTEN.http_port, host.replace("*", "any") or "any", path)).status
     if status not in (308, 503):
         sys.exit(f"{host}{path} is not served: {status}")
     return f"{envoy_s / ROUNDS * 1e3:.0f} ms | {agent_s / ROUNDS * 1e3:.0f} ms"

@@ -11,7 +11,8 @@ import pytest
 from kajitori.api.meta import Object, key_of
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
-from kajitori.network.envoy.resources.parts import PART_PREFIX, Parts
+from kajitori.network.envoy.resources.part_index import PART_PREFIX
+from kajitori.network.envoy.resources.parts import Parts
 from kajitori.network.envoy.resources.routes import ROUTES as INDEX
 from kajitori.network.envoy.xds.conversation import ROUTES, SCOPES, Conversation
 from kajitori.network.envoy.xds.feed import Feed

@@ -5,6 +5,8 @@ from dataclasses import replace
 import pytest
 
 from kajitori.api.meta import Object
+from kajitori.network.envoy.resources.model import EnvoyResources
+from kajitori.network.envoy.resources.parts import Parts
 from kajitori.network.gateway.ignored_fields import IgnoredFields
 from kajitori.network.gateway.machine import share_ports
 from kajitori.network.ingress.compiler import compile_ingress
@@ -15,12 +17,13 @@ TO_OTHER = [{"name": "other", "port": 80, "weight": 1}]
 EXTERNAL_AUTH = {"type": "ExternalAuth", "externalAuth": {"protocol": "HTTP"}}
 
 
-def serve(served: Served, *rules: Object) -> None:
+def serve(served: Served, *rules: Object) -> EnvoyResources:
     listen, lookup = served.envoy.listen, served.lookup()
     seen = world(gateway(listener("http", "HTTP", listen.http_port)), http=[route("web", *rules)])
     found = compiled(replace(seen, service=lookup.service, slices=lookup.slices))
     shared = share_ports(compile_ingress((), lookup, listen), found, listen).resources
     served.envoy.serve(replace(shared, clusters=found.clusters, endpoints=found.endpoints), lookup)
+    return shared
 
 
 def test_a_routes_headers_come_after_the_forwarded_ones(served: Served) -> None:
@@ -80,3 +83,13 @@ def test_fields_of_the_experimental_channel_close_the_rule_or_are_reported(serve
     seen = world(gateway(listener("http", "HTTP", 80)), http=[route("web", {"retry": {}, "backendRefs": TO_WEB})])
     (notice,) = IgnoredFields().notices(seen, compiled(seen))
     assert notice.message == "spec.rules.retry is ignored: it is not in the standard channel of the Gateway API"
+
+
+def test_a_host_with_many_rules_is_split_by_path(envoy_of_module: Served) -> None:
+    served, paths = envoy_of_module, [f"/s{number}" for number in range(600)]
+    rules = [{"matches": [match(path) for path in paths[start::10]], "backendRefs": TO_OTHER} for start in range(10)]
+    resources = serve(served, *rules, {"backendRefs": TO_WEB})
+    assert len(Parts().split(resources.routes).parts) > 3
+    for path in paths[::50]:
+        ports = [served.ask(asked).seen["port"] for asked in (path, f"/{path}//a", f"{path}/%61", f"/{path}x")]
+        assert ports == [*served.ports["other"] * 3, *served.ports["web"]]

@@ -23,7 +23,7 @@ from kajitori.network.envoy.process.free_ports import listen_once
 from kajitori.network.envoy.process.pid_record import RECORD_FILE, read_record, runs, write_record
 from kajitori.network.envoy.resources.clusters import FROM_AGENT
 from kajitori.network.envoy.resources.listeners import HTTP, HTTPS, STAT_PREFIX, TLS_STAT_PREFIX, ListenConfig
-from kajitori.network.envoy.resources.parts import PART_PREFIX
+from kajitori.network.envoy.resources.part_index import PART_PREFIX
 from kajitori.network.envoy.resources.patterns import PROGRAM_SIZE_MAX
 from kajitori.network.envoy.xds import SOCKET
 from kajitori.network.errors import AddressTaken, NetworkError

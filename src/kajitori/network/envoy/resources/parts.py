@@ -3,42 +3,40 @@
 The configuration that keeps the name becomes an index with one virtual host per part, which lists the hosts of that
 part. Its routes have Envoy choose again in the part (see `filters.part_filters`). Envoy decides by the first route
 which filters run, so the hosts of a part need the same filters, and the index enables them. The name of a part is a
-hash of its hosts and filters: whichever version of a part Envoy has, it fits every index that names it.
+hash of its hosts and filters: whichever version of a part Envoy has, it fits every index that names it. A large host
+has several parts (`path_parts`).
 """
 
-import hashlib
 import zlib
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import accumulate, compress, count
-from operator import attrgetter, is_not
+from itertools import accumulate
+from operator import attrgetter, itemgetter
 from typing import Any, NamedTuple
 
-from kajitori.network.envoy.resources.filters import LIMITS, PART_FILTERS
-from kajitori.network.envoy.resources.paths import UNUSUAL_PATHS
+from kajitori.network.envoy.resources.edits import differing
+from kajitori.network.envoy.resources.filters import LIMITS
+from kajitori.network.envoy.resources.part_index import (
+    Filters,
+    Section,
+    all_of,
+    filters_of,
+    index_host,
+    new_part,
+    scope,
+)
+from kajitori.network.envoy.resources.path_parts import PathParts
 from kajitori.network.envoy.resources.rate_limits import descriptors_by_zone, zones_of
-from kajitori.network.envoy.resources.routes import EVERYTHING, OFF_FOR_HOSTS, PLAIN_HTTP, direct
-from kajitori.network.envoy.resources.scripts import DISABLED, ENABLED
+from kajitori.network.envoy.resources.routes import EVERYTHING
 
 Resource = dict[str, Any]
 
-PART_PREFIX = "part."
 WHOLE_ROUTES_MAX = 512
 """A configuration with more routes is split. Up to here Envoy rebuilds it in 15 ms, and requests save the index."""
 PART_ROUTES_MAX = 512
-"""A part has more routes only if it is one host, or hosts that share a rate limit."""
-_FAILED = direct(500, "500: the routes of this host were not found; Envoy's log has the reason\n")
+"""A host with more routes is split by path. A part has more if that fails, or if its hosts share a rate limit."""
 _ORDER = attrgetter("position", "name")
-
-
-class _Filters(NamedTuple):
-    """The filters that hosts disable, and those that their routes enable, by the kind of request."""
-
-    disabled: frozenset[str]
-    usual: frozenset[str]
-    plain_http: frozenset[str]
-    unusual_path: frozenset[str]
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -49,19 +47,10 @@ class _Group:
     position: int
     hosts: tuple[Resource, ...]
     routes: int
-    filters: _Filters
+    filters: Filters
     zones: frozenset[str]
-
-
-@dataclass(slots=True)
-class _Part:
-    hosts: list[Resource]
-    filters: frozenset[str]
-    zones: list[str]
-    entry: Resource
-    """Its virtual host in the index."""
-    scope: Resource
-    configuration: Resource | None = None
+    section: Section | None = None
+    """The parts of a single host that is split by path."""
 
 
 class Split(NamedTuple):
@@ -78,7 +67,7 @@ class _Shelf:
     def __init__(self) -> None:
         self.groups: list[_Group] = []
         self._routes: list[int] = []
-        self._parts: dict[range, _Part] = {}
+        self._parts: dict[range, Section] = {}
         """The parts by their range of positions."""
         self._changed: list[int] = []
 
@@ -93,7 +82,7 @@ class _Shelf:
         del self.groups[place], self._routes[place]
         self._changed.append(group.position)
 
-    def parts(self) -> Iterable[_Part]:
+    def parts(self) -> Iterable[Section]:
         if self._changed:
             kept = {span: part for span, part in self._parts.items() if not any(map(span.__contains__, self._changed))}
             self._parts = {span: kept.get(span) or _part(self.groups[first:end]) for span, first, end in self._runs()}
@@ -124,56 +113,72 @@ class Parts:
         self._singles: dict[int, _Group] = {}
         self._groups: dict[str, _Group] = {}
         """The groups by the name of each host, and by each zone of a rate limit."""
-        self._shelves: dict[_Filters, _Shelf] = {}
+        self._shelves: dict[Filters, _Shelf] = {}
+        self._path_parts: dict[str, PathParts] = {}
+        self._by_path: dict[str, Section] = {}
+        """The hosts that are split by path, and so on no shelf."""
 
     def split(self, whole: Resource) -> Split:
         """A small configuration stays as it is, without parts."""
-        hosts, scopes = whole.get("virtual_hosts", ()), {whole["name"]: _scope(whole["name"])}
+        hosts, scopes = whole.get("virtual_hosts", ()), {whole["name"]: scope(whole["name"])}
         is_small = len(hosts) <= WHOLE_ROUTES_MAX and sum(len(h.get("routes", ())) for h in hosts) <= WHOLE_ROUTES_MAX
         self._regroup(() if is_small else hosts)
         if is_small:
             return Split(whole, {}, scopes)
-        parts = {part.entry["name"]: part for shelf in self._shelves.values() for part in shelf.parts()}
-        before, self._common = self._common, {**whole, "virtual_hosts": []}
-        is_changed = before != self._common
-        due = [part for part in parts.values() if is_changed or not part.configuration]
+        sections = [*self._by_path.values(), *(each for shelf in self._shelves.values() for each in shelf.parts())]
+        parts = {part.name: part for section in sections for part in section.parts}
+        if (common := {**whole, "virtual_hosts": []}) != self._common:
+            self._common = common
+        due = [part for part in parts.values() if part.common is not self._common]
         filters = whole["typed_per_filter_config"]
         descriptors = descriptors_by_zone(filters[LIMITS]) if any(part.zones for part in due) else {}
         for part in due:
-            own = {name: settings for name, settings in filters.items() if name in part.filters}
+            own = {name: settings for name, settings in filters.items() if name in part.filters.unusual_path}
             if LIMITS in own:
                 own[LIMITS] = {**own[LIMITS], "descriptors": [descriptors[zone] for zone in part.zones]}
-            part.configuration = _configuration(whole, part.entry["name"], part.hosts, own)
+            part.configuration = _configuration(whole, part.name, part.hosts, own)
+            part.common = self._common
         return Split(
-            _configuration(whole, whole["name"], [parts[name].entry for name in sorted(parts)], {}),
+            _configuration(whole, whole["name"], sorted((each.host for each in sections), key=itemgetter("name")), {}),
             {name: part.configuration for name, part in parts.items() if part.configuration},
             scopes | {name: part.scope for name, part in parts.items()},
         )
 
     def _regroup(self, hosts: Sequence[Resource]) -> None:
-        before, after = _differing(self._hosts, hosts)
+        before, after = differing(self._hosts, hosts)
         self._hosts = hosts
         gone = [self._singles.pop(key) for key in before.keys() - after.keys()]
-        loose = {key: _single(after[key]) for key in after.keys() - before.keys()}
+        known = {one.name: self._path_parts.pop(one.name, None) for one in gone}
+        loose = {key: self._single(after[key], known.get(after[key]["name"])) for key in after.keys() - before.keys()}
         self._singles |= loose
         keys = [*(one.name for one in gone), *(zone for one in loose.values() for zone in one.zones)]
         for group in {self._groups[key] for key in keys if key in self._groups}:
             loose |= {id(host): self._singles[id(host)] for host in group.hosts if id(host) in self._singles}
-            self._shelves[group.filters].remove(group)
+            if not self._by_path.pop(group.name, None):
+                self._shelves[group.filters].remove(group)
             for key in _keys(group):
                 del self._groups[key]
         for group in _joined(loose.values()):
             self._groups |= dict.fromkeys(_keys(group), group)
-            self._shelves.setdefault(group.filters, _Shelf()).add(group)
+            if group.section:
+                self._by_path[group.name] = group.section
+            else:
+                self._shelves.setdefault(group.filters, _Shelf()).add(group)
         self._shelves = {filters: shelf for filters, shelf in self._shelves.items() if shelf.groups}
 
-
-def _differing(before: Sequence[Resource], after: Sequence[Resource]) -> list[dict[int, Resource]]:
-    """The elements of each list by their identity, without the start and the end that both have."""
-    shorter = min(len(before), len(after))
-    start = next(compress(count(), map(is_not, before, after)), shorter)
-    end = min(next(compress(count(), map(is_not, reversed(before), reversed(after))), shorter), shorter - start)
-    return [{id(host): host for host in hosts[start : len(hosts) - end]} for hosts in (before, after)]
+    def _single(self, host: Resource, known: PathParts | None) -> _Group:
+        name, routes = host["name"], host["routes"]
+        split = None
+        if len(routes) > PART_ROUTES_MAX:
+            split = self._path_parts.setdefault(name, known or PathParts()).split(host)
+        if split:
+            section, first = split
+            filters = all_of([first, *(part.filters for part in section.parts)])
+            zones = frozenset[str]().union(*(part.zones for part in section.parts))
+        else:
+            section, filters = None, filters_of(host)
+            zones = frozenset(zone for route in routes for zone in zones_of(route))
+        return _Group(name, zlib.crc32(name.encode()), (host,), len(routes), filters, zones, section)
 
 
 def _configuration(whole: Resource, name: str, hosts: list[Resource], filters: Resource) -> Resource:
@@ -182,21 +187,6 @@ def _configuration(whole: Resource, name: str, hosts: list[Resource], filters: R
 
 def _keys(group: _Group) -> list[str]:
     return [*(host["name"] for host in group.hosts), *group.zones]
-
-
-def _single(host: Resource) -> _Group:
-    usual, plain_http, every = set[str](), set[str](), set[str]()
-    for route in host["routes"]:
-        if names := route.get("typed_per_filter_config"):
-            conditions = route["match"].get("headers", ())
-            every.update(names)
-            if not any(unusual in conditions for unusual in UNUSUAL_PATHS):
-                plain_http.update(names)
-                usual.update(() if PLAIN_HTTP in conditions else names)
-    disabled = host.get("typed_per_filter_config", {}).keys() - OFF_FOR_HOSTS.keys()
-    filters = _Filters(*map(frozenset, (disabled, usual, plain_http, every)))
-    zones = frozenset(zone for route in host["routes"] for zone in zones_of(route))
-    return _Group(host["name"], zlib.crc32(host["name"].encode()), (host,), len(host["routes"]), filters, zones)
 
 
 def _joined(singles: Iterable[_Group]) -> Iterator[_Group]:
@@ -216,39 +206,14 @@ def _joined(singles: Iterable[_Group]) -> Iterator[_Group]:
 
 
 def _together(members: Sequence[_Group]) -> _Group:
-    filters = _Filters(*(frozenset[str]().union(*each) for each in zip(*(m.filters for m in members), strict=True)))
+    filters = all_of(member.filters for member in members)
     hosts, zones = tuple(m.hosts[0] for m in members), frozenset[str]().union(*(m.zones for m in members))
     return _Group(members[0].name, members[0].position, hosts, sum(m.routes for m in members), filters, zones)
 
 
-def _part(groups: Sequence[_Group]) -> _Part:
+def _part(groups: Sequence[_Group]) -> Section:
     filters, hosts = groups[0].filters, [host for group in groups for host in group.hosts]
     domains = [domain for host in hosts for domain in host["domains"]]
-    name = PART_PREFIX + hashlib.sha256(repr((domains, [sorted(each) for each in filters])).encode()).hexdigest()[:24]
-    cases: list[tuple[Resource, frozenset[str]]] = [(EVERYTHING, filters.usual)]
-    if filters.plain_http != filters.usual:
-        cases.insert(0, ({**EVERYTHING, "headers": [PLAIN_HTTP]}, filters.plain_http))
-    if filters.unusual_path != filters.usual:
-        cases[:0] = [({**EVERYTHING, "headers": [unusual]}, filters.unusual_path) for unusual in UNUSUAL_PATHS]
-    routes = [
-        {"name": name, "match": match, "direct_response": _FAILED, "typed_per_filter_config": _switched(names, ENABLED)}
-        for match, names in cases
-    ]
-    common = _switched(PART_FILTERS, ENABLED) | _switched(filters.disabled, DISABLED)
-    entry = {"name": name, "domains": domains, "routes": routes, "typed_per_filter_config": common}
-    zones = sorted(zone for group in groups for zone in group.zones)
-    return _Part(hosts, filters.unusual_path, zones, entry, _scope(name))
-
-
-def _switched(names: Iterable[str], switch: Resource) -> Resource:
-    return dict.fromkeys(sorted(names), switch)
-
-
-def _scope(name: str) -> Resource:
-    """Makes a route configuration available under its name (envoy.config.route.v3.ScopedRouteConfiguration)."""
-    return {
-        "@type": "type.googleapis.com/envoy.config.route.v3.ScopedRouteConfiguration",
-        "name": name,
-        "route_configuration_name": name,
-        "key": {"fragments": [{"string_key": name}]},
-    }
+    zones = (zone for group in groups for zone in group.zones)
+    part = new_part(domains, EVERYTHING, hosts, filters, zones, whole=True)
+    return Section(index_host(part.name, domains, part.routes, filters), [part])

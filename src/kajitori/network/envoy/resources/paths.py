@@ -5,7 +5,7 @@ contain escaped again. The backend gets the path as it came. Most paths are cano
 route on which `lua/paths.lua` has Envoy choose again.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 from urllib.parse import quote, unquote_to_bytes
 
@@ -27,15 +27,18 @@ def canonical(path: str) -> str:
     return quote(unquote_to_bytes(path.encode(errors="replace")), safe=_UNESCAPED)
 
 
-def normalizing_routes(routes: Sequence[Resource], *, decodes: bool) -> list[Resource]:
-    """The routes that go before those of a host; none when the path makes no difference there."""
+def normalizing_routes(
+    routes: Sequence[Resource], *, decodes: bool, filters: Iterable[str] | None = None
+) -> list[Resource]:
+    """The routes that go before those of a host; none when the path makes no difference there. `filters` saves the
+    call of `filters_in`."""
     if all(
         route["match"].get("prefix") == "/" and PATHS not in route.get("metadata", {}).get("filter_metadata", ())
         for route in routes
     ):
         return []
     # Envoy decides which filters run before the route is chosen again.
-    used = {PATHS, *(name for route in routes for name in route.get("typed_per_filter_config", ()))}
+    used = {PATHS, *(filters_in(routes) if filters is None else filters)}
     common = {
         "direct_response": _MALFORMED,
         "metadata": {"filter_metadata": {PATHS: {"normalize": "decode" if decodes else "merge"}}},
@@ -45,3 +48,12 @@ def normalizing_routes(routes: Sequence[Resource], *, decodes: bool) -> list[Res
     return [
         {"match": {"prefix": "/", "headers": [one], "dynamic_metadata": [_FIRST_PASS]}, **common} for one in conditions
     ]
+
+
+def normalizes(route: Resource) -> bool:
+    """Whether the route is one of `normalizing_routes`."""
+    return _FIRST_PASS in route["match"].get("dynamic_metadata", ())
+
+
+def filters_in(routes: Iterable[Resource]) -> frozenset[str]:
+    return frozenset(name for route in routes for name in route.get("typed_per_filter_config", ()))

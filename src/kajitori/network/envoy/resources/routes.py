@@ -3,15 +3,17 @@
 import re
 from bisect import bisect_left
 from dataclasses import replace
-from typing import Any
+from itertools import chain
+from typing import Any, NamedTuple
 
 from kajitori.api.meta import ObjectKey
 from kajitori.network.envoy.resources import cors
 from kajitori.network.envoy.resources.canary import conditions, shares
 from kajitori.network.envoy.resources.clusters import Upstream
+from kajitori.network.envoy.resources.edits import edits
 from kajitori.network.envoy.resources.filters import LIMITS, SCOPE
 from kajitori.network.envoy.resources.location import Location, redirect_of, set_header
-from kajitori.network.envoy.resources.paths import canonical, normalizing_routes
+from kajitori.network.envoy.resources.paths import canonical, filters_in, normalizing_routes
 from kajitori.network.envoy.resources.patterns import path_pattern
 from kajitori.network.envoy.resources.rate_limits import Buckets
 from kajitori.network.envoy.resources.rules import ACME, Rule
@@ -29,9 +31,6 @@ NOT_FOUND = "404: no Ingress has a rule for this host and path\n"
 _IDEMPOTENT = {"name": ":method", "string_match": {"safe_regex": {"regex": "GET|HEAD|OPTIONS|PUT|DELETE"}}}
 EVERYTHING = {"prefix": "/"}
 PLAIN_HTTP = {"name": "x-forwarded-proto", "string_match": {"exact": "http"}}
-_HIDDEN_SLASH = {"safe_regex": {"regex": ".*%2[fF].*"}}
-"""An application may take /admin%2Fusers for a path below /admin, whose password Envoy would not ask for. If the same
-people may use all paths, it is passed on unchanged, for package registries and others that need it."""
 _INT64_MAX = (1 << 63) - 1
 _REPEAT = set_header("x-envoy-retry-on", "reset")
 """Adds to the retries of the cluster. Envoy does not pass it on."""
@@ -98,25 +97,53 @@ class Routes:
         return route_configuration(ROUTES, self._hosts.copy(), filters)
 
 
+class _Traits(NamedTuple):
+    """The properties of a rule that matter for its whole host. Most rules have none."""
+
+    guards: tuple[object, ...] = ()
+    filters: frozenset[str] = frozenset()
+    has_app_root: bool = False
+
+
+_NO_TRAITS = _Traits()
+
+
 class _HostCompiler:
     def __init__(self, host: str, *, has_certificate: bool, https_port: int) -> None:
         self._host = host
         self.has_certificate = has_certificate
         self._https_port = https_port
-        self._known: dict[int, tuple[Rule, list[Resource]]] = {}
-        """The routes of each rule by its identity; the rule is held so that nothing else gets the same one."""
+        self._rules: list[Rule] = []
+        self._routes_of: list[list[Resource]] = []
+        self._traits_of: list[_Traits] = []
+        """These two have an element for each of the rules."""
 
     def virtual_host(self, rules: list[Rule]) -> Resource:
-        self._known = {id(rule): self._known.get(id(rule)) or (rule, self._routes(rule)) for rule in rules}
-        routes = [*self._app_root(rules), *(route for _, own in self._known.values() for route in own)]
+        for old, new in reversed(list(edits(self._rules, rules))):
+            known = dict(
+                zip(
+                    map(id, self._rules[old]), zip(self._routes_of[old], self._traits_of[old], strict=True), strict=True
+                )
+            )
+            compiled = [known.get(id(rule)) or self._compile(rule) for rule in rules[new]]
+            self._routes_of[old] = [routes for routes, _ in compiled]
+            self._traits_of[old] = [traits for _, traits in compiled]
+        self._rules, traits = rules, set(self._traits_of)
+        routes = self._app_root(rules) if any(each.has_app_root for each in traits) else []
+        filters = filters_in(routes).union(*(each.filters for each in traits))
+        routes += chain.from_iterable(self._routes_of)
         if not routes or routes[-1]["match"] != EVERYTHING:
-            routes.append({"match": EVERYTHING, "direct_response": direct(404, NOT_FOUND)})
-        routes[:0] = normalizing_routes(routes, decodes=True)
-        if len({rule.settings.guards for rule in rules}) > 1:
-            said = "400: %2F is not accepted in the paths of this host, because their access controls differ\n"
-            routes.insert(0, _answer(_HIDDEN_SLASH, 400, said))
+            routes.append(_NO_RULE)
+        routes[:0] = normalizing_routes(routes, decodes=True, filters=filters)
+        if len({each.guards for each in traits}) > 1:
+            routes.insert(0, NO_HIDDEN_SLASH)
         name = self._host or "*"
         return {"name": name, "domains": [name], "routes": routes, "typed_per_filter_config": OFF_FOR_HOSTS}
+
+    def _compile(self, rule: Rule) -> tuple[list[Resource], _Traits]:
+        routes = self._routes(rule)
+        traits = _Traits(rule.settings.guards, filters_in(routes), bool(rule.settings.app_root))
+        return routes, _NO_TRAITS if traits == _NO_TRAITS else traits
 
     def _app_root(self, rules: list[Rule]) -> list[Resource]:
         """`/` is redirected whichever paths the Ingress has, as in ingress-nginx."""
@@ -209,3 +236,13 @@ def _backends(rule: Rule, target: Upstream) -> list[tuple[list[Resource], Resour
 
 def direct(status: int, body: str) -> Resource:
     return {"status": status, "body": {"inline_string": body}}
+
+
+_NO_RULE = _answer(EVERYTHING, 404, NOT_FOUND)
+NO_HIDDEN_SLASH = _answer(
+    {"safe_regex": {"regex": ".*%2[fF].*"}},
+    400,
+    "400: %2F is not accepted in the paths of this host, because their access controls differ\n",
+)
+"""An application may take /admin%2Fusers for a path below /admin, whose password Envoy would not ask for. If the same
+people may use all paths, it is passed on unchanged, for package registries and others that need it."""

@@ -40,6 +40,12 @@ function envoy_on_request(handle)
     state:set("kajitori", "uri", path)
     state:set("kajitori", "request_uri", target)
     headers:replace(":path", path .. query)
+    local boundaries = wanted:get("boundaries")
+    if boundaries then -- The host is split by ranges of paths (see path_parts.py).
+      local place = 1
+      while boundaries[place] and path >= boundaries[place] do place = place + 1 end
+      headers:replace("x-kajitori-routes", wanted:get("parts")[place])
+    end
     handle:clearRouteCache()
     -- The first call of this function chooses the route again. That must happen before the path is restored.
     wanted = handle:metadata()
