@@ -288,3 +288,17 @@ def test_a_slow_server_gets_fewer_statuses_and_the_last_one_at_once(loops: Any) 
         assert written[-2:] == [18, 20]
 
     loops.run([ReplicaSetController], scenario)
+
+
+def test_a_late_watch_neither_slows_nor_repeats_creations(loops: Any) -> None:
+    async def scenario() -> None:
+        loops.api.hold(POD)
+        loops.api.put(REPLICA_SET, make_set(10))
+        await loops.settle(5)
+        assert len(loops.api.all(POD)) == 10
+        loops.api.release(POD)
+        await loops.settle()
+        assert [call[:2] for call in loops.api.calls].count(("create", "pods")) == 10
+        assert loops.api.one(REPLICA_SET, "web")["status"]["replicas"] == 10
+
+    loops.run([ReplicaSetController], scenario)

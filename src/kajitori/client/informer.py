@@ -80,6 +80,11 @@ class Informer:
     def has_synced(self) -> bool:
         return self._synced.is_set()
 
+    @property
+    def resource_version(self) -> str:
+        """The version up to which the cache is complete; empty while it is listed, or while its watch fails."""
+        return "" if self._failures else self._resource_version
+
     async def synced(self) -> None:
         """Wait until the initial list is in the cache."""
         await self._synced.wait()

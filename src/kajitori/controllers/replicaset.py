@@ -164,20 +164,23 @@ class ReplicaSetController(Controller):
     async def _carry_out(self, owner: Object, todo: Plan) -> tuple[Object | None, Exception | None]:
         if todo.create:
             wanted = pod_from_template(owner["spec"]["template"], owner)
-            _, error = await in_growing_batches(todo.create, lambda _: self._create(owner, wanted))
+            created: list[Object] = []
+            _, error = await in_growing_batches(todo.create, lambda _: self._create(owner, wanted, created))
+            await self.writes.see(POD, created)
             reason = "FailedCreate"
         else:
             error = await all_at_once([self._delete(owner, pod) for pod in todo.delete])
             reason = "FailedDelete"
         return (None if error is None else {"reason": reason, "message": str(error)}), error
 
-    async def _create(self, owner: Object, wanted: Object) -> None:
+    async def _create(self, owner: Object, wanted: Object, created: list[Object]) -> None:
         try:
-            pod = await self.writes.create(POD, wanted)
+            pod = await self.writes.create_unseen(POD, wanted)
         except Exception as error:
             if not is_namespace_terminating(error):
                 self.events.event(owner, "Warning", "FailedCreate", f"Error creating: {error}")
             raise
+        created.append(pod)
         self.events.event(owner, "Normal", "SuccessfulCreate", f"Created pod: {name_of(pod)}")
 
     async def _delete(self, owner: Object, pod: Object) -> None:

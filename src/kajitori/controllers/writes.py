@@ -6,7 +6,7 @@ Upstream counts "expectations" for the same purpose. Only one worker at a time w
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Hashable
+from collections.abc import Awaitable, Callable, Hashable, Sequence
 from functools import partial
 from typing import Any, TypeVar
 
@@ -63,14 +63,23 @@ class Writes:
             self.under_way -= 1
 
     async def create(self, resource: Resource, obj: Object, namespace: str | None = None) -> Object:
+        created = await self.create_unseen(resource, obj, namespace)
+        await self._shown(resource, created)
+        return created
+
+    async def create_unseen(self, resource: Resource, obj: Object, namespace: str | None = None) -> Object:
+        """Create without waiting for the cache. Pass the results to `see` before you read it again."""
         try:
-            created = await self._answered(self._client.create(resource, obj, namespace))
+            return await self._answered(self._client.create(resource, obj, namespace))
         except (Disconnected, Timeout):
             # The object may have been created anyway; with a generated name the next round would create a second one.
             await self._see_all_like(resource, obj, namespace)
             raise
-        await self._shown(resource, created)
-        return created
+
+    async def see(self, resource: Resource, created: Sequence[Object]) -> None:
+        """Wait until the cache has caught up with these creations. A watch is ordered, so the newest one decides."""
+        if created:
+            await self._shown(resource, max(created, key=revision_of))
 
     async def _see_all_like(self, resource: Resource, obj: Object, namespace: str | None) -> None:
         """Wait until the cache shows every object that the server has now with the labels of `obj`."""
@@ -88,7 +97,10 @@ class Writes:
             return
 
     async def _shown(self, resource: Resource, obj: Object) -> None:
-        await self._until(resource, obj, lambda cached: _at_least(cached, obj))
+        informer = self._informers.get(_kind(resource))
+        # The cache may have passed this version, and the object may already be gone again.
+        if informer is not None and not 0 < revision_of(obj) <= (unsigned(informer.resource_version) or 0):
+            await self._until(resource, obj, lambda cached: _at_least(cached, obj))
 
     async def update(self, resource: Resource, obj: Object, *, subresource: str | None = None) -> Object:
         updated = await self._answered(self._client.update(resource, obj, subresource=subresource))
