@@ -111,8 +111,10 @@ class Loop(Generic[K]):
     async def run(self) -> None:
         """Work until cancelled. If this fails, `run.ControllerManager` starts it again."""
         many = self.context.settings.workers.get(self.name, self.workers)
-        workers = [asyncio.ensure_future(self._work()) for _ in range(many)]
+        workers: list[asyncio.Future[None]] = []
         try:
+            await self.queue.wait()  # most controllers of a small cluster never have work
+            workers += [asyncio.ensure_future(self._work()) for _ in range(many)]
             await asyncio.gather(*workers)
         finally:
             for worker in workers:

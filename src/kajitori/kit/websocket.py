@@ -124,12 +124,12 @@ class WebSocket:
         return _framed(_CLOSE, struct.pack("!H", code) + shown)
 
 
-_CODES = frozenset((*range(1000, 1004), *range(1007, 1015), *range(3000, 5000)))
+_CODES = (range(1000, 1004), range(1007, 1015), range(3000, 5000))
 """Codes that are allowed in a closing frame (RFC 6455, 7.4)."""
 
 
 def _may_be_said(closing: bytes) -> bool:
-    return len(closing) >= 2 and int.from_bytes(closing[:2]) in _CODES
+    return len(closing) >= 2 and any(int.from_bytes(closing[:2]) in codes for codes in _CODES)
 
 
 def _masked(payload: bytes, mask: bytes) -> bytes:

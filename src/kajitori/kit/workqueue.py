@@ -86,7 +86,8 @@ class WorkQueue(Generic[K]):
     def failures(self, key: K) -> int:
         return self._failures.get(key, 0)
 
-    async def get(self) -> K:
+    async def wait(self) -> None:
+        """Returns when a key is ready, without taking it."""
         while not self._ready:
             waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
             self._wakeup.append(waiter)
@@ -96,6 +97,10 @@ class WorkQueue(Generic[K]):
                 if waiter.done() and not waiter.cancelled() and self._ready:
                     self._wake_one()  # another waiter takes the key
                 raise
+
+    async def get(self) -> K:
+        if not self._ready:
+            await self.wait()
         key = self._ready.popleft()
         now_s = self._clock.monotonic()
         self.waits.add(now_s - self._waiting.pop(key), BUCKETS_S)

@@ -6,6 +6,7 @@ Compaction (`sqlite_compaction`) runs in steps: one after every `WRITES_A_STEP` 
 import logging
 import queue
 import threading
+import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -37,6 +38,8 @@ GROUP_MAX = 512
 # Two revisions are swept for each one written, so that a backlog shrinks under any load.
 WRITES_A_STEP = STEP_REVISIONS // 2
 # After this long without a request there is time for a step of compaction.
+IDLE_S = 1.0
+"""After this long without a write, the page cache is not worth its 2 MB: the kernel has the same pages."""
 QUIET_S = 0.02
 
 
@@ -97,7 +100,10 @@ class Writer(threading.Thread):
 
     def run(self) -> None:
         while True:
+            began_s = time.monotonic()
             group = self._waiting()
+            if time.monotonic() - began_s > IDLE_S:
+                self._connection.release_memory()
             commits = [request for request in group if isinstance(request, Commit)]
             rest = group[len(commits) :]
             if commits:

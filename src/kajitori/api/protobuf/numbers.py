@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field
 from functools import lru_cache
-from importlib import resources
+from pathlib import Path
 from typing import Any
 
 import orjson
@@ -20,7 +20,7 @@ class Numbers:
 
 @lru_cache(maxsize=1)
 def _table() -> dict[str, dict[str, Any]]:
-    text = resources.files("kajitori.api.protobuf").joinpath("field_numbers.json").read_bytes()
+    text = Path(__file__).with_name("field_numbers.json").read_bytes()
     return orjson.loads(text)  # type: ignore[no-any-return]
 
 

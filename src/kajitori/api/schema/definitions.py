@@ -4,6 +4,7 @@ They are read on first use. Only `documented_definitions` includes the descripti
 has no copy of them, and reads the package kubernetes-validate instead.
 """
 
+from collections.abc import Mapping
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
@@ -12,6 +13,7 @@ import orjson
 
 from kajitori.api.meta import Object
 from kajitori.api.schema.schema_files import BRIEF, DIRECTORY, DOCUMENTED, original, without_descriptions
+from kajitori.kit.kept_json import PackedTable
 
 _REFERENCE = "#/$defs/"
 
@@ -24,18 +26,17 @@ def documented_definitions() -> dict[str, Object]:
 
 
 @lru_cache(maxsize=1)
-def definitions() -> dict[str, Object]:
-    """Schemas by name, such as `io.k8s.api.apps.v1.Deployment`. They are shared, so do not change them."""
+def definitions() -> Mapping[str, Object]:
+    """Schemas by name, such as `io.k8s.api.apps.v1.Deployment`."""
     if (brief := DIRECTORY / BRIEF).exists():
         document = orjson.loads(brief.read_bytes())
     else:
         document = without_descriptions({"$defs": documented_definitions()})
-    found: dict[str, Object] = document["$defs"]
-    return found
+    return PackedTable(document["$defs"])
 
 
 @lru_cache(maxsize=1)
-def go_shapes() -> dict[str, dict[str, Any]]:
+def go_shapes() -> Mapping[str, dict[str, Any]]:
     """Facts about upstream's types that OpenAPI lacks: how Go writes empty values, and the names of types in messages.
     They are those of release 1.36; for another one, read the struct tags of `k8s.io/api` and `k8s.io/apimachinery`.
 
@@ -46,8 +47,7 @@ def go_shapes() -> dict[str, dict[str, Any]]:
     - `always`: field -> the value written when it is absent (no omitempty, or a struct);
     - `omitzero`: struct fields that are left out when they are empty.
     """
-    shapes: dict[str, dict[str, Any]] = orjson.loads(Path(__file__).with_name("go_shapes.json").read_bytes())
-    return shapes
+    return PackedTable(orjson.loads(Path(__file__).with_name("go_shapes.json").read_bytes()))
 
 
 def reference(schema: Object) -> str:

@@ -5,11 +5,10 @@ and one without a Go name is embedded. Types are `*T`, `[]T`, `{}T` (a map), a s
 when the first message needs it.
 """
 
-import difflib
 import re
 from collections.abc import Iterator
 from functools import lru_cache
-from importlib import resources
+from pathlib import Path
 from typing import Any, NamedTuple
 
 import orjson
@@ -32,9 +31,7 @@ class _Field(NamedTuple):
 
 @lru_cache(maxsize=1)
 def _structs() -> dict[str, list[str]]:
-    found: dict[str, list[str]] = orjson.loads(
-        resources.files(__package__).joinpath("internal_shapes.json").read_bytes()
-    )
+    found: dict[str, list[str]] = orjson.loads(Path(__file__).with_name("internal_shapes.json").read_bytes())
     return found
 
 
@@ -65,6 +62,8 @@ def list_as_shown(struct: str, values: list[Object] | None) -> list[InOrder] | N
 
 def difference(struct: str, old: Object, new: Object) -> str:
     """The changed lines of two documents, as a unified diff without headers."""
+    import difflib
+
     before, after = (_lines(as_shown(struct, value)) for value in (old, new))
     changed = list(difflib.unified_diff(before, after))[2:]
     return "".join(changed)

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Sequence
+from functools import partial
 
 from kajitori.api.field_errors import FieldError, InOrder, forbidden, invalid, required
 from kajitori.api.formats import label_errors, subdomain_errors
@@ -202,12 +203,12 @@ def _priority_level(name: str, spec: Object) -> Errors:
             yield from _limited(limited)
     else:
         yield from one_of("spec.type", kind, ("Exempt", "Limited"))
-    shown = as_shown("flowcontrol.PriorityLevelConfigurationSpec", spec)
+    shown = partial(as_shown, "flowcontrol.PriorityLevelConfigurationSpec", spec)
     if name == "exempt" and (kind != "Exempt" or limited is not None):
         detail = "spec of 'exempt' except the 'spec.exempt' field must equal the fixed value"
-        yield invalid("spec", shown, detail)
+        yield invalid("spec", shown(), detail)
     if name == "catch-all" and not same(spec, _CATCH_ALL):
-        yield invalid("spec", shown, "spec of 'catch-all' must equal the fixed value")
+        yield invalid("spec", shown(), "spec of 'catch-all' must equal the fixed value")
 
 
 def _shares(path: str, level: Object) -> Errors:

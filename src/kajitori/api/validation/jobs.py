@@ -1,7 +1,5 @@
 """Jobs and cron jobs."""
 
-from zoneinfo import available_timezones
-
 from kajitori.api.cron import InvalidSchedule, parse_cron
 from kajitori.api.field_errors import (
     OMITTED,
@@ -306,6 +304,8 @@ def _schedule(path: str, schedule: str, zone: str | None) -> Errors:
 
 
 def _time_zone(path: str, zone: str) -> Errors:
+    from zoneinfo import available_timezones
+
     if not zone:
         yield invalid(path, zone, "timeZone must be nil or non-empty string")
     elif zone.lower() == "local":

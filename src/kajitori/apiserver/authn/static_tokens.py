@@ -1,6 +1,5 @@
 """Static bearer tokens from a CSV file with the columns token, user, uid and, quoted, the groups."""
 
-import csv
 import hashlib
 import io
 import logging
@@ -29,6 +28,8 @@ class StaticTokens:
         except UnicodeDecodeError as error:
             raise BadConfiguration(f"{path}: not UTF-8: save it as UTF-8 text") from error
         users: dict[bytes, User] = {}
+        import csv
+
         try:
             reader = csv.reader(io.StringIO(text, newline=""), strict=True)
             rows = [(reader.line_num, row) for row in reader]

@@ -5,11 +5,19 @@ Semantics: the RBAC reference of the Kubernetes documentation ("Referring to res
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from functools import lru_cache
 
 from kajitori.api.meta import Object
 from kajitori.apiserver.requests.interfaces import Attributes
 
 ALL = "*"
+_LISTS = ("verbs", "apiGroups", "resources", "resourceNames", "nonResourceURLs")
+
+
+@lru_cache(maxsize=512)
+def _set_of(words: tuple[str, ...]) -> frozenset[str]:
+    """Rules repeat their lists, and even an empty set takes 216 bytes."""
+    return frozenset(words)
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,13 +30,7 @@ class Rule:
 
     @staticmethod
     def of(document: Object) -> "Rule":
-        return Rule(
-            frozenset(document.get("verbs") or ()),
-            frozenset(document.get("apiGroups") or ()),
-            frozenset(document.get("resources") or ()),
-            frozenset(document.get("resourceNames") or ()),
-            frozenset(document.get("nonResourceURLs") or ()),
-        )
+        return Rule(*(_set_of(tuple(document.get(name) or ())) for name in _LISTS))
 
     def allows(self, asked: Attributes) -> bool:
         return self.allows_some_name(asked) and (not self.names or not asked.is_resource or asked.name in self.names)

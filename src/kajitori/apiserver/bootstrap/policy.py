@@ -6,7 +6,7 @@ those that a user added (RBAC reference, "Auto-reconciliation").
 """
 
 from collections.abc import Iterable, Iterator
-from importlib.resources import files
+from pathlib import Path
 
 import orjson
 
@@ -135,7 +135,7 @@ def is_ours(found: Object) -> bool:
 
 def policy(*, pod_groups: bool = False) -> Iterator[tuple[Resource, Object]]:
     """All default roles and bindings, roles first."""
-    table = orjson.loads((files(__package__) / "roles.json").read_bytes())
+    table = orjson.loads(Path(__file__).with_name("roles.json").read_bytes())
     if pod_groups:
         _add_pod_groups(table)
     for name, rules in _OWN_ROLES.items():
@@ -212,7 +212,7 @@ def _as_good(rules: Iterable[str]) -> Iterator[str]:
 
 def node_rules() -> tuple[Rule, ...]:
     """The rules of system:node, which the node authorizer grants in addition to its own decisions."""
-    table = orjson.loads((files(__package__) / "roles.json").read_bytes())
+    table = orjson.loads(Path(__file__).with_name("roles.json").read_bytes())
     return tuple(Rule.of(_rule(text)) for text in table["clusterRoles"]["system:node"]["rules"])
 
 

@@ -5,7 +5,6 @@ server's. Only paths from the root, and full URLs of the proxied host, are chang
 is changed tag by tag while it streams through; a tag longer than `TAG_BYTES_MAX` is passed on unchanged.
 """
 
-import html
 import re
 from collections.abc import AsyncIterator
 from posixpath import normpath
@@ -102,6 +101,8 @@ class Links:
             name, equals, value = match.groups()
             if name.lower() not in names:
                 return match[0]
+            import html
+
             quote = value[0] if value[0] in "\"'" else ""
             url = html.unescape(value[1:-1] if quote else value)
             moved = self.moved(url)

@@ -7,7 +7,6 @@ fields are ignored with a warning. `kubelet_table` says which fields are impleme
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from difflib import get_close_matches
 from pathlib import Path
 from typing import Any
 
@@ -71,6 +70,8 @@ def _settings(top: Section) -> KubeletSettings:
     for name, said in top.fields.items():
         entry = FIELDS.get(name)
         if entry is None and name not in ("apiVersion", "kind"):
+            from difflib import get_close_matches
+
             near = get_close_matches(name, FIELDS, n=1)
             idle.append(f"{name} (unknown{f'; did you mean {near[0]}?' if near else ''})")
         if entry is None or said is None or (said in _EMPTY and name not in ZERO_COUNTS):

@@ -17,8 +17,6 @@ from kajitori.app.supervisor.forking import Launch, Process, can_fork, fork_comm
 
 SHARED = (
     "email.utils",
-    "html",
-    "http.client",
     "uvloop",
     "kajitori.api.gateway.definitions",
     "kajitori.api.registry",

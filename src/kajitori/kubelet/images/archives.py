@@ -3,7 +3,6 @@ another node could replace images that nobody asked it for."""
 
 import json
 import posixpath
-import tarfile
 from io import BytesIO
 from typing import IO, Any
 
@@ -18,6 +17,8 @@ _PARTS_MAX = 10_000
 
 def pass_on(archive: IO[bytes], image: str, to: IO[bytes]) -> None:
     """Writes the archive again with this image alone. Raises ValueError if it lacks the image, or is no archive."""
+    import tarfile
+
     found = False
     try:
         with (

@@ -5,7 +5,6 @@ A node gets the image that it asked for and no other, whatever the archive has (
 
 import asyncio
 import contextlib
-import http.client
 import logging
 import socket
 import ssl
@@ -97,6 +96,8 @@ class ImagesElsewhere:
             for node in self._nodes()
             if name_of(node) not in self._avoided and (from_any or CONTROL_PLANE_LABEL in labels_of(node))
         ]
+        import http.client
+
         for giver in givers(able, self._own_name, image):
             try:
                 if await loop.run_in_executor(self._threads, self._copy, giver, image):
@@ -108,6 +109,8 @@ class ImagesElsewhere:
         return False
 
     def _copy(self, giver: Giver, image: str) -> bool:
+        import http.client
+
         context: ssl.SSLContext = tls_context(self._access())
         connection = http.client.HTTPSConnection(giver.address, giver.port, timeout=SILENCE_S, context=context)
         connection.connect()

@@ -3,7 +3,6 @@
 import asyncio
 import logging
 from collections.abc import Mapping
-from urllib.request import Request, urlopen
 
 from kajitori.api.meta import Object
 from kajitori.api.yaml_documents import YamlError, load_yaml
@@ -18,6 +17,8 @@ class ManifestPage:
     """The last valid content of the page counts until the page has another valid one."""
 
     def __init__(self, url: str, headers: Mapping[str, tuple[str, ...]], node_name: str) -> None:
+        from urllib.request import Request
+
         self._url = url
         self._request = Request(url)
         for name, values in headers.items():
@@ -39,6 +40,8 @@ class ManifestPage:
             self._complained = why
 
     def _fetch(self) -> bytes:
+        from urllib.request import urlopen
+
         with urlopen(self._request, timeout=LIMIT_S) as answer:
             text: bytes = answer.read(FILE_BYTES_MAX + 1)
         if not text or len(text) > FILE_BYTES_MAX:

@@ -7,7 +7,6 @@ Kata, NVIDIA), mirrors, private authorities and logins of registries are taken f
 
 import json
 import logging
-import tomllib
 from collections.abc import Iterator, Mapping
 from copy import deepcopy
 from dataclasses import dataclass, field
@@ -77,7 +76,10 @@ def _documents(path: Path, seen: set[Path]) -> Iterator[tuple[Path, Table]]:
     """The file and its imports, which override it."""
     seen.add(path)
     try:
-        document = tomllib.loads(path.read_text())
+        text = path.read_text()
+        import tomllib
+
+        document = tomllib.loads(text)
     except FileNotFoundError:
         return
     except (OSError, ValueError) as error:

@@ -5,7 +5,6 @@ import hashlib
 import io
 import json
 import platform
-import tarfile
 
 from kajitori.kubelet.runtime.elf import pause_program
 
@@ -19,6 +18,8 @@ def host_architecture() -> str:
 
 
 def _tar(files: dict[str, bytes], mode: int = 0o644) -> bytes:
+    import tarfile
+
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w", format=tarfile.USTAR_FORMAT) as archive:
         for name, content in files.items():

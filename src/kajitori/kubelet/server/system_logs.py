@@ -5,7 +5,6 @@ Everything below `root` is shown to callers that may `get` the node's `log` subr
 """
 
 import asyncio
-import html
 import os
 import stat
 from collections.abc import AsyncIterator
@@ -59,6 +58,8 @@ async def chunks(file: BinaryIO) -> AsyncIterator[bytes]:
 
 
 def _listing(directory: Path) -> str:
+    import html
+
     names = sorted(entry.name + ("/" if entry.is_dir() else "") for entry in os.scandir(directory))
     links = (f'<a href="{quote(name)}">{html.escape(name)}</a>\n' for name in names)
     return f'<!doctype html>\n<meta name="viewport" content="width=device-width">\n<pre>\n{"".join(links)}</pre>\n'

@@ -15,6 +15,7 @@ from typing import Any
 
 from kajitori.api.protobuf import wire
 from kajitori.api.protobuf.wire import bytes_field, double_field, encoded_varint, number_field
+from kajitori.kit.kept_json import PackedTable
 
 Document = Mapping[str, Any]
 Encoder = Callable[[Any], bytes]
@@ -72,9 +73,8 @@ def decode(kind: str, data: bytes | memoryview) -> dict[str, Any]:
 
 
 @lru_cache(maxsize=1)
-def _table() -> dict[str, dict[str, list[Any]]]:
-    table: dict[str, dict[str, list[Any]]] = json.loads(Path(__file__).with_name("types.json").read_text())
-    return table
+def _table() -> Mapping[str, dict[str, list[Any]]]:
+    return PackedTable(json.loads(Path(__file__).with_name("types.json").read_text()))
 
 
 @cache

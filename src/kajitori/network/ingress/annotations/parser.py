@@ -6,7 +6,6 @@ restrict access and cannot be enforced, the Ingress is closed instead of being o
 
 from collections.abc import Mapping
 from dataclasses import replace
-from difflib import get_close_matches
 
 from kajitori.api.ingresses import NGINX_PREFIX
 from kajitori.network.envoy.resources.settings import Canary, Cors, Settings, Stickiness, cookie_attributes
@@ -55,6 +54,8 @@ def _sort_rest(reader: Reader) -> None:
             if reader.has(name):
                 reader.closing.append(f"{PREFIX}{name} is not supported: {entry.text}")
         else:
+            from difflib import get_close_matches
+
             meant = get_close_matches(name, BY_NAME, 1, 0.8) if count < _SUGGESTIONS_MAX else []
             said = f"it is unknown{f' (did you mean {meant[0]}?)' if meant else ''}"
             if any(may_restrict_access(one, text) for one in (name, *meant)):
