@@ -1,4 +1,4 @@
-"""The supervisor's program, which stays in memory as long as the cluster runs."""
+"""The supervisor's program."""
 
 import os
 import subprocess
@@ -9,10 +9,10 @@ from kajitori.app.host.processes import NOTIFY
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
 
-LOADED = "import sys, kajitori.app.supervisor.__main__; print(*{name.partition('.')[0] for name in sys.modules})"
+LOADED = "import sys, kajitori.app.supervisor.program; print(*{name.partition('.')[0] for name in sys.modules})"
 WITH_SMALL_PARTS = """
 import sys
-from kajitori.app.supervisor import __main__ as program, supervise
+from kajitori.app.supervisor import program, supervise
 ready = "import os, signal; os.write(int(os.environ['KAJITORI_NOTIFY_FD']), b'ready\\\\n'); signal.pause()"
 supervise.command_of = lambda part, layout: [sys.executable, "-c", ready]
 program.main()
@@ -20,7 +20,7 @@ program.main()
 
 WITH_SLOW_PARTS = """
 import functools, sys
-from kajitori.app.supervisor import __main__ as program, supervise
+from kajitori.app.supervisor import program, supervise
 supervise.command_of = lambda part, layout: [sys.executable, "-c", "import signal; signal.pause()"]
 program.Patience = functools.partial(program.Patience, ready_within_s=0.1)
 program.subprocess.run = lambda *_, **__: None
@@ -29,7 +29,7 @@ program.main()
 
 WITHOUT_STORE = """
 import sys
-from kajitori.app.supervisor import __main__ as program, supervise
+from kajitori.app.supervisor import program, supervise
 from kajitori.kit.backoff import Backoff
 waits, ends = "import signal; signal.pause()", "import sys; sys.exit('its disk is empty')"
 supervise.command_of = lambda part, layout: [sys.executable, "-c", ends if part.name == "etcd" else waits]

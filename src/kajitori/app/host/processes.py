@@ -6,7 +6,7 @@ import json
 import os
 import signal
 from collections.abc import Iterable
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from pathlib import Path
 
 from kajitori.app.state.flags import Flags
@@ -14,6 +14,7 @@ from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.files import replace_file
+from kajitori.kit.immutable import immutable
 from kajitori.kit.interpreter import module_command
 
 NOTIFY = "KAJITORI_NOTIFY_FD"
@@ -26,7 +27,7 @@ STOP_LIMIT_S = 15.0
 """The limit for a stop, in addition to the time that the API server was configured to continue serving."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Part:
     """A process that the supervisor keeps running."""
 
@@ -34,7 +35,7 @@ class Part:
     arguments: tuple[str, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class PartState:
     """The supervisor's notes about a process that it started. `started` is in seconds since the epoch."""
 
@@ -51,8 +52,9 @@ def handles(supervisor: int | None, number: signal.Signals) -> bool:
     if supervisor is None:
         return False
     status = Path(f"/proc/{supervisor}/status").read_text()
-    caught = int(status.partition("SigCgt:")[2].split()[0], 16)
-    return bool(caught >> (number - 1) & 1)
+    # While a supervisor begins to rest, it has no handlers, and blocks the signals instead.
+    masks = (int(status.partition(name)[2].split()[0], 16) for name in ("SigCgt:", "SigBlk:"))
+    return any(mask >> (number - 1) & 1 for mask in masks)
 
 
 def stop_limit_s(record: ClusterRecord) -> float:

@@ -1,122 +1,28 @@
-"""The supervisor's program: `python -m kajitori.app.supervisor DATA_DIR`.
+"""The supervisor's entry point: `python -m kajitori.app.supervisor DATA_DIR`. It imports the program only when there
+is work for it."""
 
-Its own code uses only the standard library; it imports other packages only to share them with the components that it
-forks. It reports its progress to the `up` that started it, as its components report to it; in the
-foreground it reports to the terminal. SIGTERM ends it and all components.
-"""
-
-import argparse
-import asyncio
-import contextlib
-import logging
 import os
-import signal
-import subprocess
 import sys
-from pathlib import Path
 
-from kajitori.app.host.open_files import open_as_many_files_as_allowed
-from kajitori.app.host.processes import NOTIFY, READ_AGAIN, RENEW_NOW, parts_of
-from kajitori.app.state.failure import one_line
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.locks import lock_data_dir, lock_host
-from kajitori.app.state.record import require_record
-from kajitori.app.supervisor.first_start import import_shared
-from kajitori.app.supervisor.progress import Event, PipeReporter, Reporter, ServiceReporter, Silent, TerminalReporter
-from kajitori.app.supervisor.supervise import Patience, Supervisor
-from kajitori.app.supervisor.systemd import STOP_SCOPE, enter_own_scope, machine_is_stopping
-from kajitori.cli.interface import CommandError
-from kajitori.kit import log
-from kajitori.kit.files import replace_file
-from kajitori.kit.interpreter import module_command
-
-OOM_SCORE_ADJ = -997
-"""The same value as for the control plane of kubeadm, which follows from the priority of its pods."""
-
-logger = logging.getLogger("kajitori.supervisor")
-
-
-async def _supervise(supervisor: Supervisor, layout: Layout, *, detached: bool) -> None:
-    def follow() -> None:
-        try:
-            supervisor.follow(require_record(layout))
-        except CommandError as error:
-            logger.error("cannot reload the cluster configuration: %s", error)
-
-    loop = asyncio.get_running_loop()
-    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, *([STOP_SCOPE] if detached else [])):
-        loop.add_signal_handler(number, supervisor.stop)
-    loop.add_signal_handler(READ_AGAIN, follow)
-    loop.add_signal_handler(RENEW_NOW, supervisor.certificates.look_now)
-    await supervisor.run()
-
-
-def _reporter(layout: Layout, *, foreground: bool, service: bool) -> Reporter:
-    if service:
-        return ServiceReporter(os.environ.pop("NOTIFY_SOCKET", ""))
-    if foreground:
-        return TerminalReporter(layout, f"   logs: {layout.logs}   stop: Ctrl-C")
-    descriptor = os.environ.pop(NOTIFY, "")
-    if not descriptor:
-        return Silent()
-    os.set_inheritable(int(descriptor), False)
-    return PipeReporter(int(descriptor))
-
-
-def _run(layout: Layout, report: Reporter, options: argparse.Namespace) -> str:
-    """Run the cluster. Returns the reason why it did not start; empty when it ran until it was told to stop."""
-    record = require_record(layout)
-    log.set_level(record.log_level)
-    import_shared()
-    held = lock_data_dir(layout)
-    if record.nodes:
-        lock_host(layout)
-    replace_file(layout.supervisor_pid, str(os.getpid()).encode())
-    awaited = {part.name for part in parts_of(record)} if options.wait else {"apiserver", "etcd"}
-    supervisor = Supervisor(layout, record, report, Patience(frozenset(awaited)))
-    supervisor.fork_parts()  # before `try`: each fork leaves by SystemExit
-    try:
-        asyncio.run(_supervise(supervisor, layout, detached=not (options.foreground or options.service)))
-    finally:
-        layout.supervisor_pid.unlink(missing_ok=True)
-        os.close(held)
-    if record.nodes and machine_is_stopping():
-        subprocess.run(module_command("kajitori.app.nodes.power_off", str(layout.root)), check=False)
-    elif options.foreground or (supervisor.failure and not (options.adopting or options.service)):
-        # Stop what would otherwise keep running without a supervisor: containers, their containerd, Envoy.
-        subprocess.run(module_command("kajitori", "down", "--data-dir", str(layout.root)), check=False)
-    return supervisor.failure
-
-
-def _outlive_pods() -> None:
-    """Make the kernel kill pods before components, which inherit this value, when memory runs out. Only root may do
-    so."""
-    with contextlib.suppress(OSError):
-        Path("/proc/self/oom_score_adj").write_text(str(OOM_SCORE_ADJ))
+from kajitori.app.supervisor.resting import CHECK, NOTES, rest, survive_failed_import
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="kajitori.app.supervisor")
-    parser.add_argument("data_dir", type=Path)
-    parser.add_argument("--foreground", action="store_true", help="report to the terminal; stop the containers too")
-    parser.add_argument("--service", action="store_true", help="report to systemd; containers outlive this process")
-    parser.add_argument("--wait", action="store_true", help="fail when not every component becomes ready")
-    parser.add_argument("--adopting", action="store_true", help="containers ran before, so a failed start leaves them")
-    options = parser.parse_args()
-    layout = Layout(options.data_dir)
-    _outlive_pods()
-    open_as_many_files_as_allowed()
-    report = _reporter(layout, foreground=options.foreground, service=options.service)
-    try:
-        log.configure(file=layout.log("supervisor"))
-        if not (options.foreground or options.service):
-            enter_own_scope(layout.root)
-        failure = _run(layout, report, options)
-    except (CommandError, OSError) as error:
-        failure = str(error) if isinstance(error, CommandError) else one_line(error)
-    if failure:
-        report(Event.FAILED, failure)
-    sys.exit(1 if failure else 0)
+    notes = os.environ.pop(NOTES, "")
+    if notes == CHECK:
+        return
+    if notes:
+        rest(notes)
+    loaded = set(sys.modules)
+    while True:
+        try:
+            from kajitori.app.supervisor import program
+        except Exception as error:
+            if not notes:
+                raise
+            survive_failed_import(error, loaded)
+        else:
+            return program.main(notes)
 
 
 if __name__ == "__main__":

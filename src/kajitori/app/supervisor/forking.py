@@ -15,12 +15,12 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 from typing import NoReturn, Protocol
 
 from kajitori.app.host.processes import NOTIFY
 from kajitori.app.host.readiness import end_with_parent
+from kajitori.kit.immutable import immutable
 from kajitori.kit.interpreter import module_command
 
 _PR_SET_MM, _PR_SET_MM_MAP = 35, 14
@@ -45,8 +45,10 @@ Launch = Callable[[Sequence[str], int, int], Process]
 """`execute_command` or `fork_command`."""
 
 
-@dataclass(frozen=True, slots=True)
-class _Fork:
+@immutable
+class Child:
+    """A child process that is known only by its id."""
+
     pid: int
 
     def send_signal(self, number: int) -> None:
@@ -89,7 +91,7 @@ def fork_command(command: Sequence[str], errors: int, notify: int, *, ends_with_
     sys.stderr.flush()
     parent = os.getpid()
     if pid := os.fork():
-        return _Fork(pid)
+        return Child(pid)
     try:
         if ends_with_parent:
             end_with_parent(parent=parent)
