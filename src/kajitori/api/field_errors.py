@@ -1,13 +1,14 @@
 """A field validation error: its path, reason and value, with the wording of upstream's field.Error."""
 
 import re
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
 
 import orjson
 
 from kajitori.api.go_text import quoted
 from kajitori.api.meta import Object
+from kajitori.kit.immutable import immutable
 
 # reason of the cause -> the words its message begins with
 _WORDS = {
@@ -39,7 +40,7 @@ OMITTED = Verbatim()
 """The value of an error that shows none."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class FieldError:
     """`reason` is a metav1.CauseType, `field` a path such as `spec.containers[0].image`."""
 

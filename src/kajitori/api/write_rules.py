@@ -1,12 +1,13 @@
 """How writes and deletions of one kind differ from those of most others. The generic verbs ask these values."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from kajitori.api.meta import Object
+from kajitori.kit.immutable import immutable
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class Writes:
     """Creates, updates and patches. The values are those of upstream's `strategy.go` for the kind."""
 
@@ -37,7 +38,7 @@ class Writes:
     """The part of upstream's storage key between root and namespace, which some rejections show. Empty: the plural."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class Deletes:
     """Deletions. A kind that never goes at once has `Resource.begin_deletion` too."""
 

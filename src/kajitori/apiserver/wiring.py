@@ -86,6 +86,7 @@ from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Family
 from kajitori.kit.health import Check
+from kajitori.kit.immutable import immutable
 from kajitori.kit.randomness import BlockRandom
 
 log = logging.getLogger(__name__)
@@ -102,7 +103,7 @@ class Simulation(SimulatedStreams, Measuring, Protocol):
         """Checks of the objects that configure it."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class SecurityConfig:
     """`advertised_address` is where pods reach this server, never a loopback address."""
 

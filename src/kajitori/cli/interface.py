@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
+
+from kajitori.kit.immutable import immutable
 
 if TYPE_CHECKING:
     from kajitori.cli import reports
@@ -27,7 +29,7 @@ class CannotRun(CommandError):
         self.exit_code = 127 if isinstance(error, FileNotFoundError) else 126
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class UpOptions:
     """The options of `kajitori up`."""
 
@@ -42,7 +44,7 @@ class UpOptions:
     """Whether the cluster gets the secure defaults; None: only if it is new."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class LabOptions:
     """The options of `kajitori lab run`. None leaves a choice to the experiment file."""
 
@@ -56,7 +58,7 @@ class LabOptions:
     jobs: int | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class JoinOptions:
     """The options of `kajitori join`. `server` is HOST:PORT; empty to start a machine that has already joined."""
 
@@ -76,7 +78,7 @@ class JoinOptions:
     wait: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class ComponentOptions:
     """The options of a component's process. The supervisor passes `data_dir`; users may pass a `kubeconfig`."""
 
@@ -103,7 +105,7 @@ class ComponentOptions:
         return bool(self.kubeconfig or self.master)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class WhyOptions:
     """Empty values are taken from the kubeconfig. An explicit data directory takes precedence over $KUBECONFIG."""
 
@@ -115,7 +117,7 @@ class WhyOptions:
     namespace: str
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class HistoryQuery:
     """The changes of an object after the revision `since`, up to and including `until`; 0 sets no bound."""
 
@@ -127,7 +129,7 @@ class HistoryQuery:
     with_status: bool
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class DockerfileOptions:
     """The options of `image build` that apply only to Dockerfiles."""
 

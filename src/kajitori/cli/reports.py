@@ -1,10 +1,12 @@
 """The values that commands return. Their field names are the keys of `-o json`, which scripts depend on."""
 
-from dataclasses import dataclass, field
+from dataclasses import field
 from pathlib import Path
 
+from kajitori.kit.immutable import immutable
 
-@dataclass(frozen=True, slots=True)
+
+@immutable
 class ComponentStatus:
     """The state of one process. `since` is in seconds since the epoch."""
 
@@ -15,7 +17,7 @@ class ComponentStatus:
     restarts: int
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ClusterStatus:
     """`api`, `disk` and each node are "ok" or "Ready", or describe the fault."""
 
@@ -42,7 +44,7 @@ class ClusterStatus:
         )
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Finding:
     """The result of one check of `doctor`. `remedy` is empty if it passed; a fatal one prevents nodes from running."""
 
@@ -54,7 +56,7 @@ class Finding:
     """The version of the program that was checked, if it is known."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class CertificateStatus:
     """One certificate. Times are in seconds since the epoch."""
 
@@ -72,7 +74,7 @@ class CertificateStatus:
     fault: str
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Token:
     """A bootstrap token. `expires` is an RFC 3339 time, or None if it never expires."""
 
@@ -82,7 +84,7 @@ class Token:
     description: str
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class JoinCommand:
     """A new bootstrap token, and the command that uses it."""
 
@@ -93,7 +95,7 @@ class JoinCommand:
     expires: str | None
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class NodeSummary:
     """A Node. `type` is local (this machine runs it), remote or simulated."""
 
@@ -105,7 +107,7 @@ class NodeSummary:
     version: str
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ImageSummary:
     """An image, and the local nodes that have it."""
 
@@ -115,7 +117,7 @@ class ImageSummary:
     nodes: list[str]
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ObjectChange:
     """An object that differs between two revisions. `change` is created, changed or deleted."""
 
@@ -125,7 +127,7 @@ class ObjectChange:
     diff: str
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Stopped:
     """The result of `down`."""
 
@@ -135,7 +137,7 @@ class Stopped:
     """Files in the data directory that do not belong to Kajitori."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class MergedContext:
     """The result of `kubeconfig --merge`."""
 
@@ -144,7 +146,7 @@ class MergedContext:
     is_current: bool
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class LabOutcome:
     """`finished` and `total` count runs. `failures` has the first failure of each policy."""
 

@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Mapping
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
 from typing import TypeVar
 from urllib.parse import urlsplit
 
@@ -17,6 +16,7 @@ from kajitori.client.renewed_tls import RenewedAddress
 from kajitori.client.wire import Answer
 from kajitori.kit.clock import Clock
 from kajitori.kit.deadlines import Deadlines
+from kajitori.kit.immutable import immutable
 
 T = TypeVar("T")
 
@@ -26,7 +26,7 @@ _HEADS_MAX = 128
 """Each controller has a token of its own, and sends a few types of bodies."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class TransportSettings:
     """`connections` limits concurrent requests (further ones wait their turn, within `timeout_s`); watches are not
     counted."""

@@ -3,7 +3,9 @@ themselves are in `catalogue` or in the API server.
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import field
+
+from kajitori.kit.immutable import immutable
 
 ALIASES = {
     "bootstrap-signer-controller": "bootstrapsigner",
@@ -120,7 +122,7 @@ class UnknownController(ValueError):
     """`--controllers` names an unknown loop; the message is upstream's."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Choice:
     """The value of `--controllers`: `*` for all that run by default, `NAME`, `-NAME`. Raises UnknownController."""
 

@@ -17,6 +17,7 @@ from kajitori.controllers.controller import ORPHANS, Controller, Source, is_name
 from kajitori.controllers.ownership import adopters, claim
 from kajitori.controllers.pods import deletion_order, is_available, next_available_s, pod_from_template
 from kajitori.controllers.replicas import replicas_of
+from kajitori.kit.immutable import immutable
 
 # Upstream's burst limit: a large scale-up is spread over several rounds.
 WRITES_PER_ROUND_MAX = 500
@@ -24,7 +25,7 @@ PAUSE_IN_WRITES, PAUSE_MAX_S = 6, 0.5
 """While pods become ready, status writes are this many times their own latency apart: a busy server gets fewer."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Plan:
     create: int
     delete: list[Object]

@@ -1,12 +1,14 @@
 """Settings of the controllers for their cluster. The defaults are upstream's."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
+
+from kajitori.kit.immutable import immutable
 
 STABILIZATION_S = 300.0
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Starting:
     """Rules for pods that are starting: the CPU that they use then says nothing about their load."""
 
@@ -16,7 +18,7 @@ class Starting:
     """A pod whose unready condition dates from within this time after its start has never been ready."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class AutoscalingSettings:
     period_s: float = 15.0
     stabilization_s: float = STABILIZATION_S
@@ -27,7 +29,7 @@ class AutoscalingSettings:
     starting: Starting = field(default_factory=Starting)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class EvictionRates:
     """Rates in nodes per second."""
 
@@ -39,7 +41,7 @@ class EvictionRates:
     unhealthy_share: float = 0.55
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Settings:
     root_ca_pem: str = ""
     """The CA that signs the API server's certificate; published to every namespace. Empty: not published."""

@@ -4,14 +4,16 @@ The server responds with 204, or closes the connection; the client then uses TLS
 """
 
 from base64 import b64decode, b64encode
-from dataclasses import dataclass, field
+from dataclasses import field
+
+from kajitori.kit.immutable import immutable
 
 START = b"\0"
 """No HTTP request begins with this byte."""
 END = b"\n"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Greeting:
     """`address` is the client's source IP over TCP. The certificate and its key are PEM."""
 

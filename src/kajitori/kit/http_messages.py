@@ -6,6 +6,8 @@ from dataclasses import dataclass, field
 from http import HTTPStatus
 from urllib.parse import parse_qs, urlsplit
 
+from kajitori.kit.immutable import immutable
+
 HEAD_BYTES_MAX = 64 * 1024
 
 
@@ -13,7 +15,7 @@ class BadMessage(Exception):
     """Not HTTP, or larger than allowed."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Request:
     method: str
     path: str
@@ -48,7 +50,7 @@ class Failure(Exception):
     message: str
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Answer:
     body: bytes
     content_type: str = "text/plain; charset=utf-8"

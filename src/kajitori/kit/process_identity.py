@@ -2,13 +2,14 @@
 compared."""
 
 import json
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from pathlib import Path
 
 from kajitori.kit.files import replace_file
+from kajitori.kit.immutable import immutable
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ProcessIdentity:
     pid: int
     start_ticks: int

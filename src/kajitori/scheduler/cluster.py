@@ -9,6 +9,7 @@ from typing import Any, ClassVar, TypeVar
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector
+from kajitori.kit.immutable import immutable
 from kajitori.scheduler.match_counts import MatchCounts
 from kajitori.scheduler.node_table import NodeTable
 from kajitori.scheduler.nominations import Nominations
@@ -37,7 +38,7 @@ class Change(Flag):
     ANY = NODE | POD_LEFT | POD_CAME | STORAGE | DEVICES | OTHER
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Event:
     """A change, and where it happened if that is known."""
 

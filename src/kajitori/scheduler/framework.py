@@ -20,7 +20,7 @@ import logging
 import random
 from collections import Counter
 from collections.abc import Awaitable, Callable, Hashable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from types import TracebackType
 from typing import ClassVar, Protocol
 
@@ -30,6 +30,7 @@ from numpy.typing import NDArray
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
+from kajitori.kit.immutable import immutable
 from kajitori.scheduler.cluster import Change as Change
 from kajitori.scheduler.cluster import Cluster as Cluster
 from kajitori.scheduler.cluster import Event as Event
@@ -216,7 +217,7 @@ def scaled(raw: Scores, feasible: Mask, *, reverse: bool = False) -> Scores:
     return SCORE_MAX - result if reverse else result
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Decision:
     """`node` is empty when no node is feasible; `message` then says why, and `plugins` names those that rejected."""
 
@@ -256,7 +257,7 @@ class Filtering(Protocol):
         """The reasons why one node is not feasible."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Remedy:
     """The result of a PostFilter. `message` joins the reasons why the pod does not fit."""
 
@@ -293,7 +294,7 @@ class Reserve(Plugin):
         raise NotImplementedError
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Handle:
     """Tools for the asynchronous steps."""
 

@@ -1,9 +1,9 @@
 """Limits the share of the scheduler's time that the queries of `kajitori why` take. No pod is scheduled during one."""
 
-from dataclasses import dataclass
+from kajitori.kit.immutable import immutable
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Allowance:
     """A share of the time, of which `burst_s` can be saved up."""
 

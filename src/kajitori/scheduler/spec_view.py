@@ -1,7 +1,6 @@
 """The parts of a `PodView` that follow from the spec alone. Pods with equal specs share them."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from functools import lru_cache
 
 import orjson
@@ -17,6 +16,7 @@ from kajitori.api.pods import (
     spec_in_force,
 )
 from kajitori.api.remembering import keep
+from kajitori.kit.immutable import immutable
 from kajitori.kit.once import once
 from kajitori.scheduler.disks import Disk, disks_of
 
@@ -91,7 +91,7 @@ def spec_view(spec: Object) -> SpecView:
     return view
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Needs:
     requests: Amounts
     on_node: Amounts

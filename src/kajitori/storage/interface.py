@@ -19,6 +19,8 @@ from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
+from kajitori.kit.immutable import immutable
+
 Key = str
 Revision = int
 
@@ -83,7 +85,7 @@ class Record:
     modified: Revision
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Page:
     """Records in key order at `revision`. `more` says whether others follow; `remaining` counts them."""
 

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import apsw
 
+from kajitori.kit.immutable import immutable
 from kajitori.storage.interface import (
     ABSENT,
     Change,
@@ -49,7 +50,7 @@ class Commit:
     expect: Revision | None
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Compact:
     before: Revision
 

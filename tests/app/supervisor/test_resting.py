@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.waiting import eventually
+from harness.cluster import eventually
 from kajitori.app.host.processes import READ_AGAIN, handles, read_state
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running
@@ -107,6 +107,8 @@ def test_it_wakes_when_certificates_may_be_due(period, has_new_address, monkeypa
 
 
 def test_it_rests_with_few_modules():
-    program = "import sys; old = set(sys.modules); import kajitori.app.supervisor.__main__; print(*set(sys.modules) - old)"
+    program = (
+        "import sys; old = set(sys.modules); import kajitori.app.supervisor.__main__; print(*set(sys.modules) - old)"
+    )
     loaded = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split()
     assert not {"asyncio", "json", "logging", "pathlib", "re", "typing"}.intersection(loaded)

@@ -7,7 +7,7 @@ CelError
     └── CostExceeded   the evaluation exceeded its cost limit
 """
 
-from dataclasses import dataclass
+from kajitori.kit.immutable import immutable
 
 _SNIPPET_MAX = 16384
 _ISSUES_MAX = 100
@@ -17,7 +17,7 @@ class CelError(Exception):
     """Base class of all errors of expressions."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Issue:
     """One mistake. `line` counts from 1, `column` from 0 and in characters."""
 

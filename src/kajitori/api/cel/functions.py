@@ -6,6 +6,7 @@ from typing import Any
 
 from kajitori.api.cel.types import SIMPLE, Type, parse
 from kajitori.api.cel.values import Optional, type_of
+from kajitori.kit.immutable import immutable
 
 Implementation = Callable[..., Any]
 
@@ -65,7 +66,7 @@ def member(function: str, signature: str, run: Implementation, id: str = "", *, 
     return _overload(function, signature, run, True, id, open)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Library:
     """Functions by name, and the opaque types that can be named in expressions."""
 

@@ -2,14 +2,15 @@
 
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 
 from kajitori.api.errors import BadRequest
 from kajitori.api.selectors.many import MANY, Together
+from kajitori.kit.immutable import immutable
 from kajitori.kit.text_cache import text_cache
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class FieldRequirement:
     """`field` equals `value`, or differs from it if `equal` is False."""
 
@@ -22,7 +23,7 @@ class FieldRequirement:
         return f"{self.field}{'=' if self.equal else '!='}{escaped}"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class FieldSelector:
     """A conjunction of requirements. An absent field counts as the empty string."""
 

@@ -1,7 +1,7 @@
 """Checks schemas of CustomResourceDefinitions: keywords, list and map types, rules (KEP-95, KEP-1155, KEP-2876)."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
 
 from kajitori.api.field_errors import forbidden, invalid, required
@@ -9,6 +9,7 @@ from kajitori.api.meta import Object
 from kajitori.api.schema.rules import RULES, has_rules
 from kajitori.api.validation.checks import Errors, each, one_of
 from kajitori.api.validation.structural_schemas import default_errors, structural_errors, unusable_keyword
+from kajitori.kit.immutable import immutable
 
 _TYPES = ("array", "boolean", "integer", "number", "object", "string")
 _FORBIDDEN_KEYWORDS = ("id", "additionalItems", "patternProperties", "definitions", "dependencies", "$ref")
@@ -41,7 +42,7 @@ def root_schema(path: str, schema: Object, judged: list[Object | None], *, statu
         yield from rule_errors(schema, path, unsound)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class _Place:
     """The context of a schema. `in_metadata` says that it is for apiVersion, kind or metadata of an object."""
 

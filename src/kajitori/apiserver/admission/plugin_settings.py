@@ -5,7 +5,7 @@ Upstream is strict about the document and the settings of PodSecurity and of web
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +14,7 @@ from kajitori.api.selectors.label_syntax import label_key_errors, label_value_er
 from kajitori.apiserver.admission.pod_security_standards import BASELINE, PRIVILEGED, RESTRICTED
 from kajitori.apiserver.admission.webhook_users import WebhookUsers
 from kajitori.configuration.section import BadConfiguration, Section
+from kajitori.kit.immutable import immutable
 
 DEFAULT_SELECTOR = "clusterDefaultNodeSelector"
 _LIMIT_TYPES = ("Server", "Namespace", "User", "SourceAndObject")
@@ -25,7 +26,7 @@ _UNVERSIONED = {"ImagePolicyWebhook": "imagePolicy", "PodNodeSelector": "podNode
 """Plugins for which the whole file may be their settings, and the key that identifies these."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class EventLimit:
     type: str
     qps: int
@@ -33,7 +34,7 @@ class EventLimit:
     buckets_max: int = _BUCKETS_MAX
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Tolerations:
     """Tolerations for pods of namespaces without settings: those that are added, and the only ones allowed."""
 
@@ -41,7 +42,7 @@ class Tolerations:
     allowed: tuple[Object, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class ImagePolicy:
     """The webhook for ImageReviews, how long answers are cached, and whether pods are admitted if it does not
     answer."""
@@ -52,7 +53,7 @@ class ImagePolicy:
     default_allow: bool
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class PodSecuritySettings:
     """Settings of PodSecurity and its exemptions. `defaults` apply to namespaces that do not have these labels."""
 
@@ -62,7 +63,7 @@ class PodSecuritySettings:
     runtime_classes: frozenset[str] = frozenset()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class PluginSettings:
     event_limits: tuple[EventLimit, ...] = ()
     node_selectors: Mapping[str, str] = field(default_factory=dict)

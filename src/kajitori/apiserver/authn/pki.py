@@ -4,7 +4,6 @@
 """
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
 
@@ -12,6 +11,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+
+from kajitori.kit.immutable import immutable
 
 AUTHORITY_DAYS = 3650
 CERTIFICATE_DAYS = 365
@@ -28,7 +29,7 @@ class PkiError(Exception):
     """A file of the PKI is unusable. The message names the file and the remedy."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Pair:
     """A certificate and its private key, both PEM."""
 

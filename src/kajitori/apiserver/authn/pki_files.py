@@ -5,7 +5,6 @@ certificate.
 """
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -27,9 +26,10 @@ from kajitori.apiserver.authn.pki import (
     subject_of,
 )
 from kajitori.kit.files import replace_file
+from kajitori.kit.immutable import immutable
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Pki:
     """The certificates and keys of an API server, PEM. `directory` has them as files, for processes that need paths."""
 

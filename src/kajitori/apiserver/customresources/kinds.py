@@ -5,7 +5,6 @@ Source: the "Custom Resource Definition" task pages and the API reference of api
 
 import re
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from functools import cached_property
 from itertools import takewhile
 from typing import Any, overload
@@ -26,6 +25,7 @@ from kajitori.apiserver.customresources.conversion_cache import Memory, Shown, S
 from kajitori.apiserver.customresources.json_path import compile_path
 from kajitori.apiserver.customresources.validation import CustomValidation
 from kajitori.apiserver.discovery.groups import version_rank
+from kajitori.kit.immutable import immutable
 
 _AGE: Object = {
     "name": "Age",
@@ -40,7 +40,7 @@ _COLUMN_WEIGHS = 32
 """One column can be as much work as this many bytes of an object."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Kinds:
     """The kinds of a definition: the stored version, which may be unserved, and all served versions."""
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from typing import Literal, NamedTuple
 
 from kajitori.apiserver.store.documents import ROOT
+from kajitori.kit.immutable import immutable
 
 
 class Lane(NamedTuple):
@@ -78,7 +79,7 @@ class Gap(NamedTuple):
     name: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Scope:
     """The objects of a query. `floors` has the kinds, each with the revision after which the user may see it."""
 

@@ -1,12 +1,13 @@
 """The place and the bounds of a journal."""
 
-from dataclasses import dataclass
 from pathlib import Path
+
+from kajitori.kit.immutable import immutable
 
 IN_MEMORY_BYTES_MAX = 16 << 20
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class JournalConfig:
     """Without a `path` the journal is in memory and needs no thread, so it also works in virtual time."""
 

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from itertools import accumulate
 
 import orjson
@@ -18,6 +17,7 @@ from kajitori.apiserver.rest.table import check_included, table_of
 from kajitori.apiserver.store.documents import head_of, stored_resource
 from kajitori.apiserver.watch_cache.broadcast import Line
 from kajitori.apiserver.watch_cache.entry import CachedEvent, event_line
+from kajitori.kit.immutable import immutable
 
 
 def body_in_version(resource: Resource, body: bytes) -> bytes:
@@ -207,7 +207,7 @@ def event_form(
     return lambda body: body_in_version(resource, body)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class _ObjectLine:
     """Encodes events as objects. It is equal for all watches of one version, so that they share one audience."""
 
@@ -220,7 +220,7 @@ class _ObjectLine:
         return event_line(type, body_in_version(resource, event.body(type)))
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class _MetadataLine:
     version: str
 

@@ -7,7 +7,8 @@ until that write is committed or rolled back.
 
 import random
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+
+from kajitori.kit.immutable import immutable
 
 
 class Exhausted(Exception):
@@ -21,7 +22,7 @@ class Taken(Exception):
 _FOREIGN = "another server"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Span:
     """Numbers `first` to `first + size - 1`."""
 

@@ -1,9 +1,10 @@
 """Selects the objects for a list or a watch."""
 
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from kajitori.api.selectors import EVERYTHING, FieldSelector, LabelSelector
 from kajitori.apiserver.watch_cache.entry import ADDED, DELETED, MODIFIED, CachedEvent, Entry
+from kajitori.kit.immutable import immutable
 
 Trigger = tuple[str, str]
 """A field and the value that it must have."""
@@ -15,7 +16,7 @@ TRIGGER_FIELDS = ("metadata.name", "spec.nodeName", "metadata.namespace")
 ALL_FIELDS = FieldSelector()
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Selection:
     """The objects that a list or a watch asks for. An empty `namespace` means all."""
 

@@ -4,11 +4,12 @@ import os
 import pwd
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
 from pathlib import Path
 
+from kajitori.kit.immutable import immutable
 
-@dataclass(frozen=True, slots=True)
+
+@immutable
 class User:
     uid: int
     gid: int

@@ -1,12 +1,13 @@
 """Reads `--runtime-config`, which turns API versions on and off in servers for tests."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from kajitori.api.meta import Object
 from kajitori.api.registry import BUILTIN
 from kajitori.api.resource import Resource
 from kajitori.configuration.section import BadConfiguration
+from kajitori.kit.immutable import immutable
 
 _BETAS = {
     "admissionregistration.k8s.io/v1beta1": ("mutatingadmissionpolicies", "mutatingadmissionpolicybindings"),
@@ -23,7 +24,7 @@ _METRICS = "metrics.k8s.io/v1beta1"
 _VALUES = {"": True, "true": True, "false": False}
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ServedVersions:
     resources: tuple[Resource, ...] = BUILTIN
     ignored: tuple[str, ...] = ()

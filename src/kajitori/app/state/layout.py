@@ -2,11 +2,12 @@
 
 import hashlib
 import re
-from dataclasses import dataclass
 from pathlib import Path
 
+from kajitori.kit.immutable import immutable
 
-@dataclass(frozen=True, slots=True)
+
+@immutable
 class NodeLayout:
     """One node's part of the data directory."""
 
@@ -27,7 +28,7 @@ class NodeLayout:
         return self.root / "ingress" / "envoy.log"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class EtcdLayout:
     """The part of the data directory that belongs to this server's etcd member."""
 
@@ -73,7 +74,7 @@ _COPIES = (".bak", ".old", ".orig", ".tar", ".gz", ".tgz", ".xz", ".zst", ".zip"
 """Endings of the copies that users make."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Layout:
     """The data directory of one cluster."""
 

@@ -6,7 +6,7 @@ import os
 import ssl
 import tempfile
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import field
 from pathlib import Path
 
 from kajitori.api.meta import Object
@@ -22,6 +22,7 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Figures
 from kajitori.kit.health import Health
 from kajitori.kit.http_messages import Answer, Request
+from kajitori.kit.immutable import immutable
 from kajitori.kit.version import VERSION, build_info
 from kajitori.serving.about import About
 from kajitori.serving.guard import OPEN_PATHS, Guard
@@ -31,7 +32,7 @@ from kajitori.serving.renewed_tls import renewed_context
 from kajitori.serving.reviews import asks_for_certificates
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class PortSettings:
     """The port for a component's health and metrics; 0 for none. Missing values are generated, or taken from the
     cluster."""
@@ -44,7 +45,7 @@ class PortSettings:
     open_paths: tuple[str, ...] = OPEN_PATHS
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Status:
     """A component's health, metrics and pages. The component adds its own checks and metrics before they are served."""
 

@@ -4,11 +4,12 @@ One field of `ClusterOptions` declares an option with its type, default, scope a
 `up --config`, the stored cluster configuration and the reference in the manual all follow from it.
 """
 
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import field, fields, replace
 from enum import Flag, auto
 from typing import Any, TypeVar
 
 from kajitori.cli.options.option import Kind, Option
+from kajitori.kit.immutable import immutable
 
 T = TypeVar("T")
 
@@ -44,7 +45,7 @@ def _flags(scope: Scope) -> tuple[str, ...]:
 _ALL_SERVERS = Scope.SERVER | Scope.SHARED
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class ClusterOptions:
     """The values of the stored options. The field `http_port` is the option `--http-port`."""
 

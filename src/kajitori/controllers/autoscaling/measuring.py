@@ -18,12 +18,13 @@ from kajitori.controllers.autoscaling.replicas import (
     by_value_per_pod,
 )
 from kajitori.controllers.autoscaling.sources import MetricSources
+from kajitori.kit.immutable import immutable
 
 FindKind = Callable[[str, str], Resource | None]
 """Finds a kind by its group and name."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Asked:
     """The pods to measure. `selector` finds the target's pods; `running` is the number that the target reports."""
 
@@ -33,7 +34,7 @@ class Asked:
     scene: Scene
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Measured:
     """`status` is a MetricStatus; `name` describes the metric in messages."""
 
@@ -51,7 +52,7 @@ class Unmeasured(Exception):
     summary: str
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Measuring:
     sources: MetricSources
     find_kind: FindKind

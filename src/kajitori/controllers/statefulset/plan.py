@@ -14,15 +14,16 @@ from kajitori.controllers.history import POD_HASH_LABEL
 from kajitori.controllers.pods import is_available
 from kajitori.controllers.replicas import replicas_of, resolve
 from kajitori.controllers.statefulset.identity import first_ordinal, ordinal_of
+from kajitori.kit.immutable import immutable
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Create:
     ordinal: int
     revision: str
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Delete:
     pod: Object
 
@@ -36,7 +37,7 @@ class Plan:
     condemned: list[Object] = field(default_factory=list)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Revisions:
     current: str
     update: str

@@ -1,11 +1,12 @@
 """Calls a driver's Node service. Every method raises CallFailed."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import IntEnum
 from typing import Any
 
 from kajitori.api.meta import Object
+from kajitori.kit.immutable import immutable
 from kajitori.kubelet.plugins.interface import CallFailed, Endpoint
 
 TIMEOUT_S = 120.0
@@ -25,14 +26,14 @@ class Capability(IntEnum):
     MOUNT_GROUP = 6
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class NodeInfo:
     node_id: str
     max_volumes: int = 0
     topology: Mapping[str, str] = field(default_factory=dict)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class Access:
     """How a volume is used: the VolumeCapability of the specification."""
 

@@ -4,15 +4,16 @@ import os
 import platform
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import field
 from pathlib import Path
 
+from kajitori.kit.immutable import immutable
 from kajitori.kubelet.runtime.pause_image import host_architecture
 
 OOM_SCORE_ADJ = -999
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Machine:
     cpus: int
     memory_bytes: int

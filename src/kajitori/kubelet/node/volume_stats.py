@@ -3,13 +3,13 @@
 import asyncio
 import os
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.meta import Object, namespace_of
 from kajitori.api.pod_claims import CLAIMS, claim_name
 from kajitori.api.times import timestamp
 from kajitori.kit.clock import Clock
+from kajitori.kit.immutable import immutable
 from kajitori.kubelet.volumes.pod_volumes import MountedVolume
 
 HOLDS_MIN_S = 60.0
@@ -19,7 +19,7 @@ _NOT_OURS = ("hostPath", "image")
 """Volumes whose files are the host's or an image's."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class _Measured:
     until_s: float
     volumes: list[Object]

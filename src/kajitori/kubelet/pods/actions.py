@@ -1,29 +1,28 @@
 """The actions that `lifecycle.decide` asks the worker to perform. `key` names the object of an action; for each key,
 only one runs at a time."""
 
-from dataclasses import dataclass
-
 from kajitori.api.pods import ContainerKind
+from kajitori.kit.immutable import immutable
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class MountVolumes:
     key = "volumes"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class CreateSandbox:
     attempt: int
     key = "sandbox"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class StopSandbox:
     sandbox_id: str
     key = "sandbox"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class RemoveSandbox:
     """Remove a sandbox that has been replaced, with the remains of its containers."""
 
@@ -34,7 +33,7 @@ class RemoveSandbox:
         return f"remove {self.sandbox_id}"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class StartContainer:
     """Pull the image if need be, create, start, and run the postStart hook."""
 
@@ -47,7 +46,7 @@ class StartContainer:
         return f"container {self.name}"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class PreStop:
     """Run the preStop hook of a container that is to end, for `limit_s` at most."""
 
@@ -60,7 +59,7 @@ class PreStop:
         return f"preStop {self.container_id}"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class StopContainer:
     """Send SIGTERM, and SIGKILL after `grace_s`. A deadline that has moved makes it another action."""
 
@@ -74,7 +73,7 @@ class StopContainer:
         return f"stop {self.container_id} {self.deadline_s:.1f}"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ResizeContainer:
     """Give a running container the CPU and memory that its pod now asks for."""
 
@@ -86,7 +85,7 @@ class ResizeContainer:
         return f"resize {self.container_id}"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class RemoveContainer:
     container_id: str
 
@@ -95,7 +94,7 @@ class RemoveContainer:
         return f"remove {self.container_id}"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class TearDown:
     """Unmount, and remove every container and sandbox when the pod leaves the node."""
 
@@ -103,14 +102,14 @@ class TearDown:
     key = "teardown"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Finish:
     """Tell the API that the pod is gone."""
 
     key = "finish"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Report:
     """An event about the pod, or about one of its containers when `container` is given."""
 

@@ -3,11 +3,12 @@
 import hashlib
 import json
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import TypeVar
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.pods import ContainerKind
+from kajitori.kit.immutable import immutable
 from kajitori.kubelet.devices.edits import ContainerEdits
 from kajitori.kubelet.pods.resizing import note
 from kajitori.kubelet.probes.expansion import expand
@@ -25,7 +26,7 @@ from kajitori.kubelet.runtime.interface import (
 Placed = TypeVar("Placed", Mount, Device)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class Resolved:
     """The values that are found out for a container before it is made."""
 

@@ -1,8 +1,7 @@
 """Decides whether an ended container runs again, and how long it waits first."""
 
-from dataclasses import dataclass
-
 from kajitori.api.meta import Object
+from kajitori.kit.immutable import immutable
 from kajitori.kubelet.pods.state import CrashBackoff
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
 
@@ -41,7 +40,7 @@ def rule_action(container: Object, exit_code: int) -> str:
     return ""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Turn:
     """When the next start is due, and the back-off that holds after it."""
 

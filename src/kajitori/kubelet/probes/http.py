@@ -13,6 +13,7 @@ from urllib.parse import quote, urljoin, urlsplit
 from kajitori.api.meta import Object
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.immutable import immutable
 from kajitori.kit.version import VERSION
 
 BODY_BYTES_MAX = 10 * 1024
@@ -23,7 +24,7 @@ _IN_PATH = "/?%:@!$&'()*+,;=[]"
 _PORTS = {"http": 80, "https": 443}
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Outcome:
     passed: bool
     message: str = ""
@@ -31,7 +32,7 @@ class Outcome:
     """A remark for an event although the probe passed."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class HttpRequest:
     scheme: str
     host: str
@@ -55,7 +56,7 @@ class HttpRequest:
         return replace(self, scheme="http", headers=headers)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class HttpAnswer:
     status: int
     location: str = ""

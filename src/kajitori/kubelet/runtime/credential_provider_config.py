@@ -1,10 +1,11 @@
 """CredentialProviderConfig: which program knows the credentials for which images (the API reference has its fields)."""
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from pathlib import Path
 
 from kajitori.configuration.section import Section
+from kajitori.kit.immutable import immutable
 
 KIND, GROUP = "CredentialProviderConfig", "kubelet.config.k8s.io"
 VERSIONS = ("v1", "v1beta1", "v1alpha1")
@@ -12,7 +13,7 @@ SPOKEN = tuple(f"credentialprovider.kubelet.k8s.io/{version}" for version in VER
 PER_TOKEN, PER_ACCOUNT = "Token", "ServiceAccount"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class AccountToken:
     """The wishes of a program that wants a token of the pod's service account, with some of the account's
     annotations."""
@@ -25,7 +26,7 @@ class AccountToken:
     cached_per: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class Provider:
     name: str
     """The name of the provider, and of its program."""

@@ -6,11 +6,12 @@ later), RuntimeNotFound (no such sandbox, container or image) and RuntimeDeadlin
 """
 
 from collections.abc import AsyncIterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import Enum, StrEnum
 from pathlib import Path
 from typing import Protocol
 
+from kajitori.kit.immutable import immutable
 from kajitori.kubelet.runtime.credentials import Credential
 
 
@@ -58,14 +59,14 @@ class ProfileKind(StrEnum):
     LOCALHOST = "Localhost"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class SecurityProfile:
     kind: ProfileKind
     local: str = ""
     """For a localhost profile: a file for seccomp, a name for AppArmor."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class SelinuxLabel:
     user: str = ""
     role: str = ""
@@ -73,7 +74,7 @@ class SelinuxLabel:
     level: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class PortMapping:
     protocol: str
     container_port: int
@@ -81,14 +82,14 @@ class PortMapping:
     host_ip: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class DnsConfig:
     servers: tuple[str, ...] = ()
     searches: tuple[str, ...] = ()
     options: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class UserRange:
     """The node's user and group ids that stand for 0 and up in a pod."""
 
@@ -96,7 +97,7 @@ class UserRange:
     length: int
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Namespaces:
     network: NamespaceMode = NamespaceMode.POD
     pid: NamespaceMode = NamespaceMode.CONTAINER
@@ -106,7 +107,7 @@ class Namespaces:
     """None for the node's own users."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Resources:
     """Linux cgroup settings; 0 leaves one unset. CPU period and quota are in microseconds."""
 
@@ -125,7 +126,7 @@ class Resources:
     """Files of cgroup v2 with their content."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class SandboxConfig:
     name: str
     uid: str
@@ -154,7 +155,7 @@ class SandboxConfig:
     """The resources of the programs that the runtime runs beside them."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Mount:
     container_path: str
     host_path: str
@@ -166,14 +167,14 @@ class Mount:
     """Whether SELinux gives the files the container's label, so that it may use them."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Device:
     container_path: str
     host_path: str
     permissions: str = "rwm"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class Security:
     add_capabilities: tuple[str, ...] = ()
     drop_capabilities: tuple[str, ...] = ()
@@ -194,7 +195,7 @@ class Security:
     """Whether groups that the image gives to the user are ignored (supplementalGroupsPolicy)."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class ContainerConfig:
     name: str
     attempt: int
@@ -217,7 +218,7 @@ class ContainerConfig:
     namespaces: Namespaces = Namespaces()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class SandboxRecord:
     id: str
     name: str
@@ -232,7 +233,7 @@ class SandboxRecord:
     runtime_handler: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ProcessUser:
     """The user of a container's first process."""
 
@@ -241,7 +242,7 @@ class ProcessUser:
     groups: tuple[int, ...]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class ContainerRecord:
     """Times are seconds since the epoch, or 0 when the event has not happened."""
 
@@ -267,7 +268,7 @@ class ContainerRecord:
     """Mount paths whose submounts are read-only too."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class ImageRecord:
     id: str
     tags: tuple[str, ...]
@@ -277,7 +278,7 @@ class ImageRecord:
     username: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@immutable(kw_only=True)
 class ContainerUsage:
     container_id: str
     timestamp_s: float
@@ -291,7 +292,7 @@ class ContainerUsage:
     disk_inodes_used: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ImageDisk:
     """Where the runtime keeps images, and how much room they take."""
 
@@ -300,7 +301,7 @@ class ImageDisk:
     inodes_used: int
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ExecResult:
     stdout: bytes
     stderr: bytes
@@ -313,7 +314,7 @@ class RuntimeEventKind(StrEnum):
     OUT_OF_MEMORY = "oom"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class RuntimeEvent:
     """Something happened to a container or sandbox (the runtime gives both one space of ids)."""
 
@@ -321,19 +322,19 @@ class RuntimeEvent:
     container_id: str
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class RuntimeVersion:
     name: str
     version: str
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class HandlerFeatures:
     recursive_read_only: bool = False
     user_namespaces: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class RuntimeHealth:
     """Empty strings mean healthy; others are the runtime's own reason. containerd 1.6 does not report its features."""
 

@@ -3,11 +3,11 @@
 import os
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.kit.exposition import Family, Labels, Sample, Timed
+from kajitori.kit.immutable import immutable
 from kajitori.kubelet.cgroups.usage import Swap
 from kajitori.kubelet.node.machine import memory_bytes
 from kajitori.kubelet.runtime.interface import ContainerUsage
@@ -15,7 +15,7 @@ from kajitori.kubelet.runtime.interface import ContainerUsage
 NANOSECONDS = 10**9
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class PodContainers:
     """A pod and its running containers: name and start time by container id."""
 
@@ -24,7 +24,7 @@ class PodContainers:
     started_s: float
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class NodeUsage:
     timestamp_s: float
     cpu_total_ns: int

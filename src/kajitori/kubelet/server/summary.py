@@ -1,10 +1,11 @@
 """/stats/summary: the resource usage of the node and its pods, for metrics adapters and capacity tools."""
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.times import timestamp
+from kajitori.kit.immutable import immutable
 from kajitori.kubelet.cgroups.usage import Figure, Stalls, Swap
 from kajitori.kubelet.runtime.interface import ContainerUsage
 from kajitori.kubelet.server.stats import CpuRates, NodeUsage, PodContainers
@@ -12,7 +13,7 @@ from kajitori.kubelet.server.stats import CpuRates, NodeUsage, PodContainers
 _IN_MEMORY = "Memory"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Surroundings:
     """Figures besides processors and memory, by the uids of pods, and "" for the node."""
 

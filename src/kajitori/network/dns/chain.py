@@ -3,7 +3,7 @@
 acl -> any -> cache -> rewrite -> template -> hosts -> kubernetes -> file -> forward
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 import dns.exception
 import dns.message
@@ -12,6 +12,7 @@ import dns.rdatatype
 import dns.rrset
 
 from kajitori.kit.clock import Clock
+from kajitori.kit.immutable import immutable
 from kajitori.network.dns.acl import Action, action_for
 from kajitori.network.dns.answers import ALIASES_MAX, TTL_S, Answer, Name, RdataType
 from kajitori.network.dns.arguments import ROOT, within
@@ -30,7 +31,7 @@ _HOST_RESOLVERS = Forward(ROOT)
 _MINIMAL_ANY = (8482, "IN", "HINFO", '"ANY obsoleted" "See RFC 8482"')
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Lookup:
     name: Name
     kind: RdataType
@@ -42,7 +43,7 @@ class Lookup:
     """The number of CNAME records that led to this name."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Result:
     plugin: str
     answer: Answer | bytes

@@ -2,8 +2,10 @@
 
 import re
 from collections import deque
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import NamedTuple
+
+from kajitori.kit.immutable import immutable
 
 _TOKEN = re.compile(r'"(?P<quoted>(?:\\.|[^"\\])*)"|#[^\n]*|\n|[^\s#]+', re.DOTALL)
 _DEPTH_MAX = 8
@@ -13,7 +15,7 @@ class SyntaxMistake(ValueError):
     """The message names the line and the mistake."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Directive:
     """The words of a line, and the directives in the block after it. For a server block the words are its zones."""
 

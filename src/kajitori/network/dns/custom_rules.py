@@ -1,8 +1,9 @@
 """A cluster's custom DNS rules, as `custom_rules_sources` reads them and `chain` applies them."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 
+from kajitori.kit.immutable import immutable
 from kajitori.network.dns.acl import Policy
 from kajitori.network.dns.answers import Answer, Name, RdataType
 from kajitori.network.dns.arguments import ROOT, Zones, within
@@ -14,7 +15,7 @@ from kajitori.network.dns.templates import Template
 from kajitori.network.dns.zone_files import ZoneFile
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class CacheLimit:
     """The longest TTL of one class of responses. Those for names in `disabled` are not cached."""
 
@@ -22,7 +23,7 @@ class CacheLimit:
     disabled: Zones = ()
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Caching:
     zones: Zones | None = None
     """The zones of the `cache` directive; None without one, and then only forwarded responses are limited."""
@@ -35,7 +36,7 @@ class Caching:
         return limit.ttl_s if within(name, self.zones or (ROOT,)) and not within(name, limit.disabled) else None
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ZoneRules:
     """The rules of a server block."""
 
@@ -76,7 +77,7 @@ class ZoneRules:
         return sorted((rule for rule in self.forwards if rule.covers(name)), key=lambda rule: -len(rule.zone))
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Problem:
     """A part of a ConfigMap that is ignored or, with `closes`, that makes queries fail."""
 
@@ -85,7 +86,7 @@ class Problem:
     closes: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class CustomRules:
     """Rules by zone; the root zone is always there."""
 

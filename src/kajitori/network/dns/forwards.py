@@ -2,11 +2,12 @@
 
 import ssl
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from ipaddress import ip_address
 
 import dns.rcode
 
+from kajitori.kit.immutable import immutable
 from kajitori.network.dns.answers import Name
 from kajitori.network.dns.arguments import Line, Zones, read_number, read_rcode, read_zones, within
 from kajitori.network.dns.transport import Server, tls_context
@@ -18,7 +19,7 @@ _POLICIES = ("random", "round_robin", "sequential")
 _DEFAULTS = ForwardOptions()
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Forward:
     """The servers to query for names below `zone`; no servers stand for the host's resolvers."""
 

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import logging
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import field
 from pathlib import Path
 from typing import cast
 
@@ -14,6 +14,7 @@ from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, WatchEventType
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.exposition import Figures
+from kajitori.kit.immutable import immutable
 from kajitori.network.dns.custom_rules import CustomRules
 from kajitori.network.dns.custom_rules_controller import CustomRulesController
 from kajitori.network.dns.directory import CacheDirectory
@@ -29,7 +30,7 @@ from kajitori.network.sync.service_slices import service_of
 logger = logging.getLogger(__name__)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class DnsServerConfig:
     addresses: tuple[str, ...]
     port: int = 53

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.immutable import immutable
 from kajitori.network.dns.transport import Server, TlsClient, over_tcp, over_udp, tls_context
 from kajitori.network.dns.wire import truncated
 
@@ -22,7 +23,7 @@ class Unreachable(Exception):
     """No resolver responded, or too many queries are in flight."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ForwardOptions:
     """The options of a `forward` directive."""
 
@@ -43,7 +44,7 @@ class ForwardOptions:
 _DEFAULTS = ForwardOptions()
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class UpstreamConfig:
     servers: tuple[Server, ...] = ()
     timeout_s: float = 2.0

@@ -10,7 +10,6 @@
 """
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
 from typing import Any, Protocol
 
 import dns.name
@@ -19,6 +18,7 @@ import dns.rdatatype
 import dns.rrset
 
 from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.kit.immutable import immutable
 from kajitori.network.dns.answers import ALIASES_MAX, TTL_S, Answer, Name, RdataType, addresses, if_asked, services
 from kajitori.network.dns.reverse import ReverseZones, address_of, is_reverse
 from kajitori.network.dns.targets import Target, ip_of_dashed, targets_of
@@ -27,7 +27,7 @@ SCHEMA_VERSION = "1.1.0"
 CLUSTER_DOMAIN = "cluster.local"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ZoneConfig:
     domain: str = CLUSTER_DOMAIN
     dns_ips: tuple[str, ...] = ("10.96.0.10",)

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 
 from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey
+from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.resources.certificates import Certificate
 
 Condition = tuple[str, str, str]
@@ -46,7 +47,7 @@ class World:
     """Routes and Gateways that Envoy does not take, with its reason."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Lookups:
     """Finds objects, and remembers which ones were asked for, whether found or not."""
 
@@ -131,7 +132,7 @@ class Entrance:
         return found
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Attached:
     """A route at one listener, with the hosts that both have."""
 

@@ -13,6 +13,7 @@ from typing import Any
 from kajitori.api.core import CONFIG_MAP
 from kajitori.api.machines import STREAM_PORTS
 from kajitori.api.meta import Object, ObjectKey
+from kajitori.kit.immutable import immutable
 from kajitori.kit.numbers import unsigned
 from kajitori.network.envoy.resources.clusters import (
     Backend,
@@ -54,7 +55,7 @@ class Stream:
         return f"{self.protocol.lower()}-{self.port}"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Streams:
     """Envoy's resources for the ports in the ConfigMaps."""
 

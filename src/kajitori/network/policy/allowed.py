@@ -2,9 +2,10 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from itertools import pairwise
 
+from kajitori.kit.immutable import immutable
 from kajitori.network.policy.blocks import Block, contains
 from kajitori.network.policy.documents import ANYWHERE, EVERY_POD, Direction, Ends, Peers, Port, Rule, together
 from kajitori.network.policy.selections import Pod
@@ -13,7 +14,7 @@ PodPorts = Mapping[tuple[str, str], int]
 """The numbers of a pod's ports by protocol and name."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Segment:
     """Neighbouring ports with the same allowed ends. The segments of a protocol do not overlap."""
 
@@ -22,7 +23,7 @@ class Segment:
     ends: Ends
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class NamedPort:
     """The port that each of these pods gives a name, which may differ from pod to pod."""
 
@@ -38,7 +39,7 @@ class NamedPort:
         return pod.ports.get((self.protocol, self.name))
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Allowed:
     """The connections that a pod may have. `always` holds for every port of every protocol; the rest leaves it out."""
 

@@ -3,7 +3,7 @@
 import asyncio
 import logging
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from ipaddress import ip_network
 
 from kajitori.api.core import NODE
@@ -14,6 +14,7 @@ from kajitori.client.events import WARNING, EventRecorder
 from kajitori.client.interface import Client
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
+from kajitori.kit.immutable import immutable
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPFamily, within
 from kajitori.network.kernel.monitor import KernelChanges
@@ -42,7 +43,7 @@ _RANGES = ObjectKey("", "")
 """Owns the ranges of Service addresses, as each Service owns its rules."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ProxyConfig:
     rules: RuleConfig
     interval_s: float = 0.1

@@ -11,12 +11,13 @@ import contextlib
 import hashlib
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from ipaddress import IPv4Network, ip_address, ip_network
 from typing import Any
 
 from kajitori.api.meta import Object, annotations_of, key_of, labels_of
 from kajitori.kit.addresses import Network, with_port
+from kajitori.kit.immutable import immutable
 from kajitori.network.family import IPV4, IPFamily, collapsed, within
 from kajitori.network.kernel.tables.ruleset import Ruleset, difference, merge
 from kajitori.network.layout import POD_BRIDGE
@@ -50,7 +51,7 @@ _NAME_LENGTH_MAX = 100
 _NOT_IN_A_NAME = re.compile(r"[^a-zA-Z0-9/._-]")
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class RuleConfig:
     node: NodeView
     table: TableConfig = field(default_factory=TableConfig)
@@ -64,7 +65,7 @@ class RuleConfig:
         return self.table.family
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class _Port:
     """A port of a Service, with all that its rules need."""
 

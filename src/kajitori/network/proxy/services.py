@@ -2,12 +2,13 @@
 
 import logging
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from kajitori.api.core import SERVICE
 from kajitori.api.meta import ObjectKey
 from kajitori.client.cache import Cache
 from kajitori.kit.addresses import Network
+from kajitori.kit.immutable import immutable
 from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.proxy.endpoints import NodeView, count_ready
 from kajitori.network.proxy.rules import (
@@ -25,7 +26,7 @@ logger = logging.getLogger(__name__)
 Flows = Mapping[Destination, frozenset[Sender]]
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Checked:
     """A Service whose health load balancers check at a port of its own."""
 

@@ -16,11 +16,12 @@ profiles:
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Any
 
 from kajitori.configuration.section import Section
 from kajitori.kit.backoff import Backoff
+from kajitori.kit.immutable import immutable
 from kajitori.scheduler.configuration.arguments import GATED, TIE_BREAK, check_kind, make, tie_break
 from kajitori.scheduler.configuration.extenders import read_extenders
 from kajitori.scheduler.configuration.plugin_sets import OTHER_POINTS, POINTS, at_point, merged, read_set
@@ -48,7 +49,7 @@ _TOP = (
 )
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class LeaderElection:
     """Fields that are not given are left to the process."""
 
@@ -60,7 +61,7 @@ class LeaderElection:
     retry_s: float = 2.0
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class SchedulerConfiguration:
     """`profiles` maps the name of a scheduler to its profile."""
 

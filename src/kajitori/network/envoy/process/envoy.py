@@ -11,12 +11,13 @@ import shutil
 import signal
 import subprocess
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from itertools import product
 from pathlib import Path
 from typing import Any
 
 from kajitori.kit.clock import Clock
+from kajitori.kit.immutable import immutable
 from kajitori.kit.process_identity import ProcessIdentity, identify
 from kajitori.network.envoy.process.admin import ADMIN_SOCKET, OLD_ADMIN_SOCKET, Admin
 from kajitori.network.envoy.process.free_ports import listen_once
@@ -45,7 +46,7 @@ _WORKERS_MAX = 4
 _HEAP_BYTES = (1 << 28, 1 << 31)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class EnvoyConfig:
     directory: Path
     """Envoy's working directory: settings, logs, sockets. Paths in the resources are relative to it."""

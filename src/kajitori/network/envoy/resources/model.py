@@ -1,10 +1,11 @@
 """What Envoy needs to serve Ingresses and Gateways, and where their compilers find other objects."""
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey
+from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.resources.certificates import Certificate
 from kajitori.network.envoy.resources.clusters import Upstream
 from kajitori.network.envoy.resources.notices import Notice
@@ -15,7 +16,7 @@ Resource = dict[str, Any]
 MISSING = "it does not exist"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class EnvoyResources:
     """The resources for Envoy: clusters, endpoints and certificates by name. `notices` are for the owners of
     Ingresses."""
@@ -39,7 +40,7 @@ class EnvoyResources:
     """Route configurations of Gateways by name."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Lookup:
     """Functions that find the other objects."""
 

@@ -1,8 +1,9 @@
 """The rules of Ingresses, as the compiler works with them."""
 
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from kajitori.api.meta import ObjectKey
+from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.resources.clusters import Backend, Upstream
 from kajitori.network.envoy.resources.notices import Notice
 from kajitori.network.envoy.resources.settings import Settings
@@ -12,7 +13,7 @@ ACME = "/.well-known/acme-challenge"
 _NOBODY = ObjectKey("", "")
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Rule:
     """`host` is "" for any; `backend` is None when we cannot serve it (a resource instead of a Service).
 
@@ -43,7 +44,7 @@ class Rule:
     """The rule of another Ingress that takes a part of the requests."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class TlsEntry:
     """A Secret with a certificate, the hosts that the entry names, and those that the Ingress has rules for.
 
@@ -58,7 +59,7 @@ class TlsEntry:
     aliases: frozenset[str] = frozenset()
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Reading:
     """The rules, certificates and notices of one Ingress."""
 
@@ -68,7 +69,7 @@ class Reading:
     notices: tuple[Notice, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Routing:
     """The rules of all Ingresses together, in the order in which they are to be tried."""
 
@@ -88,7 +89,7 @@ class Routing:
         return {host: [*rules, *(own[""] if host else ())] for host, rules in sorted(own.items())}
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class PassedHost:
     host: str
     upstream: Upstream

@@ -1,7 +1,9 @@
 """How the requests of an Ingress are treated."""
 
 import hashlib
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
+
+from kajitori.kit.immutable import immutable
 
 Header = tuple[str, str]
 """A name in lower case and a template (`variables.py`). An empty value removes the header."""
@@ -9,7 +11,7 @@ ResponseHeader = tuple[str, str, str]
 """`set`, `add` or `add_on_success`, and a header."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Cors:
     """The values of the headers in answers to cross-origin requests."""
 
@@ -23,7 +25,7 @@ class Cors:
     max_age_s: int = 1728000
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Stickiness:
     """A cookie that keeps a client with one pod; a lifetime of 0 ends with the browser's session."""
 
@@ -34,7 +36,7 @@ class Stickiness:
     attributes: tuple[tuple[str, str], ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class BasicAuth:
     """Users and hashed passwords come from a Secret: from its key `auth`, or with `by_user` from a key for each
     user."""
@@ -44,7 +46,7 @@ class BasicAuth:
     by_user: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ExternalAuth:
     """A service that is asked about every request. `path`, `signin` and `request_redirect` are templates."""
 
@@ -65,7 +67,7 @@ class ExternalAuth:
     """The name of the Envoy cluster for host and port."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class ClientAuth:
     """Client certificates. `mode` is on, optional or optional_no_ca; `ca` and `crl` are the PEM data of the Secret."""
 
@@ -84,7 +86,7 @@ class ClientAuth:
         return hashlib.sha256(repr((self.ca, self.crl, self.depth)).encode()).hexdigest()[:32]
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class BackendTls:
     """TLS to the pods. `ca`, `certificate` and `key` are the PEM data of the Secret."""
 
@@ -98,7 +100,7 @@ class BackendTls:
     key: str = field(default="", repr=False)
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class RateLimit:
     """Requests of one client IP; 0 is unlimited."""
 
@@ -108,7 +110,7 @@ class RateLimit:
     exempt: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Canary:
     """Which requests of another Ingress this one takes: `weight` of `total`, and those that a header or a cookie
     names."""
@@ -122,7 +124,7 @@ class Canary:
     cookie: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Settings:
     """How the requests of one Ingress are treated. Zero and "" stand for the default. Texts that annotations
     can fill with variables are templates."""

@@ -8,10 +8,11 @@ removed after the last such index. Further changes wait until Envoy has answered
 
 import asyncio
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Any
 
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.xds.encoding import TYPE_PREFIX
 
 CLUSTERS = f"{TYPE_PREFIX}envoy.config.cluster.v3.Cluster"
@@ -27,7 +28,7 @@ _WARMING_S = 5.0
 """How long routes wait for the endpoints of new clusters."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Item:
     """A resource, and its encoded form (google.protobuf.Any)."""
 
@@ -38,7 +39,7 @@ class Item:
     """The route configurations that Envoy must have before this one."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Response:
     kind: str
     nonce: str

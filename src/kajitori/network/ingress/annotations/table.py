@@ -1,7 +1,8 @@
 """Every annotation of ingress-nginx 1.15, each in exactly one class. `docs/ingress-annotations.md` prints them."""
 
-from dataclasses import dataclass
 from enum import Enum
+
+from kajitori.kit.immutable import immutable
 
 
 class Treatment(Enum):
@@ -10,7 +11,7 @@ class Treatment(Enum):
     CLOSES = "Closes the Ingress with an event"
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Entry:
     """`text` is the effect of implemented annotations, and the reason for the others."""
 

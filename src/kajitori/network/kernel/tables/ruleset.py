@@ -2,13 +2,14 @@
 
 from collections.abc import Iterable, Iterator, Mapping
 from collections.abc import Set as AbstractSet
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Any
 
+from kajitori.kit.immutable import immutable
 from kajitori.network.family import IPV4, IPFamily
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Ruleset:
     """The part of a table that changes with the cluster's objects. Base chains and the maps themselves never change.
 
@@ -35,7 +36,7 @@ class Ruleset:
         )
 
 
-@dataclass(frozen=True, slots=True)
+@immutable
 class Names:
     """Names of parts of a ruleset: chains, keys by map, members by set, sets. More can be added."""
 
