@@ -63,24 +63,40 @@ def test_no_request_changes_the_pod_that_is_kept(tmp_path):
     within(tmp_path, scenario)
 
 
+async def mutate_statuses(world, mutation):
+    rule = {"operations": ["UPDATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods/status"]}
+    policy = {"matchConstraints": {"resourceRules": [rule]}, "reinvocationPolicy": "Never", "mutations": [mutation]}
+    named = {"metadata": {"name": "m"}}
+    await world.make(f"{POLICIES}/mutatingadmissionpolicies", {**named, "spec": policy})
+    await world.make(f"{POLICIES}/mutatingadmissionpolicybindings", {**named, "spec": {"policyName": "m"}})
+
+
 def test_a_policy_sees_the_spec_in_a_status_update_and_cannot_change_it(tmp_path):
     changed = "Object.spec{containers: [Object.spec.containers{name: 'c', image: 'other'}]}"
     expression = f"Object{{spec: {changed}, status: Object.status{{message: object.spec.containers[0].image}}}}"
-    rule = {"operations": ["UPDATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods/status"]}
-    policy = {
-        "matchConstraints": {"resourceRules": [rule]},
-        "reinvocationPolicy": "Never",
-        "mutations": [{"patchType": "ApplyConfiguration", "applyConfiguration": {"expression": expression}}],
-    }
 
     async def scenario(world):
-        named = {"metadata": {"name": "m"}}
-        await world.make(f"{POLICIES}/mutatingadmissionpolicies", {**named, "spec": policy})
-        await world.make(f"{POLICIES}/mutatingadmissionpolicybindings", {**named, "spec": {"policyName": "m"}})
+        mutation = {"patchType": "ApplyConfiguration", "applyConfiguration": {"expression": expression}}
+        await mutate_statuses(world, mutation)
         before = await stored(world)
         await world.ask("root", "PATCH", STATUS, {"status": {"reason": "r"}}, patch=True)
         after = await stored(world)
         assert (after["spec"], after["status"]["message"]) == (before["spec"], "i")
+
+    within(tmp_path, scenario)
+
+
+def test_the_defaults_after_a_policy_leave_the_stored_spec_alone(tmp_path):
+    async def scenario(world):
+        expression = "[JSONPatch{op: 'test', path: '/status/phase', value: 'Failed'}]"
+        await mutate_statuses(world, {"patchType": "JSONPatch", "jsonPatch": {"expression": expression}})
+        unrounded = {"metadata": {"name": "r"}, "handler": "r", "overhead": {"podFixed": {"cpu": "123u"}}}
+        await world.make("/apis/node.k8s.io/v1/runtimeclasses", unrounded)
+        await world.make(PODS, {"metadata": {"name": "q"}, "spec": {"containers": CONTAINERS, "runtimeClassName": "r"}})
+        await world.clock.settle()
+        await world.ask("root", "PATCH", f"{PODS}/q/status", {"status": {"reason": "r"}}, patch=True)
+        pod = await stored(world, "q")
+        assert (pod["spec"]["overhead"], pod["status"]["reason"]) == ({"cpu": "123u"}, "r")
 
     within(tmp_path, scenario)
 

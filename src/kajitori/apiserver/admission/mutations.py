@@ -66,10 +66,11 @@ class MutationRules:
             raise MutationFailed(str(error)) from error
         if outcome.error:
             raise MutationFailed(outcome.error)
+        obj = deepcopy(scene.object)  # it may share its spec with the stored object
         if patch_type == "ApplyConfiguration":
-            result = _applied(scene.object, outcome.value, kind, described=_is_described(scene))
+            result = _applied(obj, outcome.value, kind, described=_is_described(scene))
         else:
-            result = _patched(scene.object, outcome.value, kind)
+            result = _patched(obj, outcome.value, kind)
         if kind.default is not None:
             kind.default(result)
         return result
@@ -97,7 +98,7 @@ def _applied(obj: Object, value: Any, kind: Resource, *, described: bool = True)
         why = f"may not mutate atomic arrays, maps or structs: {', '.join(atomic)}"
         raise MutationFailed(f"error applying patch: invalid ApplyConfiguration: {why}")
     try:
-        merged: Object = typed.merge(node, deepcopy(obj), config)  # `obj` may share parts with the stored object
+        merged: Object = typed.merge(node, obj, config)
         conform(kind, merged)
     except (StatusError, typed.InvalidList) as error:
         why = error.message if isinstance(error, StatusError) else str(error)
