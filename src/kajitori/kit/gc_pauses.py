@@ -132,7 +132,7 @@ class _ShortCollections:
             self._next_step = self._clock.call_later(BETWEEN_STEPS_S, self._step)
 
     def _finish(self) -> None:
-        self._steps, self._planned = None, False
+        self._steps, self._planned, self._unsearched = None, False, 0
         if self._counting is not None and not is_large():
             self._counting.cancel()
             self._counting = None

@@ -206,9 +206,9 @@ def _add(resource: Resource, managers: Managers, owner: Owner, live: Object, new
     fields = changed_fields(resource_node(resource), live, new, removed=removed)
     if removed:
         return False
-    if not fields:
+    if fields is None:
         return True
-    if _has_stripped(fields) or not writes_all(resource, owner.subresource, fields):
+    if not fields or _has_stripped(fields) or not writes_all(resource, owner.subresource, fields):
         return False
     for other, owned in managers.items():
         if other != owner and overlap(fields, owned.document):

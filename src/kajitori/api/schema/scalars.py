@@ -15,7 +15,7 @@ INT64_MIN, INT64_MAX = -(2**63), 2**63 - 1
 
 _DAY = r"(?:(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8])|(?:0[13-9]|1[0-2])-(?:29|30)|(?:0[13578]|1[02])-31)"
 """Any day of the year but February 29."""
-_SECOND = rf"\d{{4}}-{_DAY}T(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d"
+_SECOND = rf"(?!0000)\d{{4}}-{_DAY}T(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d"
 _CANONICAL_TIME = re.compile(rf"{_SECOND}Z", re.ASCII)
 _CANONICAL_MICRO_TIME = re.compile(rf"{_SECOND}\.\d{{6}}Z", re.ASCII)
 _LAYOUT = "2006-01-02T15:04:05Z07:00"
