@@ -25,7 +25,7 @@ _UNLIMITED = {"kube-api-qps": 10_000, "kube-api-burst": 10_000, "leader-elect": 
 _LOOPS = ("deployment", "replicaset", "job", "gc", "namespace")
 _NEED_CONTROLLERS = "ServiceAccount,TaintNodesByCondition"
 _WORKERS = 20
-"""Our loops have as many workers; upstream's default is 5."""
+"""Enough to saturate two cores; upstream's default is 5."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,8 +5,10 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
 
-async def in_growing_batches(count: int, act: Callable[[int], Awaitable[Any]]) -> tuple[int, Exception | None]:
-    """Act on 0..count-1 in batches of 1, 2, 4 ...; a batch with a failure is the last.
+async def in_growing_batches(
+    count: int, act: Callable[[int], Awaitable[Any]], size_max: int = 256
+) -> tuple[int, Exception | None]:
+    """Act on 0..count-1 in batches of 1, 2, 4 ... `size_max`; a batch with a failure is the last.
 
     So a quota that rejects everything is asked once, not `count` times. Returns the number of successes and the first
     error.
@@ -19,7 +21,7 @@ async def in_growing_batches(count: int, act: Callable[[int], Awaitable[Any]]) -
         done += len(results) - len(errors)
         if errors:
             return done, errors[0]
-        size *= 2
+        size = min(2 * size, size_max)
     return done, None
 
 

@@ -21,6 +21,8 @@ from kajitori.kit.immutable import immutable
 
 # Upstream's burst limit: a large scale-up is spread over several rounds.
 WRITES_PER_ROUND_MAX = 500
+CREATED_AT_ONCE = 64
+"""By one worker: the creations of all workers share one queue and its timeout."""
 PAUSE_IN_WRITES, PAUSE_MAX_S = 6, 0.5
 """While pods become ready, status writes are this many times their own latency apart: a busy server gets fewer."""
 
@@ -82,6 +84,8 @@ def status_of(
 
 class ReplicaSetController(Controller):
     name = "replicaset-controller"
+    workers = 64
+    """A slow start has few writes in flight. With 20 workers, the API server is idle a fifth of the time."""
     resource: ClassVar[Resource] = REPLICA_SET
     counts_terminating: ClassVar[bool] = True
 
@@ -166,7 +170,9 @@ class ReplicaSetController(Controller):
         if todo.create:
             wanted = pod_from_template(owner["spec"]["template"], owner)
             created: list[Object] = []
-            _, error = await in_growing_batches(todo.create, lambda _: self._create(owner, wanted, created))
+            _, error = await in_growing_batches(
+                todo.create, lambda _: self._create(owner, wanted, created), CREATED_AT_ONCE
+            )
             await self.writes.see(POD, created)
             reason = "FailedCreate"
         else:
@@ -202,6 +208,7 @@ class ReplicationControllerController(ReplicaSetController):
     """The same loop, but with a plain map as the selector."""
 
     name = "replication-controller"
+    workers = Controller.workers
     resource = REPLICATION_CONTROLLER
     counts_terminating = False
 

@@ -32,6 +32,7 @@ from kajitori.controllers.replicas import replicas_of
 
 class DeploymentController(Controller):
     name = "deployment-controller"
+    workers = 64
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
