@@ -22,7 +22,7 @@ from kajitori.kit.immutable import immutable
 # Upstream's burst limit: a large scale-up is spread over several rounds.
 WRITES_PER_ROUND_MAX = 500
 CREATED_AT_ONCE = 64
-"""By one worker: the creations of all workers share one queue and its timeout."""
+"""The limit of one worker: the creations of all workers share one queue and its timeout."""
 PAUSE_IN_WRITES, PAUSE_MAX_S = 6, 0.5
 """While pods become ready, status writes are this many times their own latency apart: a busy server gets fewer."""
 
