@@ -16,7 +16,7 @@ LARGE = bytes(range(256)) * 12_000
 
 
 @asynccontextmanager
-async def reference_server(path, ended=None):
+async def reference_server(path, ended=None, release=None):
     async def echo(request, context):
         return request
 
@@ -34,15 +34,18 @@ async def reference_server(path, ended=None):
             ended.set()
 
     async def hang(request, context):
-        await asyncio.Event().wait()
+        await (release or asyncio.Event()).wait()
+        return request
 
     methods = {each.__name__: grpc.unary_unary_rpc_method_handler(each) for each in (echo, huge, fail, hang)}
     methods["endless"] = grpc.unary_stream_rpc_method_handler(endless)
-    server = grpc.aio.server(handlers=[grpc.method_handlers_generic_handler("s", methods)])
+    server = grpc.aio.server(
+        handlers=[grpc.method_handlers_generic_handler("s", methods)], options=[("grpc.max_concurrent_streams", 8)]
+    )
     server.add_insecure_port(f"unix:{path}")
     await server.start()
     try:
-        yield
+        yield server
     finally:
         await server.stop(None)
 
@@ -55,7 +58,7 @@ async def failure(call):
 
 def test_concurrent_calls_get_their_own_responses_and_errors(tmp_path):
     async def main():
-        channel, requests = Channel(str(tmp_path / "s")), [b"", LARGE, *(b"%d" % n for n in range(150))]
+        channel, requests = Channel(str(tmp_path / "s")), [b"", LARGE, *(b"%d" % n for n in range(1000))]
         async with reference_server(tmp_path / "s"):
             assert await asyncio.gather(*(channel.call("/s/echo", each) for each in requests)) == requests
             assert await failure(channel.call("/s/fail", "100% 無い\n ".encode())) == ("NotFound", "100% 無い\n ")
@@ -89,6 +92,24 @@ def test_a_channel_is_unavailable_only_while_its_server_is_away(tmp_path):
                 hanging = asyncio.ensure_future(failure(channel.call("/s/hang", b"")))
                 assert await channel.call("/s/echo", b"a") == b"a"
             assert (await hanging)[0] == "Unavailable"
+
+    uvloop.run(main())
+
+
+def test_a_server_that_stops_gracefully_finishes_its_calls(tmp_path):
+    async def main():
+        channel, release = Channel(str(tmp_path / "s")), asyncio.Event()
+        async with reference_server(tmp_path / "s", release=release) as server:
+            slow = asyncio.ensure_future(channel.call("/s/hang", b"done"))
+            await channel.call("/s/echo", b"")
+            connection = await channel.connect()
+            stopping = asyncio.ensure_future(server.stop(60))
+            while not connection.is_draining:
+                await asyncio.sleep(0)
+            release.set()
+            assert await slow == b"done"
+            assert not connection.is_open
+            await stopping
 
     uvloop.run(main())
 

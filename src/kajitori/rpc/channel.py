@@ -17,7 +17,8 @@ _TIMEOUT_DIGITS_MAX = 10**8 - 1
 
 class Channel:
     """`address` is the path of a Unix socket, or a host and a port. All calls share one connection, and a call that
-    finds none connects at once. `method` is a path: `/package.Service/Method`."""
+    finds none connects at once. Calls beyond the server's limit wait their turn.
+    `method` is a path: `/package.Service/Method`."""
 
     def __init__(self, address: str | tuple[str, int], user_agent: str = f"kajitori/{VERSION}") -> None:
         self._address = address
@@ -55,19 +56,20 @@ class Channel:
         check_status(stream.headers)
 
     async def connect(self) -> Connection:
-        """Returns when the server has responded in HTTP/2. Raises RpcError."""
+        """Returns when the server has responded in HTTP/2, and accepts another call. Raises RpcError."""
         async with self._connecting:
-            if self._connection is None or not self._connection.is_open:
-                self._connection = connection = Connection(MESSAGE_BYTES_MAX)
-                try:
-                    await self._open(connection)
-                except BaseException:
-                    connection.close()
-                    raise
-            return self._connection
+            if self._connection is not None and await self._connection.room():
+                return self._connection
+            self._connection = connection = Connection(MESSAGE_BYTES_MAX)
+            try:
+                await self._open(connection)
+            except BaseException:
+                connection.close()
+                raise
+            return connection
 
     def close(self) -> None:
-        """Open calls fail with Unavailable."""
+        """Open calls fail with Unavailable, except those that a stopping server is finishing."""
         if self._connection is not None:
             self._connection.close()
 
@@ -81,8 +83,8 @@ class Channel:
         except OSError as error:
             raise RpcError("Unavailable", f"cannot connect to {self._name}: {error.strerror or error}") from None
         await connection.settled.wait()
-        if not connection.is_open:
-            raise RpcError("Unavailable", f"cannot connect to {self._name}: the server did not respond in HTTP/2")
+        if not await connection.room():
+            raise RpcError("Unavailable", f"cannot connect to {self._name}: it is stopping, or is no gRPC server")
 
     @contextmanager
     def _opened(self, connection: Connection, method: str, more: Headers) -> Iterator[Stream]:

@@ -12,6 +12,7 @@ from h2.connection import H2Connection
 from h2.errors import ErrorCodes
 from h2.exceptions import ProtocolError
 from h2.settings import SettingCodes
+from hyperframe.frame import Frame, GoAwayFrame
 
 from kajitori.rpc.status import RpcError
 
@@ -26,8 +27,19 @@ _CONNECTION_WINDOW_BYTES = 1 << 30
 _RESETS: dict[int, str] = {ErrorCodes.CANCEL: "Canceled", ErrorCodes.REFUSED_STREAM: "Unavailable"}
 
 
+class _Draining(events.Event):
+    def __init__(self, last_stream: int) -> None:
+        self.last_stream = last_stream
+
+
 class _H2(H2Connection):
     MAX_CLOSED_STREAMS = 1024  # the default would keep megabytes of finished calls
+
+    def _receive_goaway_frame(self, frame: GoAwayFrame) -> tuple[list[Frame], list[events.Event]]:
+        """h2 itself rejects every later frame, but a server that stops gracefully still finishes its calls."""
+        if frame.error_code != ErrorCodes.NO_ERROR or not self.config.client_side:
+            return super()._receive_goaway_frame(frame)
+        return [], [_Draining(frame.last_stream_id)]
 
 
 class Stream:
@@ -83,11 +95,11 @@ class Stream:
 
     def close(self, *, is_done: bool = False) -> None:
         """Cancels the call if it is still open, unless it `is_done`."""
-        del self._connection.streams[self._number]
         if self._failure is None:
             with suppress(ProtocolError):  # both sides have ended it
                 self._h2.reset_stream(self._number, ErrorCodes.NO_ERROR if is_done else ErrorCodes.CANCEL)
         self._acknowledge()
+        self._connection.forget(self._number)
 
     def handle(self, event: events.Event) -> None:
         match event:
@@ -140,8 +152,7 @@ class Stream:
 
 
 class Connection(asyncio.Protocol):
-    """A server's connection has `accept`, which is called with each new stream. When the peer goes away, even
-    gracefully, open streams fail with Unavailable."""
+    """A server's connection has `accept`, which is called with each new stream."""
 
     def __init__(self, message_bytes_max: int, accept: Callable[[Stream], None] | None = None) -> None:
         # Validation would end the connection for a status message that ends with a space, which Go sends.
@@ -149,11 +160,29 @@ class Connection(asyncio.Protocol):
         self.message_bytes_max = message_bytes_max
         self.streams: dict[int, Stream] = {}
         self.is_open = True
+        self.is_draining = False
+        """Whether the server finishes the open calls, but accepts no more."""
         self.is_writable = True
+        self._has_changed = asyncio.Event()
         self.settled = asyncio.Event()
         """Set when the peer has sent its settings, or the connection has ended."""
         self._accept = accept
         self._transport: asyncio.Transport | None = None
+
+    async def room(self) -> bool:
+        """Waits until the server accepts another concurrent call. False if it never will on this connection."""
+        while self.is_open and not self.is_draining:
+            if len(self.streams) < self.h2.remote_settings.max_concurrent_streams:
+                return True
+            self._has_changed.clear()
+            await self._has_changed.wait()
+        return False
+
+    def forget(self, number: int) -> None:
+        del self.streams[number]
+        self._has_changed.set()
+        if self.is_draining and not self.streams:
+            self.close()
 
     def open_stream(self) -> Stream:
         """Its headers must be sent before another one is opened. Raises RpcError."""
@@ -172,6 +201,7 @@ class Connection(asyncio.Protocol):
     def close(self, reason: str = "the connection was closed") -> None:
         self.is_open = False
         self.settled.set()
+        self._has_changed.set()
         for stream in tuple(self.streams.values()):
             stream.fail("Unavailable", reason)
         if self._transport is not None:
@@ -226,9 +256,21 @@ class Connection(asyncio.Protocol):
             self.h2.acknowledge_received_data(event.flow_controlled_length, event.stream_id)
         elif isinstance(event, events.RemoteSettingsChanged | events.WindowUpdated):
             self.settled.set()
+            self._has_changed.set()
             self._wake_senders()
+        elif isinstance(event, _Draining):
+            self._drain(event.last_stream)
         elif isinstance(event, events.ConnectionTerminated):
             self.close("the peer is shutting down")
+
+    def _drain(self, last_stream: int) -> None:
+        self.is_draining = True
+        self._has_changed.set()
+        for number, stream in tuple(self.streams.items()):
+            if number > last_stream:
+                stream.fail("Unavailable", "the server is shutting down")
+        if not self.streams:
+            self.close()
 
     def _wake_senders(self) -> None:
         for stream in self.streams.values():
