@@ -35,7 +35,7 @@ from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
-from kajitori.network.dns.custom_rules_sources import COREDNS, NAMESPACE
+from kajitori.network.dns.config_maps import COREDNS, NAMESPACE
 from kajitori.network.dns.server import DnsServer, DnsServerConfig
 from kajitori.testing.pool import ClusterPool
 from verify.differential.dns_cases import SERVICES, Case, Query, generate

@@ -6,8 +6,8 @@ from kajitori.api.defaults import workloads
 from kajitori.api.defaults.status import begin_with, keep_status
 from kajitori.api.resource import Resource
 from kajitori.api.subresource import status
+from kajitori.api.validation import job_statuses
 from kajitori.api.validation import jobs as jobs_validation
-from kajitori.api.validation.job_statuses import validate_job_status
 from kajitori.api.warnings import workloads as workloads_warnings
 from kajitori.api.write_rules import Deletes, Writes
 
@@ -41,7 +41,7 @@ JOB = Resource(
     kind="Job",
     plural="jobs",
     categories=("all",),
-    subresources=(status(validate_job_status, prepare=workloads.label_job_again),),
+    subresources=(status(job_statuses.validate_job_status, prepare=workloads.label_job_again),),
     definition="io.k8s.api.batch.v1.Job",
     columns=workloads_columns.JOB,
     selectable_fields=selectable.JOB,

@@ -7,8 +7,7 @@ from kajitori.api.defaults.status import begin_with, keep_status
 from kajitori.api.resource import Resource
 from kajitori.api.subresource import METADATA, status
 from kajitori.api.validation import dynamic_resources as devices_validation
-from kajitori.api.validation import immutability, names, statuses
-from kajitori.api.validation.resource_slices import validate_resource_slice
+from kajitori.api.validation import immutability, names, resource_slices, statuses
 from kajitori.api.warnings import extensions as extensions_warnings
 from kajitori.api.write_rules import Deletes, Writes
 
@@ -68,7 +67,7 @@ RESOURCE_SLICE = Resource(
     selectable_fields=selectable.RESOURCE_SLICE,
     selector_refusal="field label not supported for resource.k8s.io/v1, Kind=ResourceSlice: {}",
     default=cluster.default_resource_slice,
-    validate=validate_resource_slice,
+    validate=resource_slices.validate_resource_slice,
     validate_update=immutability.validate_resource_slice_update,
     prepare_create=cluster.prepare_resource_slice,
     counts_generation=True,

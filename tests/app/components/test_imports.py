@@ -5,14 +5,19 @@ import sys
 
 import pytest
 
-HEAVY = {"apsw", "dns", "google.protobuf", "grpc", "jwt", "nacl", "numpy", "re2", "kajitori.api.cel.parser"}
+HEAVY = {"apsw", "dns", "google.protobuf", "grpc", "h2", "jwt", "nacl", "numpy", "re2", "kajitori.api.cel.parser"}
+ON_FIRST_USE = {
+    *("csv", "difflib", "html", "importlib.metadata", "importlib.resources", "tarfile", "tomllib"),
+    *("kajitori.api.validation.jobs", "kajitori.api.validation.resource_slices", "kajitori.network.dns.answering"),
+    *("kajitori.kubelet.server.cadvisor", "kajitori.network.policy.enforcement"),
+}
 
 
 @pytest.mark.parametrize(
     ("component", "needed"),
-    [("apiserver", {"apsw", "jwt"}), ("controllers", {"numpy"}), ("node", {"dns", "google.protobuf"})],
+    [("apiserver", {"apsw", "jwt"}), ("controllers", {"numpy"}), ("node", {"google.protobuf", "h2"})],
 )
-def test_a_component_imports_only_its_own_large_libraries(component, needed):
+def test_a_component_imports_only_what_it_needs_when_idle(component, needed):
     program = f"import sys, kajitori.app.components.{component}; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split()
-    assert HEAVY.intersection(loaded) <= needed
+    assert (HEAVY | ON_FIRST_USE).intersection(loaded) <= needed

@@ -17,7 +17,8 @@ from kajitori.network.dns.custom_rules import Problem
 from kajitori.network.dns.custom_rules_sources import read_custom_rules
 from kajitori.network.dns.responder import Responder
 from kajitori.network.dns.upstream import Unreachable, Upstream, UpstreamConfig
-from kajitori.network.dns.zone import Zone, ZoneConfig
+from kajitori.network.dns.zone import Zone
+from kajitori.network.dns.zone_config import ZoneConfig
 from verify.differential.dns_resolvers import ADDRESS, TLS_NAME, Resolver, resolver
 
 WEB, WEB_IP, HOST_IP = "web.shop.svc.cluster.local.", "10.96.0.80", "203.0.113.1"

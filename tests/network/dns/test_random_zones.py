@@ -11,7 +11,8 @@ import pytest
 
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.network.dns.messages import render
-from kajitori.network.dns.zone import Zone, ZoneConfig
+from kajitori.network.dns.zone import Zone
+from kajitori.network.dns.zone_config import ZoneConfig
 
 EXTERNAL = ["example.org", "s1.a.svc.cluster.local", "s2.a.svc.cluster.local.", f"{'x' * 63}.test", "10.0.0.1"]
 LABELS = [

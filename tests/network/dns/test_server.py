@@ -159,7 +159,7 @@ def test_one_server_forwards_to_another() -> None:
         spec = {"clusterIP": "10.96.0.7", "clusterIPs": ["10.96.0.7"]}
         cache.one.objects[key] = {"metadata": {"namespace": "default", "name": "web"}, "spec": spec}
         behind = server(ports[0], cache)
-        from kajitori.network.dns.zone import ZoneConfig
+        from kajitori.network.dns.zone_config import ZoneConfig
 
         front = server(
             ports[1],

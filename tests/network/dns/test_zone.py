@@ -9,7 +9,8 @@ import pytest
 
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.network.dns.answers import Answer
-from kajitori.network.dns.zone import Zone, ZoneConfig
+from kajitori.network.dns.zone import Zone
+from kajitori.network.dns.zone_config import ZoneConfig
 
 
 def service(name: str, namespace: str = "shop", **spec: Any) -> Object:

@@ -4,3 +4,36 @@ Functions are generators of FieldErrors in the order in which upstream reports t
 those of v1.36. The API server validates metadata, in the same way for all kinds; `names` has the rules for each kind's
 names.
 """
+
+from kajitori.kit.deferred import deferred_modules
+
+DEFERRED = (
+    "admission",
+    "admission_policies",
+    "authorization",
+    "configuration",
+    "custom_resources",
+    "dynamic_resources",
+    "events",
+    "extensions",
+    "flow_control",
+    "immutability",
+    "job_statuses",
+    "jobs",
+    "networks",
+    "pod_groups",
+    "pod_updates",
+    "pods",
+    "resource_slices",
+    "scaling",
+    "services",
+    "signing_requests",
+    "statuses",
+    "storage",
+    "volume_updates",
+    "volumes",
+    "workloads",
+)
+"""The modules that declarations of kinds name."""
+
+__getattr__ = deferred_modules(__name__, *DEFERRED)

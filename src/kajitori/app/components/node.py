@@ -44,7 +44,7 @@ from kajitori.network.dns.clients import ClusterClients
 from kajitori.network.dns.server import DnsServer, DnsServerConfig
 from kajitori.network.dns.service import METRICS_PORT, Announcer
 from kajitori.network.dns.upstream import HostResolvers
-from kajitori.network.dns.zone import ZoneConfig
+from kajitori.network.dns.zone_config import ZoneConfig
 from kajitori.network.envoy.process.metrics_port import ENVOY_METRICS_PORT, EnvoyFigures
 from kajitori.network.errors import NetworkError
 from kajitori.network.family import FAMILIES

@@ -3,6 +3,7 @@
 import asyncio
 import logging
 import signal
+import sys
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
@@ -17,6 +18,8 @@ from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.kit import log
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.gc_pauses import short_collections
+from kajitori.kit.held_modules import hold_modules
+from kajitori.kit.interpreter import importing
 
 Run = Callable[[ComponentOptions, asyncio.Event], Awaitable[None]]
 """Runs a component until the event is set."""
@@ -24,6 +27,13 @@ Run = Callable[[ComponentOptions, asyncio.Event], Awaitable[None]]
 SPARED_BLOCKS = 250_000
 """About 20 MB of objects, which bounds the garbage that stays in a small component. A search for it writes to every
 object, and so copies the pages that the component shares with the supervisor and the others."""
+
+_PACKAGES = {
+    "apiserver": ("api", "apiserver"),
+    "controllers": ("api", "controllers", "scheduler"),
+    "node": ("api", "kubelet", "network"),
+}
+"""The packages in which a component imports modules on first use."""
 
 logger = logging.getLogger("kajitori.app")
 
@@ -53,15 +63,17 @@ def run_component(part: str, options: ComponentOptions) -> None:
         raise CommandError(about_file(error, layout.logs)) from error
     log.set_level(options.log_level or stored_level)
     try:
-        if part == "node":
-            from kajitori.app.components.node import enter
+        with importing():
+            if part == "node":
+                from kajitori.app.components.node import enter
 
-            enter(options)
-        run = _runner(part, layout)
+                enter(options)
+            run = _runner(part, layout)
     except ImportError as error:
         raise CommandError(
             f"{part} needs the Python package {error.name}: install it with `pip install 'kajitori[node]'`"
         ) from error
+    hold_modules(f"kajitori.{package}" for package in _PACKAGES.get(part, ()) if f"kajitori.{package}" in sys.modules)
     try:
         uvloop.run(_until_signal(run, options))
     except CommandError as error:

@@ -21,7 +21,7 @@ from kajitori.kubelet.config import KubeletConfig, Verification
 from kajitori.kubelet.devices.cpu_topology import format_cpus, read_topology
 from kajitori.kubelet.node.document import allocatable, capacity
 from kajitori.kubelet.node.machine import Machine
-from kajitori.network.dns.zone import CLUSTER_DOMAIN
+from kajitori.network.dns.zone_config import CLUSTER_DOMAIN
 
 KIND, GROUP, VERSIONS = "KubeletConfiguration", "kubelet.config.k8s.io", ("v1beta1",)
 

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from kajitori.app.state.failure import one_line
 from kajitori.app.state.layout import Layout
 from kajitori.app.supervisor.forking import Launch, Process, can_fork, fork_command
+from kajitori.kit.interpreter import importing
 
 SHARED = (
     "email.utils",
@@ -49,15 +50,14 @@ class Started(NamedTuple):
 
 def import_shared() -> None:
     """A module that cannot be imported is left to the components, which report it in their own logs."""
-    gc.disable()  # imports create little garbage
     try:
-        for name in SHARED:
-            importlib.import_module(name)
+        with importing():
+            for name in SHARED:
+                importlib.import_module(name)
     except ImportError as error:
         logger.warning("the components cannot share their modules: %s", error)
     finally:
         gc.freeze()  # a collection in a fork would write to every page of these objects, and so copy it
-        gc.enable()
 
 
 def start_part(name: str, command: Sequence[str], layout: Layout, launch: Launch) -> Started:

@@ -1,9 +1,12 @@
 """Collects the metrics and statistics of the kubelet API, reading files in threads."""
 
+from __future__ import annotations
+
 import asyncio
 import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.times import timestamp
@@ -11,16 +14,19 @@ from kajitori.client.http import HttpClient
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import exposed
 from kajitori.kubelet.cgroups.limits import pod_cgroup
-from kajitori.kubelet.cgroups.usage import CgroupFiles, Figure, network_figures, read_stalls
 from kajitori.kubelet.node.machine import read_machine
 from kajitori.kubelet.node.volume_stats import VolumeStats, disk_stats, usage_of
 from kajitori.kubelet.runtime.cgroup_names import container_cgroup
 from kajitori.kubelet.runtime.interface import RuntimeFailure
 from kajitori.kubelet.server.agent_metrics import agent_families
-from kajitori.kubelet.server.cadvisor import Runs, cadvisor_families
 from kajitori.kubelet.server.node_view import NodeView
 from kajitori.kubelet.server.stats import CpuRates, PodContainers, node_swap, read_node_usage, resource_families
-from kajitori.kubelet.server.summary import Surroundings, summary
+
+if TYPE_CHECKING:
+    from kajitori.kubelet.cgroups.usage import Figure
+    from kajitori.kubelet.server.cadvisor import Runs
+    from kajitori.kubelet.server.summary import Surroundings
+
 
 PRESSURE = Path("/proc/pressure")
 
@@ -55,11 +61,15 @@ class Measurements:
         return None
 
     def _cadvisor(self, runs: list[Runs], now_s: float, accept: str) -> tuple[bytes, str]:
+        from kajitori.kubelet.server.cadvisor import cadvisor_families
+
         booted_s = read_node_usage(self._config.root_dir, now_s).boot_s
         machine = read_machine(self._config.root_dir)
         return exposed(cadvisor_families(self._config, machine, runs, now_s, booted_s), accept)
 
     async def summary(self, *, only_cpu_and_memory: bool) -> Object:
+        from kajitori.kubelet.server.summary import Surroundings, summary
+
         node = read_node_usage(self._config.root_dir, self._clock.now())
         usage, pods = await self._node.runtime.usage(), list(self._pods())
         around = Surroundings() if only_cpu_and_memory else await self._surroundings(pods)
@@ -77,6 +87,9 @@ class Measurements:
         inside = {uid: box.id for uid, box in boxes.items() if box is not None}
 
         def read() -> Surroundings:
+            from kajitori.kubelet.cgroups.usage import CgroupFiles, read_stalls
+            from kajitori.kubelet.server.summary import Surroundings
+
             groups = dict(self._groups(pods))
             files = CgroupFiles(self._config.cgroup_root)
             swap = {key: found for key, group in groups.items() if (found := files.swap(group))}
@@ -103,6 +116,8 @@ class Measurements:
     def _networks(self, pods: list[PodContainers], sandboxes: Mapping[str, str]) -> Iterator[tuple[str, list[Figure]]]:
         """Network figures of the node ("") and of each pod, but not of pods on the node's network, which have none of
         their own."""
+        from kajitori.kubelet.cgroups.usage import CgroupFiles, network_figures
+
         yield "", list(network_figures(os.getpid()))
         files = CgroupFiles(self._config.cgroup_root)
         for entry in pods:
@@ -129,6 +144,8 @@ class Measurements:
                 yield PodContainers(worker.state.pod, running, worker.state.started_s or 0.0)
 
     def _runs(self, disk_bytes: dict[str, int]) -> Iterator[Runs]:
+        from kajitori.kubelet.server.cadvisor import Runs
+
         for worker in self._node.workers.values():
             state = worker.state
             if state.sandbox is not None:

@@ -31,7 +31,6 @@ from kajitori.kubelet.server.configz import configuration
 from kajitori.kubelet.server.loaded_images import PATH as LOADED_IMAGES
 from kajitori.kubelet.server.loaded_images import LoadedImages
 from kajitori.kubelet.server.log_runs import log_record
-from kajitori.kubelet.server.logs import LogOptions, read_log
 from kajitori.kubelet.server.lookup import Lookup
 from kajitori.kubelet.server.measurements import Measurements
 from kajitori.kubelet.server.node_view import NodeView
@@ -216,6 +215,8 @@ class NodeServer:
     # --- logs
 
     async def _logs(self, request: Request, rest: list[str], writer: asyncio.StreamWriter) -> None:
+        from kajitori.kubelet.server.logs import LogOptions, read_log
+
         if len(rest) != 3:
             raise Failure(HTTPStatus.NOT_FOUND, "404 page not found")
         worker = await self._lookup.worker(rest[0], rest[1])

@@ -1,16 +1,22 @@
 """Measures how much processor time and memory the node and its pods use."""
 
+from __future__ import annotations
+
 import os
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.kit.exposition import Family, Labels, Sample, Timed
 from kajitori.kit.immutable import immutable
-from kajitori.kubelet.cgroups.usage import Swap
 from kajitori.kubelet.node.machine import memory_bytes
 from kajitori.kubelet.runtime.interface import ContainerUsage
+
+if TYPE_CHECKING:
+    from kajitori.kubelet.cgroups.usage import Swap
+
 
 NANOSECONDS = 10**9
 
@@ -67,6 +73,8 @@ def read_node_usage(disk: Path, now_s: float) -> NodeUsage:
 
 
 def node_swap() -> Swap:
+    from kajitori.kubelet.cgroups.usage import Swap
+
     meminfo = Path("/proc/meminfo").read_text()
     total = memory_bytes(meminfo, "SwapTotal")
     return Swap(total - memory_bytes(meminfo, "SwapFree"), total)

@@ -3,6 +3,7 @@
 import logging
 from collections.abc import Callable
 from functools import partial
+from typing import TYPE_CHECKING
 
 from kajitori.api.core import CONFIG_MAP
 from kajitori.api.meta import Object
@@ -10,8 +11,10 @@ from kajitori.client.cache import Cache
 from kajitori.client.events import WARNING, EventRecorder
 from kajitori.client.interface import Client, WatchEventType
 from kajitori.kit.clock import Clock
-from kajitori.network.dns.custom_rules import CustomRules
-from kajitori.network.dns.custom_rules_sources import NAMES, NAMESPACE, read_custom_rules
+from kajitori.network.dns.config_maps import NAMES, NAMESPACE
+
+if TYPE_CHECKING:
+    from kajitori.network.dns.custom_rules import CustomRules
 
 logger = logging.getLogger(__name__)
 
@@ -19,7 +22,7 @@ _MESSAGE_MAX = 960
 
 
 class CustomRulesController:
-    def __init__(self, client: Client, cache: Cache, clock: Clock, changed: Callable[[CustomRules], None]) -> None:
+    def __init__(self, client: Client, cache: Cache, clock: Clock, changed: Callable[["CustomRules"], None]) -> None:
         self._maps = {
             name: cache.informer(CONFIG_MAP, namespace=NAMESPACE, field_selector=f"metadata.name={name}")
             for name in NAMES
@@ -41,6 +44,8 @@ class CustomRulesController:
         return end
 
     def _look(self, name: str, kind: WatchEventType, found: Object, _old: Object | None) -> None:
+        from kajitori.network.dns.custom_rules_sources import read_custom_rules
+
         if kind is WatchEventType.DELETED:
             self._found.pop(name, None)
         else:

@@ -16,14 +16,12 @@ import orjson
 
 from kajitori.network.dns.answers import Name
 from kajitori.network.dns.arguments import ROOT, read_name, read_zones, split_port
+from kajitori.network.dns.config_maps import COREDNS, CUSTOM, KUBE_DNS
 from kajitori.network.dns.corefile import Directive, SyntaxMistake, parse
 from kajitori.network.dns.custom_rules import CustomRules, Problem, ZoneRules
 from kajitori.network.dns.directives import restricts, with_directives
 from kajitori.network.dns.forwards import Forward, read_server
 
-NAMESPACE = "kube-system"
-CUSTOM, COREDNS, KUBE_DNS = "coredns-custom", "coredns", "kube-dns"
-NAMES = (COREDNS, KUBE_DNS, CUSTOM)
 COREFILE = "Corefile"
 _STUBS, _UPSTREAMS = "stubDomains", "upstreamNameservers"
 _CUSTOM_KEYS = ("*.override", "*.server")

@@ -20,7 +20,7 @@ from kajitori.network.dns.query_log import CLASSES, SHORTCUTS, LogRule
 from kajitori.network.dns.reverse import is_reverse
 from kajitori.network.dns.rewrites import read_rewrite, rewrite_words
 from kajitori.network.dns.templates import read_template
-from kajitori.network.dns.zone import CLUSTER_DOMAIN
+from kajitori.network.dns.zone_config import CLUSTER_DOMAIN
 from kajitori.network.dns.zone_files import read_file
 
 Report = Callable[[str, bool], None]

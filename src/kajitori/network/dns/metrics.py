@@ -2,9 +2,6 @@
 
 from collections.abc import Callable
 
-import dns.rcode
-import dns.rdatatype
-
 from kajitori.kit.exposition import Figures
 from kajitori.kit.series import Counter, Histogram
 
@@ -56,9 +53,13 @@ class DnsFigures:
 
 def kind_name(kind: int) -> str:
     """Rare types are counted together, so that nobody can create series by asking for strange ones."""
+    import dns.rdatatype
+
     text = dns.rdatatype.to_text(dns.rdatatype.RdataType.make(kind))
     return text if text in _COMMON_TYPES else "other"
 
 
 def rcode_name(answer: bytes) -> str:
+    import dns.rcode
+
     return dns.rcode.to_text(dns.rcode.Rcode.make(answer[3] & 0xF))

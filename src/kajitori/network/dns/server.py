@@ -2,30 +2,36 @@
 
 import asyncio
 import contextlib
+import importlib.util
 import logging
 from collections.abc import Callable
 from dataclasses import field
 from pathlib import Path
-from typing import cast
+from typing import TYPE_CHECKING, cast
 
 from kajitori.api.core import NAMESPACE
-from kajitori.api.meta import Object, key_of
+from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, WatchEventType
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.exposition import Figures
 from kajitori.kit.immutable import immutable
-from kajitori.network.dns.custom_rules import CustomRules
 from kajitori.network.dns.custom_rules_controller import CustomRulesController
 from kajitori.network.dns.directory import CacheDirectory
 from kajitori.network.dns.metrics import DnsFigures
-from kajitori.network.dns.query_log import Peer, QueryLog
-from kajitori.network.dns.responder import Responder
 from kajitori.network.dns.transport import Server
 from kajitori.network.dns.upstream import Upstream, UpstreamConfig
-from kajitori.network.dns.zone import Zone, ZoneConfig
+from kajitori.network.dns.zone_config import ZoneConfig
 from kajitori.network.errors import AddressTaken
 from kajitori.network.sync.service_slices import service_of
+
+if TYPE_CHECKING:
+    from kajitori.network.dns.answering import Answering
+    from kajitori.network.dns.custom_rules import CustomRules
+    from kajitori.network.dns.query_log import Peer
+
+if importlib.util.find_spec("dns") is None:  # reported at the start, not at the first query
+    raise ModuleNotFoundError("No module named 'dns'", name="dns")
 
 logger = logging.getLogger(__name__)
 
@@ -65,13 +71,13 @@ class DnsServer:
         self._clock = clock
         self._directory = CacheDirectory(cache, own[1].informer(NAMESPACE) if own else None)
         self._custom_rules = CustomRulesController(*own, clock, self._customize) if own else None
-        zone, figures = Zone(config.zone, self._directory), DnsFigures()
-        upstream = Upstream(config.upstream, clock, config.resolvers)
-        self._responder = Responder(zone, upstream, clock, figures=figures)
-        self._rules = CustomRules()
-        self._log = QueryLog(clock, config.query_log, lambda name: self._rules.rules_of(name).logs)
+        self._upstream = Upstream(config.upstream, clock, config.resolvers)
+        self._figures = DnsFigures()
+        self.answering: Answering | None = None
+        """None until the first query or custom rule."""
+        self._importing = asyncio.Lock()
         self.figures = Figures()
-        figures.register(self.figures, lambda: self._responder.kept)
+        self._figures.register(self.figures, lambda: self.answering.responder.kept if self.answering else 0)
         self._connections = 0
         self.port = config.port
         """The port that the server listens on while it is ready."""
@@ -95,8 +101,8 @@ class DnsServer:
                 await asyncio.get_running_loop().create_future()
         finally:
             self.ready.clear()
-            self._log.close()
-            self._responder.close()
+            if self.answering is not None:
+                self.answering.close()
             for end in unsubscribe:
                 end()
 
@@ -121,7 +127,7 @@ class DnsServer:
     async def _listen_at(self, where: tuple[str, int], opened: contextlib.AsyncExitStack) -> None:
         try:
             transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(
-                lambda: _Datagrams(self._responder, self._log, self._config), local_addr=where
+                lambda: _Datagrams(self, self._config), local_addr=where
             )
             opened.callback(transport.close)
             server = await asyncio.start_server(self._serve_connection, *where)
@@ -129,20 +135,41 @@ class DnsServer:
         except OSError as error:
             raise AddressTaken("cluster DNS", *where, error.strerror or str(error)) from None
 
-    def _customize(self, custom_rules: CustomRules) -> None:
-        self._rules = custom_rules
-        self._log.switch(custom_rules.has_logs)
-        self._responder.customize(custom_rules)
+    async def prepared(self) -> "Answering":
+        """The import runs in a thread, because it takes 50 ms."""
+        if self.answering is None:
+            async with self._importing:
+                if self.answering is None:
+                    await asyncio.to_thread(importlib.import_module, "kajitori.network.dns.answering")
+                    self._made()
+        return self._made()
+
+    def _made(self) -> "Answering":
+        if self.answering is None:
+            from kajitori.network.dns.answering import Answering
+
+            config = self._config
+            self.answering = Answering(
+                config.zone, self._directory, self._upstream, self._clock, self._figures, config.query_log
+            )
+        return self.answering
+
+    def _customize(self, custom_rules: "CustomRules") -> None:
+        self._made().customize(custom_rules)
+
+    def _forget(self, service: ObjectKey | None) -> None:
+        if self.answering is not None:
+            self.answering.responder.forget(service)
 
     def _note_service(self, _kind: WatchEventType, service: Object, _old: Object | None) -> None:
-        self._responder.forget(key_of(service))
+        self._forget(key_of(service))
 
     def _note_slice(self, _kind: WatchEventType, piece: Object, old: Object | None) -> None:
         for owner in {service_of(each) for each in (piece, old) if each} - {None}:
-            self._responder.forget(owner)
+            self._forget(owner)
 
     def _note_other(self, *_: object) -> None:
-        self._responder.forget()
+        self._forget(None)
 
     async def _serve_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         client = writer.get_extra_info("peername")[0]
@@ -151,16 +178,17 @@ class DnsServer:
             return
         self._connections += 1
         try:
+            answering = await self.prepared()
             while True:
                 query = await within(self._clock, self._config.idle_s, _read_query(reader))
-                began_s = self._log.began_s()
-                answer = self._responder.respond_at_once(query, tcp=True, client=client)
-                answer = answer or await self._responder.respond(query, tcp=True, client=client)
+                began_s = answering.log.began_s()
+                answer = answering.responder.respond_at_once(query, tcp=True, client=client)
+                answer = answer or await answering.responder.respond(query, tcp=True, client=client)
                 if answer is None:
                     return
-                if self._log.is_on:
+                if answering.log.is_on:
                     peer = writer.get_extra_info("peername")[:2]
-                    self._log.note(query, answer, peer, tcp=True, began_s=began_s)
+                    answering.log.note(query, answer, peer, tcp=True, began_s=began_s)
                 writer.write(len(answer).to_bytes(2, "big") + answer)
                 await within(self._clock, self._config.idle_s, writer.drain())
         except (TimeoutError, EOFError, OSError):
@@ -176,9 +204,8 @@ async def _read_query(reader: asyncio.StreamReader) -> bytes:
 
 
 class _Datagrams(asyncio.DatagramProtocol):
-    def __init__(self, responder: Responder, log: QueryLog, config: DnsServerConfig) -> None:
-        self._responder = responder
-        self._log = log
+    def __init__(self, server: DnsServer, config: DnsServerConfig) -> None:
+        self._server = server
         self._pending_max = config.pending_max
         self._serves = config.serves
         self._pending: set[asyncio.Task[None]] = set()
@@ -187,24 +214,25 @@ class _Datagrams(asyncio.DatagramProtocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.DatagramTransport, transport)
 
-    def datagram_received(self, data: bytes, address: Peer) -> None:
+    def datagram_received(self, data: bytes, address: "Peer") -> None:
         assert self._transport is not None
         if not self._serves(address[0]):
             return
-        answer = self._responder.respond_at_once(data, tcp=False, client=address[0])
-        if answer is not None:
+        answering = self._server.answering
+        if answering and (answer := answering.responder.respond_at_once(data, tcp=False, client=address[0])):
             self._transport.sendto(answer, address)
-            if self._log.is_on:
-                self._log.note(data, answer, address[:2], tcp=False, began_s=self._log.began_s())
+            if answering.log.is_on:
+                answering.log.note(data, answer, address[:2], tcp=False, began_s=answering.log.began_s())
         elif len(self._pending) < self._pending_max:
             task = asyncio.get_running_loop().create_task(self._respond(data, address))
             self._pending.add(task)
             task.add_done_callback(self._pending.discard)
 
-    async def _respond(self, data: bytes, address: Peer) -> None:
-        began_s = self._log.began_s()
-        answer = await self._responder.respond(data, tcp=False, client=address[0])
+    async def _respond(self, data: bytes, address: "Peer") -> None:
+        answering = await self._server.prepared()
+        began_s = answering.log.began_s()
+        answer = await answering.responder.respond(data, tcp=False, client=address[0])
         if answer is not None and self._transport is not None and not self._transport.is_closing():
             self._transport.sendto(answer, address)
-            if self._log.is_on:
-                self._log.note(data, answer, address[:2], tcp=False, began_s=began_s)
+            if answering.log.is_on:
+                answering.log.note(data, answer, address[:2], tcp=False, began_s=began_s)

@@ -18,22 +18,12 @@ import dns.rdatatype
 import dns.rrset
 
 from kajitori.api.meta import Object, ObjectKey, key_of
-from kajitori.kit.immutable import immutable
 from kajitori.network.dns.answers import ALIASES_MAX, TTL_S, Answer, Name, RdataType, addresses, if_asked, services
 from kajitori.network.dns.reverse import ReverseZones, address_of, is_reverse
 from kajitori.network.dns.targets import Target, ip_of_dashed, targets_of
+from kajitori.network.dns.zone_config import ZoneConfig
 
 SCHEMA_VERSION = "1.1.0"
-CLUSTER_DOMAIN = "cluster.local"
-
-
-@immutable
-class ZoneConfig:
-    domain: str = CLUSTER_DOMAIN
-    dns_ips: tuple[str, ...] = ("10.96.0.10",)
-    """The addresses of the DNS Service, one a family."""
-    cluster_ranges: tuple[str, ...] = ("10.96.0.0/16", "10.244.0.0/16")
-    """Reverse names in these ranges are answered only here; others may be known upstream."""
 
 
 class Directory(Protocol):

@@ -1,9 +1,12 @@
 """Enforces NetworkPolicies on one node. While the cluster has none, only their kind is watched, and there is no
 table."""
 
+from __future__ import annotations
+
 import asyncio
 import logging
 from collections.abc import Collection, Sequence
+from typing import TYPE_CHECKING
 
 from kajitori.api.errors import BadRequest, StatusError
 from kajitori.api.meta import Object, annotations_of, key_of, labels_of, name_of, namespace_of
@@ -17,8 +20,11 @@ from kajitori.kit.clock import Clock, within
 from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.kernel.command import nft
 from kajitori.network.kernel.monitor import KernelChanges
-from kajitori.network.policy.enforcement import Enforcement
 from kajitori.network.policy.table import TABLE
+
+if TYPE_CHECKING:
+    from kajitori.network.policy.enforcement import Enforcement
+
 
 logger = logging.getLogger(__name__)
 
@@ -75,6 +81,8 @@ class PolicyKeeper:
 
     async def _enforce(self, group: asyncio.TaskGroup) -> None:
         """Return when there has been no policy for a while."""
+        from kajitori.network.policy.enforcement import Enforcement
+
         self._enforcement = Enforcement(
             self._node, self._policies, self._client, self._clock, self._events, self._kernel, self._families
         )

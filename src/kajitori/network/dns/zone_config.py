@@ -1,0 +1,14 @@
+"""The settings of the cluster's own zone."""
+
+from kajitori.kit.immutable import immutable
+
+CLUSTER_DOMAIN = "cluster.local"
+
+
+@immutable
+class ZoneConfig:
+    domain: str = CLUSTER_DOMAIN
+    dns_ips: tuple[str, ...] = ("10.96.0.10",)
+    """The addresses of the DNS Service, one a family."""
+    cluster_ranges: tuple[str, ...] = ("10.96.0.0/16", "10.244.0.0/16")
+    """Reverse names in these ranges are answered only here; others may be known upstream."""
