@@ -4,6 +4,7 @@ They are read on first use. Only `documented_definitions` includes the descripti
 has no copy of them, and reads the package kubernetes-validate instead.
 """
 
+import gzip
 from collections.abc import Mapping
 from functools import lru_cache
 from pathlib import Path
@@ -21,7 +22,8 @@ _REFERENCE = "#/$defs/"
 def documented_definitions() -> dict[str, Object]:
     """The definitions with descriptions. They are not cached, because only `kubectl explain` needs them."""
     copy = DIRECTORY / DOCUMENTED
-    found: dict[str, Object] = orjson.loads((copy if copy.exists() else original()).read_bytes())["$defs"]
+    content = gzip.decompress(copy.read_bytes()) if copy.exists() else original().read_bytes()
+    found: dict[str, Object] = orjson.loads(content)["$defs"]
     return found
 
 

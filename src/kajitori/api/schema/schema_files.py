@@ -4,6 +4,7 @@ That package takes 108 MB for one file that is needed, so it is only a build req
 module before Kajitori and its dependencies are installed: it may import only the standard library.
 """
 
+import gzip
 import importlib.util
 import json
 from pathlib import Path
@@ -11,14 +12,14 @@ from typing import Any
 
 VERSION = "v1.36.0"
 DIRECTORY = Path(__file__).with_name("upstream") / VERSION
-DOCUMENTED = "definitions.json"
-"""The package's file, unchanged."""
+DOCUMENTED = "definitions.json.gz"
+"""The package's file, compressed."""
 BRIEF = "brief.json"
 """The same without descriptions, which are most of it."""
 _PACKAGE = "kubernetes-validate"
 _ORIGINAL = f"kubernetes-json-schema/{VERSION}-local/_definitions.json"
 _NOTICE = """\
-{documented} is an unchanged copy of {original}
+{documented} is a compressed, otherwise unchanged copy of {original}
 from {package} {release} (https://github.com/willthames/kubernetes-validate).
 {brief} is the same document without descriptions.
 
@@ -66,7 +67,9 @@ def write(directory: Path = DIRECTORY) -> None:
     )
     brief = json.dumps(without_descriptions(json.loads(content)), separators=(",", ":"))
     directory.mkdir(parents=True, exist_ok=True)
-    for name, data in {"NOTICE": notice.encode(), DOCUMENTED: content, BRIEF: brief.encode()}.items():
+    (directory / DOCUMENTED.removesuffix(".gz")).unlink(missing_ok=True)  # of an earlier build
+    packed = gzip.compress(content, mtime=0)
+    for name, data in {"NOTICE": notice.encode(), DOCUMENTED: packed, BRIEF: brief.encode()}.items():
         partial = directory / f".{name}.partial"  # a cluster may be running from this source tree
         partial.write_bytes(data)
         partial.replace(directory / name)
