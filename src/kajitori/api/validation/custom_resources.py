@@ -5,6 +5,8 @@ from urllib.parse import urlsplit
 
 from kajitori.api.field_errors import FieldError, InOrder, duplicate, forbidden, invalid, required, too_many
 from kajitori.api.formats import dns_1035_errors, subdomain_errors
+from kajitori.api.gateway.definitions import definitions as gateway_definitions
+from kajitori.api.gateway.kinds import GATEWAY
 from kajitori.api.meta import Object
 from kajitori.api.schema.shown import shown_root
 from kajitori.api.validation.admission import client_config
@@ -20,7 +22,12 @@ _COLUMN_FORMATS = ("byte", "date", "date-time", "double", "float", "int32", "int
 
 
 def validate_definition(definition: Object) -> list[FieldError]:
-    return list(_definition(definition, []))
+    """The rules of the Gateway API's CRDs that come with the cluster are not compiled at each first start."""
+    is_gateway_api = (definition.get("spec") or {}).get("group") == GATEWAY.group
+    included = (
+        [version for each in gateway_definitions() for version in each["spec"]["versions"]] if is_gateway_api else []
+    )
+    return list(_definition(definition, [_schema_of(version) for version in included]))
 
 
 def revalidate_definition(new: Object, old: Object) -> list[FieldError]:

@@ -22,21 +22,24 @@ _ONLY_OBJECTS = 'only "object" is allowed as the type at the root of the schema 
 
 
 def root_schema(path: str, schema: Object, judged: list[Object | None], *, status: bool) -> Errors:
-    """`judged` holds schemas whose rules have already been validated. `status` says whether the kind has this
-    subresource."""
+    """`judged` holds schemas whose rules and defaults have already been validated. `status` says whether the kind
+    has this subresource."""
     kind = schema.get("type") or ""
     if status and kind and kind != "object":
         yield invalid(f"{path}.type", kind, _ONLY_OBJECTS)
     if schema.get("nullable"):
         yield forbidden(f"{path}.nullable", "nullable cannot be true at the root")
     unusable = unusable_keyword(schema)
-    structure = [] if unusable else structural_errors(path, schema) or list(default_errors(path, schema))
+    is_new = schema not in judged
+    structure = (
+        [] if unusable else structural_errors(path, schema) or list(default_errors(path, schema) if is_new else ())
+    )
     yield from structure
     unsound: set[str] = set()
     yield from _judged(path, schema, _Place(is_root=True), unsound)
     if unusable and not unsound:
         yield invalid(path, "", unusable)
-    if not structure and not unusable and has_rules(schema) and schema not in judged:
+    if not structure and not unusable and is_new and has_rules(schema):
         from kajitori.api.cel.definition_rules import rule_errors
 
         yield from rule_errors(schema, path, unsound)

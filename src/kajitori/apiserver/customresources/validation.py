@@ -11,7 +11,7 @@ from kajitori.api.resource import ScalePaths
 from kajitori.api.schema import structural_validation
 from kajitori.api.schema.embedded import embedded_errors, has_embedded
 from kajitori.api.schema.ratcheting import ratcheted
-from kajitori.api.schema.rules import has_rules
+from kajitori.api.schema.rules import has_rules, only_fixes_spec
 from kajitori.apiserver.customresources.scale_paths import scale_errors
 from kajitori.apiserver.offload import TakesLong, in_a_hurry
 
@@ -43,6 +43,7 @@ class CustomValidation:
         self._schema = schema
         self._scale = scale
         self._has_rules = has_rules(schema)
+        self._only_fixes_spec = self._has_rules and only_fixes_spec(schema)
         self._has_embedded = has_embedded(schema)
         self._level: Level | None = None
 
@@ -88,6 +89,8 @@ class CustomValidation:
     def _rule_errors(self, new: Object, old: Object | None, before: list[FieldError]) -> list[FieldError]:
         if any(error.reason in _BLOCKING for error in before):
             return [invalid("<nil>", None, _UNCHECKED)]
+        if self._only_fixes_spec and (old is None or _same_spec(new, old)):
+            return []  # so the GatewayClass of an idle cluster does not load CEL
         from kajitori.api.cel import rules
         from kajitori.api.cel.errors import PATIENCE, Unfinished
 
@@ -102,6 +105,12 @@ class CustomValidation:
             return rules.validate(self._level, new, old, patience=PATIENCE)
         except Unfinished:
             raise TakesLong from None
+
+
+def _same_spec(new: Object, old: Object) -> bool:
+    """Compares JSON, because for Python `1` equals `true`."""
+    one, other = (orjson.dumps(each.get("spec"), option=orjson.OPT_SORT_KEYS) for each in (new, old))
+    return one == other
 
 
 def _below(path: str, field: str) -> str:
