@@ -2,6 +2,7 @@
 
 import random
 import threading
+import zlib
 from collections import Counter
 from typing import Any
 
@@ -166,6 +167,13 @@ def test_a_host_stays_whole_if_its_parts_would_repeat_too_many_routes(monkeypatc
     for ingresses, count in ((plain, 21), ([*plain, patterns], 1)):
         split = parts.Parts().split(compiled(*ingresses).routes)
         assert sum(part["virtual_hosts"][0]["name"] == "shop.test" for part in split.parts.values()) == count
+
+
+def test_a_host_stays_whole_if_its_paths_were_chosen_to_be_boundaries() -> None:
+    paths = [f"/p{number}" for number in range(10_000)]
+    chosen = [path for path in paths if zlib.crc32(path.encode()) % path_ranges.PATHS_A_RANGE == 0]
+    assert path_ranges.PathRanges().of([{"match": {"path": path}} for path in chosen]) == []
+    assert len(path_ranges.PathRanges().of([{"match": {"path": path}} for path in paths])) == len(chosen) + 1
 
 
 def test_the_order_of_known_routes_counts(monkeypatch: pytest.MonkeyPatch) -> None:

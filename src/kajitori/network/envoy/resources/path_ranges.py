@@ -23,6 +23,8 @@ PATHS_A_RANGE = 100
 """The mean number of paths from one boundary to the next."""
 COPIES_MAX = 3
 """A host is not divided if that would multiply its routes by more than this."""
+RANGES_MAX = 4
+"""Nor if it would have this many times the expected ranges: a user can choose paths that are all boundaries."""
 END = "\U0010ffff"
 _BOUNDARY = re.compile(r"/[!-~]{1,100}")
 """The start of a path that can be a boundary. Its length limits the size of the pattern in `before`."""
@@ -64,7 +66,7 @@ class PathRanges:
         self._joined: dict[tuple[PathRange, ...], PathRange] = {}
 
     def of(self, routes: Sequence[Resource]) -> list[PathRange]:
-        """The ranges in their order; none if there would be too many copies of routes."""
+        """The ranges in their order; none if there would be too many, or too many copies of routes."""
         gone, new = differing(self._routes, routes)
         removed = {key: self._entries.pop(key) for key in gone}
         added = {key: removed.get(key) or _entry(route) for key, route in new.items()}
@@ -85,6 +87,8 @@ class PathRanges:
 
     def _divide(self, removed: Iterable[_Entry], added: Iterable[_Entry]) -> list[PathRange]:
         lows, old_lows = sorted({"", *self._boundaries}), [old.low for old in self._ranges]
+        if len(lows) > RANGES_MAX * (1 + len(self._routes) // PATHS_A_RANGE):
+            return []
         routes_max = COPIES_MAX * len(self._routes)
         spans = [(id(entry.route), _overlap(lows, entry.low, entry.high)) for entry in added]
         if sum(len(span) for _, span in spans) > routes_max:
