@@ -3,9 +3,12 @@
 import fcntl
 import mmap
 import os
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+WAIT_S = 0.5
+_FIRST_PAUSE_S, _LONGEST_PAUSE_S = 1e-5, 1e-3
 _NUMBER_BYTES = 8
 
 
@@ -39,13 +42,29 @@ class SharedNumbers:
 
 
 class FileLock:
-    """Excludes all who have opened the file separately. The kernel releases the lock of a process that dies."""
+    """Excludes all who have opened the file separately. The kernel releases the lock of a process that dies.
+
+    Entering raises BlockingIOError if the holder seems to be stopped: first after `WAIT_S`, and then at once.
+    """
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor = descriptor
+        self._is_stuck = False
 
     def __enter__(self) -> None:
-        fcntl.flock(self._descriptor, fcntl.LOCK_EX)
+        pause_s, waited_s = _FIRST_PAUSE_S, 0.0
+        while True:
+            try:
+                fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                if self._is_stuck or waited_s >= WAIT_S:
+                    self._is_stuck = True
+                    raise
+                time.sleep(pause_s)
+                pause_s, waited_s = min(2 * pause_s, _LONGEST_PAUSE_S), waited_s + pause_s
+            else:
+                self._is_stuck = False
+                return
 
     def __exit__(self, *_: object) -> None:
         fcntl.flock(self._descriptor, fcntl.LOCK_UN)

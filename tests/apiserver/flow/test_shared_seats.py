@@ -11,6 +11,7 @@ from kajitori.apiserver.bootstrap.flowcontrol import flow_control
 from kajitori.apiserver.flow.control import POLL_S, FlowControl
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes, User
 from kajitori.apiserver.siblings import Siblings, shared_memory
+from kajitori.kit import shared_numbers
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
 
@@ -132,3 +133,21 @@ def test_a_full_table_gives_only_rows_of_idle_levels_away(monkeypatch):
     assert [server.take(0, 1, TENANT), server.take(1, 1, NODE)] == [1, 0]
     server.leave(0, TENANT)
     assert [server.take(1, 1, NODE), server.take(0, 1, TENANT)] == [1, 0]
+
+
+def test_a_worker_that_stops_with_the_lock_leaves_the_others_their_reserved_seats(monkeypatch):
+    monkeypatch.setattr(shared_numbers, "WAIT_S", 0.0)
+
+    async def main():
+        server = Server(2, 600, defaults=True)
+        worker = server.workers[0]
+        flow = worker.flow_of(NODE)
+        with server.siblings[1].seats.lock:
+            assert server.take(0, 600, NODE) == flow.level.limit > 0
+            waiting = asyncio.create_task(worker.wait(flow, 1, False))
+            await server.clock.advance(2.0)
+            assert not waiting.done() and flow.level.current().limit == flow.level.limit
+        await server.clock.advance(POLL_S)
+        assert waiting.result().width == 1
+
+    asyncio.run(main())

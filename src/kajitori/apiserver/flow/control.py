@@ -12,7 +12,7 @@ free, a request costs two dictionary look-ups and a few additions, without a tim
 import asyncio
 import math
 from collections.abc import Callable
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from functools import partial
 
 from kajitori.api.errors import TooManyRequests
@@ -268,7 +268,8 @@ class FlowControl:
         """Each level keeps the seats that it needed lately, up to its own share; the rest goes to levels that can use
         them. Returns the time since the last division, and does nothing if that is less than `after_s`."""
         levels = [level for level in self.configuration.levels.values() if not level.exempt]
-        with self._table.lock if self._table is not None else nullcontext():
+        elapsed_s = 0.0
+        with suppress(BlockingIOError), self._table.lock if self._table is not None else nullcontext():
             now_s = self._clock.monotonic()
             if (elapsed_s := now_s - self._divided_s[0]) < after_s:
                 return elapsed_s

@@ -1,5 +1,7 @@
 """A priority level of a server with several workers, whose limit holds for all of them together."""
 
+from contextlib import suppress
+
 from kajitori.api.meta import Object
 from kajitori.apiserver.flow.level import Current, Level
 from kajitori.apiserver.flow.limits import SeatLimits, Wish
@@ -11,7 +13,8 @@ _RESERVED_PART = 4
 
 class SharedLevel(Level):
     """`limit` is the number of seats that are reserved for this worker. It takes further ones from the table, in turn
-    with the other workers, and returns each when its request ends."""
+    with the other workers, and returns each when its request ends. While a stalled worker holds the lock, it has only
+    the reserved ones."""
 
     def __init__(self, name: str, uid: str, spec: Object, seats: SeatLimits, table: SeatTable, column: int) -> None:
         self._table = table
@@ -33,7 +36,7 @@ class SharedLevel(Level):
         needed, column = self.in_use + width - self.limit, self._column
         if needed <= 0:
             return True
-        with self._table.lock:
+        with suppress(BlockingIOError), self._table.lock:
             if (row := self._find_row()) is None:
                 return False
             others = sum(row.taken) - row.taken[column] + self._owed_to_others(row)
@@ -45,8 +48,9 @@ class SharedLevel(Level):
                 self._lacked = in_use
                 return False
             row.taken[column], row.turn[column] = needed, 0
-        self.is_entered = True
-        return True
+            self.is_entered = True
+            return True
+        return False
 
     def _owed_to_others(self, row: Row) -> float:
         """The seats that are kept for the next request of each worker that has waited longer."""
@@ -64,7 +68,7 @@ class SharedLevel(Level):
                 row.taken[column] = taken
             self.is_entered = taken > 0
             return
-        with self._table.lock:
+        with suppress(BlockingIOError), self._table.lock:  # the next poll tries again
             if (found := self._find_row()) is not None:
                 self.is_entered = True
                 found.taken[column], found.queued[column] = taken, self.queues.seats
@@ -87,11 +91,11 @@ class SharedLevel(Level):
             level[SMOOTHED], level[TARGET] = self.smoothed, self.target
 
     def current(self) -> Current:
-        with self._table.lock:
-            if (row := self._find_row()) is None or self.exempt:
-                return super().current()
-            level = row.level
-            return Current(self._limit_in(row), level[PEAK], level[SMOOTHED], level[TARGET] or self.seats.nominal)
+        with suppress(BlockingIOError), self._table.lock:
+            if (row := self._find_row()) is not None and not self.exempt:
+                level = row.level
+                return Current(self._limit_in(row), level[PEAK], level[SMOOTHED], level[TARGET] or self.seats.nominal)
+        return super().current()
 
     def _limit_in(self, row: Row) -> float:
         if row.level[NOMINAL] != self.seats.nominal:

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import cast
 
 from kajitori import __version__
-from kajitori.apiserver.siblings import Siblings, committed
+from kajitori.apiserver.siblings import PING, Siblings, committed, respond_to_ping
 from kajitori.apiserver.workers.barrier import AnnouncingStorage
 from kajitori.app.host.worker import Worker
 from kajitori.app.state.flags import Flags
@@ -39,7 +39,7 @@ class WorkerLinks:
         self._worker = worker
         self._clock = clock
         self._memory = SharedNumbers(worker.memory)
-        self._link = Link({})
+        self._link = Link({PING: respond_to_ping})
         self.siblings = Siblings(worker.number, worker.identity, self._memory, self._link, clock)
         self.siblings.restart = stopping.set
         self.connections = socket.socket(fileno=worker.connections)

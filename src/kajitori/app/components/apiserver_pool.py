@@ -179,9 +179,17 @@ class Pool:
         self._serving.add(number)
         self._switchboard.add(number, link)
         self._acceptor.add(connections)
+        watchdog = asyncio.create_task(self._kill_when_stalled(number, link))
+        link.lost.add_done_callback(lambda _: watchdog.cancel())
         self._bootstrapped.set()
         if len(self._serving) == len(self._restarts):
             self.ready.set()
+
+    async def _kill_when_stalled(self, number: int, link: Link) -> None:
+        """It would keep its clients, its seats and its turn for further ones for ever."""
+        await self._switchboard.stalled(link)
+        log.warning("%s does not respond; killing it", worker_name(number))
+        self._processes[number].kill()
 
     def _families(self, path: str) -> Iterator[Family]:
         yield from process_metrics.families()
