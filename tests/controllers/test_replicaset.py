@@ -1,3 +1,4 @@
+from collections import Counter
 from typing import Any
 
 import pytest
@@ -290,15 +291,36 @@ def test_a_slow_server_gets_fewer_statuses_and_the_last_one_at_once(loops: Any) 
     loops.run([ReplicaSetController], scenario)
 
 
-def test_a_late_watch_neither_slows_nor_repeats_creations(loops: Any) -> None:
+@pytest.mark.parametrize("late_s", [5, 25, 280])
+def test_a_late_watch_neither_slows_nor_repeats_creations(loops: Any, late_s: float) -> None:
     async def scenario() -> None:
         loops.api.hold(POD)
         loops.api.put(REPLICA_SET, make_set(10))
-        await loops.settle(5)
+        await loops.settle(late_s)
         assert len(loops.api.all(POD)) == 10
         loops.api.release(POD)
         await loops.settle()
         assert [call[:2] for call in loops.api.calls].count(("create", "pods")) == 10
         assert loops.api.one(REPLICA_SET, "web")["status"]["replicas"] == 10
+
+    loops.run([ReplicaSetController], scenario)
+
+
+def test_a_large_set_is_emptied_in_slices(loops: Any) -> None:
+    began_s = []
+    delete = loops.api.delete
+
+    async def slowly(resource: Any, name: str, namespace: str, **options: Any) -> Any:
+        began_s.append(loops.clock.monotonic())
+        await loops.clock.sleep(1)
+        return await delete(resource, name, namespace, **options)
+
+    async def scenario() -> None:
+        loops.api.put(REPLICA_SET, make_set(200))
+        await loops.settle()
+        loops.api.delete = slowly
+        await loops.api.patch(REPLICA_SET, "web", {"spec": {"replicas": 0}}, "default")
+        await loops.settle(5)
+        assert list(Counter(began_s).values()) == [128, 72] and not loops.api.all(POD)
 
     loops.run([ReplicaSetController], scenario)

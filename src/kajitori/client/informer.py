@@ -74,6 +74,7 @@ class Informer:
         """The handlers of a change, by the values of the traits after and before it."""
         self._resource_version = ""
         self._failures = 0
+        self._has_failed = False
         self._synced = asyncio.Event()
 
     @property
@@ -82,8 +83,8 @@ class Informer:
 
     @property
     def resource_version(self) -> str:
-        """The version up to which the cache is complete; empty while it is listed, or while its watch fails."""
-        return "" if self._failures else self._resource_version
+        """The version up to which the cache is complete; empty from a failure until the next list or event."""
+        return "" if self._has_failed else self._resource_version
 
     async def synced(self) -> None:
         """Wait until the initial list is in the cache."""
@@ -131,9 +132,11 @@ class Informer:
             try:
                 if not self._resource_version:
                     await self._list()
+                    self._has_failed = False
                 await self._watch()
             except (StatusError, Disconnected) as error:
                 self._failures += 1
+                self._has_failed = True
                 if _unknown_revision(error):
                     logger.info("watch of %s failed: %s; relisting", self.resource.qualified_name, error)
                     self._resource_version = ""
@@ -207,6 +210,7 @@ class Informer:
             async for event in stream:
                 useful = useful or event.type is not WatchEventType.BOOKMARK
                 self._take(event)
+                self._has_failed = False
             if not useful and self._clock.monotonic() - began_s < SHORT_WATCH_S:
                 self._failures += 1
         finally:

@@ -21,8 +21,8 @@ from kajitori.kit.immutable import immutable
 
 # Upstream's burst limit: a large scale-up is spread over several rounds.
 WRITES_PER_ROUND_MAX = 500
-CREATED_AT_ONCE = 64
-"""The limit of one worker: the creations of all workers share one queue and its timeout."""
+CREATED_AT_ONCE, DELETED_AT_ONCE = 64, 128
+"""The limits of one worker: the writes of all workers share one queue and its timeout."""
 PAUSE_IN_WRITES, PAUSE_MAX_S = 6, 0.5
 """While pods become ready, status writes are this many times their own latency apart: a busy server gets fewer."""
 
@@ -176,7 +176,11 @@ class ReplicaSetController(Controller):
             await self.writes.see(POD, created)
             reason = "FailedCreate"
         else:
-            error = await all_at_once([self._delete(owner, pod) for pod in todo.delete])
+            error = None
+            for first in range(0, len(todo.delete), DELETED_AT_ONCE):
+                pods = todo.delete[first : first + DELETED_AT_ONCE]
+                failed = await all_at_once([self._delete(owner, pod) for pod in pods])
+                error = error or failed
             reason = "FailedDelete"
         return (None if error is None else {"reason": reason, "message": str(error)}), error
 

@@ -23,6 +23,8 @@ from kajitori.kit.numbers import unsigned
 # After this time the watch is late or broken. The loop continues, and a conflict or an existing name prevents
 # duplicates.
 CACHE_WAIT_MAX_S = 10.0
+# Nothing else prevents duplicates of objects with generated names, so these get five minutes, as upstream's do.
+UNSEEN_WAITS_MAX = 30
 # The number of times (half a minute) that the server is asked about a creation after it closed the connection.
 ASKED_AGAIN_MAX = 10
 BACKOFF = Backoff(initial_s=0.1, max_s=5.0)
@@ -43,7 +45,7 @@ class Writes:
         """The number of writes that the server has not answered yet."""
         self._informers: dict[Hashable, Informer] = {}
         self._waiting: dict[
-            tuple[Hashable, ObjectKey], list[tuple[Callable[[Object | None], bool], asyncio.Future[None]]]
+            tuple[Hashable, ObjectKey], list[tuple[Callable[[Object | None], bool], asyncio.Future[bool]]]
         ]
         self._waiting = {}
 
@@ -79,7 +81,10 @@ class Writes:
     async def see(self, resource: Resource, created: Sequence[Object]) -> None:
         """Wait until the cache has caught up with these creations. A watch is ordered, so the newest one decides."""
         if created:
-            await self._shown(resource, max(created, key=revision_of))
+            newest = max(created, key=revision_of)
+            for _ in range(UNSEEN_WAITS_MAX):
+                if await self._shown(resource, newest):
+                    return
 
     async def _see_all_like(self, resource: Resource, obj: Object, namespace: str | None) -> None:
         """Wait until the cache shows every object that the server has now with the labels of `obj`."""
@@ -96,11 +101,13 @@ class Writes:
             await asyncio.gather(*(self._shown(resource, each) for each in found.items))
             return
 
-    async def _shown(self, resource: Resource, obj: Object) -> None:
+    async def _shown(self, resource: Resource, obj: Object) -> bool:
+        """Wait until the cache shows a creation. False if that takes too long."""
         informer = self._informers.get(_kind(resource))
         # The cache may have passed this version, and the object may already be gone again.
-        if informer is not None and not 0 < revision_of(obj) <= (unsigned(informer.resource_version) or 0):
-            await self._until(resource, obj, lambda cached: _at_least(cached, obj))
+        if informer is None or 0 < revision_of(obj) <= (unsigned(informer.resource_version) or 0):
+            return True
+        return await self._until(resource, obj, lambda cached: _at_least(cached, obj))
 
     async def update(self, resource: Resource, obj: Object, *, subresource: str | None = None) -> Object:
         updated = await self._answered(self._client.update(resource, obj, subresource=subresource))
@@ -168,24 +175,24 @@ class Writes:
         key = key_of(obj)
         for satisfied, future in self._waiting.get((kind, key), ()):
             if not future.done() and satisfied(self._informers[kind].get(key)):
-                future.set_result(None)
+                future.set_result(True)
 
-    async def _until(self, resource: Resource, obj: Object, satisfied: Callable[[Object | None], bool]) -> None:
+    async def _until(self, resource: Resource, obj: Object, satisfied: Callable[[Object | None], bool]) -> bool:
         kind, key = _kind(resource), key_of(obj)
         informer = self._informers.get(kind)
         if informer is None or satisfied(informer.get(key)):
-            return
-        future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+            return True
+        future: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         waiter = (satisfied, future)
         self._waiting.setdefault((kind, key), []).append(waiter)
 
         def give_up() -> None:
             if not future.done():
-                future.set_result(None)
+                future.set_result(False)
 
         self._deadlines.add(give_up)
         try:
-            await future
+            return await future
         finally:
             self._deadlines.discard(give_up)
             waiters = self._waiting[kind, key]
