@@ -1,16 +1,19 @@
 """Questions to API servers over TLS, on the loopback: what each kind of answer, and none, means."""
 
 import asyncio
+import socket
 import ssl
+import time
 from collections.abc import Callable
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import orjson
 import pytest
 
-from kajitori.apiserver.authn import pki_files
+from kajitori.apiserver.authn import pki, pki_files
 from kajitori.app.state.known_servers import ANSWER_S, KnownServers, read_servers, write_servers
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.kit.clock import SystemClock, VirtualClock
@@ -126,3 +129,22 @@ def test_the_file_of_servers_may_be_missing_or_broken(tmp_path: Path) -> None:
     for text in ("", "{}", "[1, null]", '["no port", "a:99999"]'):
         path.write_text(text)
         assert read_servers(path) == ()
+
+
+def test_a_frozen_local_server_does_not_make_the_others_unready(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with serving(tmp_path, lambda path: answer(200)) as (address, access):
+            own = pki.issue_client(
+                pki_files.ensure(tmp_path, ("127.0.0.1",), time.time()).authority, "a", (), time.time()
+            )
+            beside = replace(
+                access, client_certificate=own.certificate, client_key=own.key, socket=frozen.getsockname()
+            )
+            servers = KnownServers(beside, SystemClock())
+            assert await servers.is_ready(address)
+            await servers.close()
+
+    with socket.socket(socket.AF_UNIX) as frozen:
+        frozen.bind(str(tmp_path / "s"))
+        frozen.listen()
+        asyncio.run(main())

@@ -61,7 +61,7 @@ class KnownServers:
 
     def _client(self, server: str) -> HttpClient:
         if server not in self._clients:
-            access = replace(self._access, server=f"https://{server}", tls_server_name=CERTIFIED)
+            access = replace(self._access, server=f"https://{server}", tls_server_name=CERTIFIED, socket="")
             settings = TransportSettings(connections=2, timeout_s=ANSWER_MAX_S)
             self._clients[server] = HttpClient(access, self._clock, "kajitori-switch", settings)
         return self._clients[server]

@@ -91,7 +91,9 @@ async def _ask_all(identity: Path, servers: Iterable[str], check: Check) -> None
 
     async def ask(server: str) -> None:
         client = HttpClient(
-            replace(access, server=f"https://{server}", tls_server_name=CERTIFIED), SystemClock(), settings=_QUICK
+            replace(access, server=f"https://{server}", tls_server_name=CERTIFIED, socket=""),
+            SystemClock(),
+            settings=_QUICK,
         )
         try:
             await check(client, server)
