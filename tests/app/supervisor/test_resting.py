@@ -1,5 +1,6 @@
 """A supervisor without work leaves its memory, and misses nothing meanwhile. Its components are tiny processes."""
 
+import asyncio
 import os
 import signal
 import socket
@@ -15,7 +16,9 @@ from kajitori.app.host.processes import READ_AGAIN, handles, read_state
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running
 from kajitori.app.state.record import ClusterRecord, write_record
-from kajitori.app.supervisor import resting
+from kajitori.app.supervisor import renewal_schedule, resting
+from kajitori.app.supervisor.renewal_schedule import CertificateUpkeep
+from kajitori.kit.clock import VirtualClock
 
 SMALL_PARTS = """
 import os, sys
@@ -30,7 +33,7 @@ ready = "import os, signal; os.write(int(os.environ['KAJITORI_NOTIFY_FD']), b're
 supervise.command_of = lambda part, layout: [sys.executable, "-S", "-c", ready]
 supervise.STABLE_AFTER_S = 0.0
 supervise.CertificateUpkeep._look = lambda self: supervise.asyncio.sleep(0)
-resting.IMPORT_AGAIN_S = 0.01
+resting.IMPORT_AGAIN_S = resting.LOOKED_AT_S = 0.01
 """
 
 
@@ -77,6 +80,18 @@ def test_it_wakes_for_an_ended_component_a_changed_record_and_the_stop(tmp_path)
     assert not layout.supervisor_pid.exists()
 
 
+def test_it_goes_on_after_it_was_suspended(tmp_path):
+    with supervised(tmp_path) as (supervisor, layout):
+        eventually(lambda: handles(supervisor.pid, READ_AGAIN), "its wait")
+        supervisor.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, supervisor.pid, os.WSTOPPED)
+        subprocess.run([sys.executable, "-c", "import asyncio"], check=True)  # takes longer than LOOKED_AT_S
+        supervisor.send_signal(signal.SIGCONT)
+        os.kill(read_state(layout, "controllers").pid, signal.SIGKILL)
+        eventually(lambda: read_state(layout, "controllers").restarts == 1, "a restart")
+        assert supervisor.poll() is None
+
+
 def test_it_waits_for_its_code_instead_of_ending_the_cluster(tmp_path):
     with supervised(tmp_path) as (supervisor, layout):
         server = read_state(layout, "apiserver")
@@ -99,8 +114,10 @@ def test_it_wakes_when_certificates_may_be_due(period, has_new_address, monkeypa
         minutes.append(1)
         if has_new_address and len(minutes) == 3:
             kernel.send(b"address")
+        return signal.SIGALRM
 
-    monkeypatch.setattr(resting.signal, "sigtimedwait", minute)
+    monkeypatch.setattr(resting.signal, "sigwait", minute)
+    monkeypatch.setattr(resting.signal, "setitimer", lambda *_: None)
     with kernel, changes:
         resting.rest(f"1 {changes.fileno()} {period} {{}}")
     assert len(minutes) == (3 if has_new_address else 1)
@@ -112,3 +129,45 @@ def test_it_rests_with_few_modules():
     )
     loaded = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split()
     assert not {"asyncio", "json", "logging", "pathlib", "re", "typing"}.intersection(loaded)
+
+
+def test_no_renewal_begins_when_it_wakes_to_stop():
+    async def main():
+        clock, renewals = VirtualClock(), []
+
+        async def renew():
+            renewals.append(1)
+            return 9e9
+
+        for stops in (True, False):
+            upkeep = CertificateUpkeep(clock, renew, lambda: asyncio.sleep(0, ()))
+            upkeep.resume(0.0, 0.0, ())
+            if stops:
+                upkeep.stop()
+            running = asyncio.create_task(upkeep.run())
+            await clock.settle()
+            assert len(renewals) == (0 if stops else 1)
+            running.cancel()
+
+    asyncio.run(main())
+
+
+def test_a_renewal_does_not_outlive_it(tmp_path, monkeypatch):
+    noted = tmp_path / "pid"
+    monkeypatch.setattr(
+        renewal_schedule, "renewal_command", lambda _: ["sh", "-c", f"echo $$ > {noted}; exec sleep 99"]
+    )
+
+    async def main():
+        clock = VirtualClock()
+        renewing = asyncio.create_task(renewal_schedule.renew_in_process(Layout(tmp_path), clock, None))
+        await asyncio.to_thread(eventually, lambda: noted.exists() and noted.read_text(), "its start")
+        await clock.settle()
+        renewing.cancel()
+        await clock.advance(renewal_schedule.FINISHED_WITHIN_S - 1)
+        assert not renewing.done()
+        await clock.advance(1)
+        await asyncio.wait([renewing])
+        assert not Path(f"/proc/{int(noted.read_text())}").exists()
+
+    asyncio.run(main())

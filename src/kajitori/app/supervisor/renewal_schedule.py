@@ -18,6 +18,8 @@ from kajitori.kit.clock import Clock, within
 
 TRIED_AGAIN_S = 60.0
 """Time until the next attempt after a renewal has failed. A new CA waits for every machine."""
+FINISHED_WITHIN_S = 3.0
+"""The time that a renewal gets when the cluster stops."""
 
 logger = logging.getLogger("kajitori.supervisor")
 
@@ -39,7 +41,7 @@ class CertificateUpkeep:
         self._renew = renew
         self._find = find
         self._told = asyncio.Event()
-        self._is_waiting = self._has_rested = False
+        self._is_waiting = self._has_rested = self._is_stopped = False
         self.renewed_s = self.due_s = 0.0
         self.named: set[str] = set()
         """The machine's addresses at the last renewal."""
@@ -54,6 +56,10 @@ class CertificateUpkeep:
 
     def look_now(self) -> None:
         self._told.set()
+
+    def stop(self) -> None:
+        """No further renewal begins."""
+        self._is_stopped = True
 
     async def run(self) -> None:
         """Renew when a certificate is due, when the clock was put back, when this machine has an address that the API
@@ -71,7 +77,8 @@ class CertificateUpkeep:
 
     async def _look(self) -> None:
         addresses, now_s = set(await self._find()), self._clock.now()
-        if self._told.is_set() or not self.renewed_s <= now_s < self.due_s or not addresses <= self.named:
+        is_due = self._told.is_set() or not self.renewed_s <= now_s < self.due_s or not addresses <= self.named
+        if is_due and not self._is_stopped:
             self._told.clear()
             self.renewed_s, self.named = now_s, addresses
             self.due_s = await self._renew()
@@ -81,7 +88,15 @@ async def renew_in_process(layout: Layout, clock: Clock, restart: Callable[[str]
     """Renew what is due, and restart the components that read it only at their start. Returns when to renew again."""
     command = renewal_command(layout)
     process = await asyncio.create_subprocess_exec(*command, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-    told, errors = await process.communicate()
+    try:
+        told, errors = await process.communicate()
+    except asyncio.CancelledError:  # it must not write to a data directory that is removed or restored next
+        try:
+            await within(clock, FINISHED_WITHIN_S, process.wait())
+        except TimeoutError:
+            process.kill()
+            await process.wait()
+        raise
     try:
         found = json.loads(told)
         for name in found["restart"]:

@@ -18,7 +18,7 @@ STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 SIGNALS = (*STOP_SIGNALS, signal.SIGWINCH, signal.SIGUSR1, signal.SIGUSR2, signal.SIGCHLD)
 LOOKED_AT_S = 60.0
 """How often the clock and the machine's addresses are looked at: machines sleep, move, and have their clocks set."""
-IMPORT_AGAIN_S = 5.0
+IMPORT_AGAIN_S = 2.0
 
 
 def rest(notes: str) -> None:
@@ -26,13 +26,22 @@ def rest(notes: str) -> None:
     pids, addresses, renewed_s, due_s, _ = notes.split(" ", 4)
     for number in SIGNALS:
         signal.signal(number, lambda *_: None)  # other commands only send the signals that have a handler
-    while not any(os.waitid(os.P_PID, int(pid), os.WEXITED | os.WNOHANG | os.WNOWAIT) for pid in pids.split(",")):
-        if (arrived := signal.sigtimedwait(SIGNALS, LOOKED_AT_S)) is None:
-            if _drain(int(addresses)) or not float(renewed_s) <= time.time() < float(due_s):
+    # `sigtimedwait` returns an arbitrary signal if the process was stopped until after its timeout.
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGALRM])
+    signal.setitimer(signal.ITIMER_REAL, LOOKED_AT_S, LOOKED_AT_S)
+    try:
+        while not any(os.waitid(os.P_PID, int(pid), os.WEXITED | os.WNOHANG | os.WNOWAIT) for pid in pids.split(",")):
+            if (arrived := signal.sigwait((*SIGNALS, signal.SIGALRM))) == signal.SIGALRM:
+                if _drain(int(addresses)) or not float(renewed_s) <= time.time() < float(due_s):
+                    return
+            elif arrived != signal.SIGCHLD:
+                os.kill(os.getpid(), arrived)
                 return
-        elif arrived.si_signo != signal.SIGCHLD:
-            os.kill(os.getpid(), arrived.si_signo)
-            return
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, 0)
+        if signal.SIGALRM in signal.sigpending():
+            signal.sigwait([signal.SIGALRM])
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGALRM])
 
 
 def _drain(descriptor: int) -> bool:
@@ -55,5 +64,6 @@ def survive_failed_import(error: Exception, loaded: set[str]) -> None:
         if name.startswith("kajitori."):
             del sys.modules[name]  # the next attempt must not mix two versions
     sys.stderr.write(f"kajitori: the supervisor cannot load its code ({error}): install Kajitori again\n")
-    if signal.sigtimedwait(STOP_SIGNALS, IMPORT_AGAIN_S) is not None:
+    time.sleep(IMPORT_AGAIN_S)
+    if not signal.sigpending().isdisjoint(STOP_SIGNALS):
         sys.exit(0)

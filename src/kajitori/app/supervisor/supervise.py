@@ -120,6 +120,7 @@ class Supervisor:
 
     def stop(self) -> None:
         self._stopping = True
+        self.certificates.stop()
         for leaving in self._leaving.values():
             leaving.set()
 
@@ -177,6 +178,7 @@ class Supervisor:
         finally:
             limit.cancel()
             renewing.cancel()
+            await asyncio.wait({renewing})
 
     async def _restart(self, name: str) -> None:
         """End a component, which is then started again, and give it time: components must not all be away at once."""
