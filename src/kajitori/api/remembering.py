@@ -8,6 +8,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import wraps
 from hashlib import blake2b
+from itertools import islice
 from typing import TypeVar
 
 import orjson
@@ -19,11 +20,17 @@ K = TypeVar("K")
 V = TypeVar("V")
 
 
+def same_json(one: object, other: object) -> bool:
+    """Stricter than `==`, for which `1` equals `true`. The order of keys does not count."""
+    return orjson.dumps(one, option=orjson.OPT_SORT_KEYS) == orjson.dumps(other, option=orjson.OPT_SORT_KEYS)
+
+
 def keep(kept: dict[K, V], key: K, value: V, entries_max: int) -> None:
-    """Put an entry into a dictionary. A full one drops its oldest."""
+    """Put an entry into a dictionary. A full one drops its oldest, several at a time: finding them is slow."""
     if len(kept) >= entries_max:
         with suppress(RuntimeError, KeyError):  # another thread made room in the same moment
-            del kept[next(iter(kept))]
+            for oldest in list(islice(kept, 1 + entries_max // 32)):
+                del kept[oldest]
     kept[key] = value
 
 

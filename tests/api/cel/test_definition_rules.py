@@ -171,3 +171,8 @@ def test_a_rule_may_stand_twice_as_in_the_definition_of_httproutes() -> None:
 def test_parts_of_a_string_are_taken_for_no_longer_than_the_whole() -> None:
     text = {"type": "string", "maxLength": 20}
     assert errors(with_rule(text, "!self.split('.').exists(x, x.matches('^0[0-9]+$'))")) == []
+
+
+def test_a_default_that_only_python_takes_for_the_same_is_checked() -> None:
+    old, new = (definition({"type": "boolean", "default": default}) for default in (True, 1))
+    assert not validate_definition(old) and validate_definition_update(new, old)

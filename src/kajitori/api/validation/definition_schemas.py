@@ -6,6 +6,7 @@ from typing import Any
 
 from kajitori.api.field_errors import forbidden, invalid, required
 from kajitori.api.meta import Object
+from kajitori.api.remembering import same_json
 from kajitori.api.schema.rules import RULES, has_rules
 from kajitori.api.validation.checks import Errors, each, one_of
 from kajitori.api.validation.structural_schemas import default_errors, structural_errors, unusable_keyword
@@ -30,7 +31,7 @@ def root_schema(path: str, schema: Object, judged: list[Object | None], *, statu
     if schema.get("nullable"):
         yield forbidden(f"{path}.nullable", "nullable cannot be true at the root")
     unusable = unusable_keyword(schema)
-    is_new = schema not in judged
+    is_new = not any(each == schema and same_json(each, schema) for each in judged)
     structure = (
         [] if unusable else structural_errors(path, schema) or list(default_errors(path, schema) if is_new else ())
     )

@@ -7,6 +7,7 @@ import orjson
 
 from kajitori.api.field_errors import FieldError, invalid
 from kajitori.api.meta import Object
+from kajitori.api.remembering import same_json
 from kajitori.api.resource import ScalePaths
 from kajitori.api.schema import structural_validation
 from kajitori.api.schema.embedded import embedded_errors, has_embedded
@@ -89,7 +90,7 @@ class CustomValidation:
     def _rule_errors(self, new: Object, old: Object | None, before: list[FieldError]) -> list[FieldError]:
         if any(error.reason in _BLOCKING for error in before):
             return [invalid("<nil>", None, _UNCHECKED)]
-        if self._only_fixes_spec and (old is None or _same_spec(new, old)):
+        if self._only_fixes_spec and (old is None or same_json(new.get("spec"), old.get("spec"))):
             return []  # so the GatewayClass of an idle cluster does not load CEL
         from kajitori.api.cel import rules
         from kajitori.api.cel.errors import PATIENCE, Unfinished
@@ -105,12 +106,6 @@ class CustomValidation:
             return rules.validate(self._level, new, old, patience=PATIENCE)
         except Unfinished:
             raise TakesLong from None
-
-
-def _same_spec(new: Object, old: Object) -> bool:
-    """Compares JSON, because for Python `1` equals `true`."""
-    one, other = (orjson.dumps(each.get("spec"), option=orjson.OPT_SORT_KEYS) for each in (new, old))
-    return one == other
 
 
 def _below(path: str, field: str) -> str:
