@@ -39,9 +39,9 @@ GROUP_MAX = 512
 # Two revisions are swept for each one written, so that a backlog shrinks under any load.
 WRITES_A_STEP = STEP_REVISIONS // 2
 # After this long without a request there is time for a step of compaction.
-IDLE_S = 1.0
-"""After this long without a write, the page cache is not worth its 2 MB: the kernel has the same pages."""
 QUIET_S = 0.02
+# After this long without a write, the page cache is not worth its 2 MB: the kernel has the same pages.
+IDLE_S = 1.0
 
 
 @dataclass(slots=True)

@@ -19,6 +19,8 @@ from kajitori.api.schema.structural import resource_node
 
 _REMEMBERED, _REMEMBERED_BYTES_MAX = 2048, 8192
 _SHAPE_FIELDS_MAX = 32
+_PARTICULAR = frozenset(("metadata.ownerReferences", "spec.selector", "spec.template", "spec.template.metadata"))
+"""These name one owner or application, as the spec of a workload does. They are seldom seen again."""
 
 _Shape = tuple[tuple[str, ...], tuple[Any, ...]]
 """The names in an object, and `True` for each value that is not empty."""
@@ -48,6 +50,8 @@ def fields_below(resource: Resource, name: str, value: Any) -> Object | None:
 def _fields(resource: Resource, path: str, node: Node, old: Any, value: Any) -> Object | None:
     if type(value) not in CONTAINERS:
         return changed_fields(node, old, value)
+    if path in _PARTICULAR or (path == "spec" and "template" in value):
+        return _of_parts(resource, path, node, old, value)
     same = _shape(value) or orjson.dumps(value)
     if type(same) is bytes and len(same) > _REMEMBERED_BYTES_MAX:
         return changed_fields(node, old, value)
@@ -56,13 +60,16 @@ def _fields(resource: Resource, path: str, node: Node, old: Any, value: Any) -> 
         return _known[key]
     except KeyError:
         pass
+    found = _of_parts(resource, path, node, old, value)
+    keep(_known, key, found, _REMEMBERED)
+    return found
 
+
+def _of_parts(resource: Resource, path: str, node: Node, old: Any, value: Any) -> Object | None:
     def below(name: str, *rest: Any) -> Object | None:
         return _fields(resource, f"{path}.{name}", *rest)
 
-    found = changed_fields(node, old, value, below if node.kind == STRUCT else None)
-    keep(_known, key, found, _REMEMBERED)
-    return found
+    return changed_fields(node, old, value, below if node.kind == STRUCT else None)
 
 
 def _shape(value: Any) -> _Shape | None:

@@ -84,17 +84,16 @@ def _with_whole_numbers(value: Any) -> Any:
 
 def with_revision(value: bytes, revision: int) -> bytes:
     """Stored bytes with their resourceVersion. Raises Unavailable if they are still encrypted."""
-    try:
-        at = value.index(_METADATA) + len(_METADATA)
-    except ValueError:
-        if value.startswith(SEALED):
-            raise Unavailable(
-                "the datastore contains encrypted objects that no configuration covers: specify "
-                "--encryption-provider-config with their key and resources (with `identity: {}` first, objects "
-                "are decrypted when they are rewritten)"
-            ) from None
-        raise
-    return b"".join((value[:at], b'"resourceVersion":"%d",' % revision, value[at:]))
+    body = value.replace(_METADATA, b'"metadata":{"resourceVersion":"%d",' % revision, 1)
+    if len(body) > len(value):
+        return body
+    if value.startswith(SEALED):
+        raise Unavailable(
+            "the datastore contains encrypted objects that no configuration covers: specify "
+            "--encryption-provider-config with their key and resources (with `identity: {}` first, objects "
+            "are decrypted when they are rewritten)"
+        )
+    raise ValueError("a stored document has no metadata")
 
 
 def revised(body: bytes, old: int, new: int) -> bytes:

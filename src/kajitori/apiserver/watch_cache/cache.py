@@ -119,10 +119,11 @@ class WatchCache:
 
     def kind(self, resource: Resource) -> KindCache:
         """The cache of a kind, whichever of its versions is given."""
-        kind = self._of_prefix(prefix_of(resource))
-        stored = stored_resource(resource)
-        if kind.resource is not stored:
-            kind.bind(stored)
+        kind = self._kinds.get(prefix := prefix_of(resource))
+        if kind is None or kind.resource is not resource:
+            kind, stored = self._of_prefix(prefix), stored_resource(resource)
+            if kind.resource is not stored:
+                kind.bind(stored)
         return kind
 
     def audience(self, kind: KindCache, selection: Selection, line: Line) -> Audience:
