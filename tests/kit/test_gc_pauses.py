@@ -7,6 +7,7 @@ from textwrap import dedent
 
 PRELUDE = """
     import asyncio, gc, weakref
+    from kajitori.kit import gc_pauses
     from kajitori.kit.clock import VirtualClock
     from kajitori.kit.gc_pauses import THOROUGH_AFTER_S, short_collections
 
@@ -14,6 +15,7 @@ PRELUDE = """
         def __init__(self):
             self.itself = self
 
+    gc_pauses.LOGGED_FROM_S = float('inf')  # or a slow machine would add calls to `soon`
     clock, soon = VirtualClock(), []
     collections = short_collections(clock, soon.append)
     collections.__enter__()
@@ -120,7 +122,6 @@ def test_a_cache_that_is_replaced_does_not_pile_up_for_one_collection() -> None:
 
 def test_a_busy_process_searches_every_time_only_while_it_finds_cycles() -> None:
     run("""
-        from kajitori.kit import gc_pauses
         from kajitori.kit.old_cycles import LARGE_BLOCKS
 
         gc_pauses.COUNT_AFTER_CPU_S = 0.0
