@@ -6,10 +6,12 @@ from contextlib import aclosing, asynccontextmanager
 import grpc.aio
 import pytest
 import uvloop
+from h2.errors import ErrorCodes
 
 from kajitori.rpc.channel import MESSAGE_BYTES_MAX, Channel
+from kajitori.rpc.connection import Connection
 from kajitori.rpc.server import CALLS_MAX, serving, unary
-from kajitori.rpc.status import RpcError
+from kajitori.rpc.status import RpcError, trailers_of
 
 LARGE = bytes(range(256)) * 12_000
 """Larger than the window of a stream."""
@@ -91,7 +93,7 @@ def test_a_channel_is_unavailable_only_while_its_server_is_away(tmp_path):
             async with reference_server(tmp_path / "s"):
                 hanging = asyncio.ensure_future(failure(channel.call("/s/hang", b"")))
                 assert await channel.call("/s/echo", b"a") == b"a"
-            assert (await hanging)[0] == "Unavailable"
+            assert (await hanging)[0] in ("Unavailable", "Canceled")  # a stopping grpcio sends either
 
     uvloop.run(main())
 
@@ -154,5 +156,28 @@ def test_the_server_responds_within_its_limits(tmp_path):
                 await cancelled.acquire()
             assert await channel.unary_unary("/s/m")(LARGE) == LARGE
         assert not path.exists()
+
+    uvloop.run(main())
+
+
+@pytest.mark.parametrize("refusals", [3, 4])
+def test_a_refused_call_is_sent_again_a_few_times(tmp_path, monkeypatch, refusals):
+    monkeypatch.setattr("kajitori.rpc.channel.REFUSALS_MAX", 3)
+    calls = []
+
+    def accept(stream):
+        calls.append(stream)
+        if len(calls) <= refusals:
+            stream._h2.reset_stream(stream._number, ErrorCodes.REFUSED_STREAM)
+        else:
+            stream.send_headers(((":status", "200"), *trailers_of(RpcError("NotFound", "served"))), end=True)
+
+    async def main():
+        path = str(tmp_path / "s")
+        async with await asyncio.get_running_loop().create_unix_server(lambda: Connection(1, accept), path):
+            channel = Channel(path)
+            code, _ = await failure(channel.call("/s/a", b""))
+            channel.close()
+        assert (code, len(calls)) == ("NotFound" if refusals == 3 else "Unavailable", 4)
 
     uvloop.run(main())

@@ -4,14 +4,18 @@ import asyncio
 import math
 import time
 from collections.abc import AsyncGenerator, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import aclosing, contextmanager, suppress
+from itertools import count
 
 from kajitori.kit.addresses import with_port
+from kajitori.kit.backoff import Backoff
 from kajitori.kit.version import VERSION
 from kajitori.rpc.connection import Connection, Headers, Stream
 from kajitori.rpc.status import RpcError, check_status
 
 MESSAGE_BYTES_MAX = 16 << 20
+REFUSALS_MAX = 10
+_AFTER_REFUSAL = Backoff(initial_s=0.001, max_s=0.5)
 _TIMEOUT_DIGITS_MAX = 10**8 - 1
 
 
@@ -29,30 +33,40 @@ class Channel:
 
     async def call(self, method: str, request: bytes, timeout_s: float | None = None) -> bytes:
         """The only response to a request. Raises RpcError."""
-        began_s = time.monotonic()
+        began_s, responses = time.monotonic(), list[bytes]()
         try:
-            async with asyncio.timeout(timeout_s):
-                with self._opened(await self.connect(), method, _deadline(timeout_s)) as stream:
-                    await _ask(stream, request)
-                    response = await stream.receive()
-                    if response is not None and await stream.receive() is not None:
+            async with asyncio.timeout(timeout_s), aclosing(self._responses(method, request, timeout_s)) as stream:
+                async for response in stream:
+                    if responses:
                         raise RpcError("Internal", "the server sent several responses")
+                    responses.append(response)
         except (TimeoutError, RpcError) as error:
             # A server that notices the deadline first cancels the call.
             if isinstance(error, RpcError) and (timeout_s is None or time.monotonic() - began_s < timeout_s):
                 raise
             raise RpcError("DeadlineExceeded", "context deadline exceeded") from None
-        check_status(stream.headers)
-        if response is None:
+        if not responses:
             raise RpcError("Internal", "the server sent no response")
-        return response
+        return responses[0]
 
-    async def stream(self, method: str, request: bytes) -> AsyncGenerator[bytes, None]:
+    def stream(self, method: str, request: bytes) -> AsyncGenerator[bytes, None]:
         """The responses to a request, without a time limit. Raises RpcError."""
-        with self._opened(await self.connect(), method, ()) as stream:
-            await _ask(stream, request)
-            while (response := await stream.receive()) is not None:
-                yield response
+        return self._responses(method, request, None)
+
+    async def _responses(self, method: str, request: bytes, timeout_s: float | None) -> AsyncGenerator[bytes, None]:
+        """A call that the server refused has not begun, so it is sent again. A server refuses calls within its limit
+        while it is still cleaning up after earlier ones."""
+        for failures in count(1):
+            with self._opened(await self.connect(), method, _deadline(timeout_s)) as stream:
+                try:
+                    await _ask(stream, request)
+                    while (response := await stream.receive()) is not None:
+                        yield response
+                    break
+                except RpcError:
+                    if not stream.is_refused or failures > REFUSALS_MAX:
+                        raise
+            await asyncio.sleep(_AFTER_REFUSAL.delay_s(failures))
         check_status(stream.headers)
 
     async def connect(self) -> Connection:

@@ -56,6 +56,8 @@ class Stream:
         self.changed = asyncio.Event()
         self.headers: dict[bytes, bytes] = {}
         """The peer's headers and trailers."""
+        self.is_refused = False
+        """Whether the server has said that it did not begin the call."""
         self.on_failure: Callable[[], object] | None = None
 
     def send_headers(self, headers: Headers, *, end: bool = False) -> None:
@@ -112,6 +114,7 @@ class Stream:
                 self._is_ended = True
             case events.StreamReset():
                 code = int(event.error_code or 0)
+                self.is_refused = code == ErrorCodes.REFUSED_STREAM and not self.headers
                 self.fail(_RESETS.get(code, "Internal"), f"stream terminated by RST_STREAM with error code {code}")
         self.changed.set()
 
@@ -224,7 +227,7 @@ class Connection(asyncio.Protocol):
             found = self.h2.receive_data(data)
         except ProtocolError as error:
             self.flush()
-            self.close(f"the peer does not speak HTTP/2: {error}")
+            self.close(f"the connection ended with an HTTP/2 error: {error}")
             return
         for event in found:
             self._handle(event)
