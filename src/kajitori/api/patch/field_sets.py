@@ -24,7 +24,7 @@ def from_fields_v1(document: Object) -> FieldSet:
 
 
 def _collect(node: Object, path: Path, found: set[Path]) -> None:
-    if path and (not node or "." in node):
+    if path and _is_member(node):
         found.add(path)
     for element, child in node.items():
         if element != ".":
@@ -33,22 +33,22 @@ def _collect(node: Object, path: Path, found: set[Path]) -> None:
 
 def holds(document: Object, path: Path) -> bool:
     """Whether a path is a member of a set in fieldsV1 form."""
-    node: Any = document
-    for element in path:
-        node = node.get(element)
-        if node is None:
-            return False
-    return not node or "." in node
+    node = _node_at(document, path)
+    return node is not None and _is_member(node)
 
 
 def reaches(document: Object, path: Path) -> bool:
     """Whether a set in fieldsV1 form has this path, or one below it."""
-    node: Any = document
+    return _node_at(document, path) is not None
+
+
+def _node_at(document: Object, path: Path) -> Object | None:
+    node: Object | None = document
     for element in path:
-        node = node.get(element)
         if node is None:
-            return False
-    return True
+            break
+        node = node.get(element)
+    return node
 
 
 def overlap(one: Object, other: Object) -> bool:

@@ -172,7 +172,7 @@ def _compare(node: Node, old: Any, new: Any, path: Path, found: Comparison) -> N
 
 
 def _has_items(value: Any) -> bool:
-    return isinstance(value, dict | list) and bool(value)
+    return type(value) in CONTAINERS and bool(value)
 
 
 def _pairs(node: Node, old: Any, new: Any) -> list[tuple[str, Any, Any]]:
@@ -209,7 +209,7 @@ def changed_fields(
         return _all_fields(node, new)
     if old == new and type(old) is type(new):
         return None
-    if not (type(old) in CONTAINERS and old) and not (type(new) in CONTAINERS and new):
+    if not _has_items(old) and not _has_items(new):
         return {}
     one = new if old is None else old
     is_map = _is_map(node, one) and not node.atomic
