@@ -4,6 +4,8 @@ import subprocess
 import sys
 from textwrap import dedent
 
+import pytest
+
 PRELUDE = """
     import gc, sys, weakref
     from kajitori.kit.old_cycles import LARGE_BLOCKS, STEP, collect_in_steps
@@ -38,6 +40,42 @@ def test_frozen_cycles_are_freed_although_no_collection_looks_at_the_live_data()
         assert not any(each() for each in dead)
         assert max(looked_at) < 15_000
         assert all_tracked() and all(each[0].itself is each[0] for each in held.values())
+    """)
+
+
+@pytest.mark.parametrize(
+    "container",
+    [
+        "collections.OrderedDict(a=Cycle())",
+        "collections.defaultdict(list, a=Cycle())",
+        "collections.Counter({Cycle(): 1})",
+        "collections.deque([Cycle()])",
+        "array.array('i')",
+        "contextvars.copy_context()",
+    ],
+)
+def test_no_collection_looks_at_the_containers_of_the_standard_library(container: str) -> None:
+    run(f"""
+        import array, collections, contextvars
+        data = [{container} for _ in range(5 * STEP)]
+        looked_at = []
+        gc.callbacks.append(lambda phase, info: looked_at.append(len(gc.get_objects())))
+        gc.disable()
+        gc.freeze()
+        list(steps)
+        assert max(looked_at) < 15_000
+        assert all(map(gc.is_tracked, data))
+        del data
+    """)
+
+
+def test_a_large_dictionary_that_changes_during_a_search_does_not_become_young() -> None:
+    run("""
+        gc.disable()
+        for number, _ in enumerate(steps):
+            held[-number] = [Cycle()]
+            assert id(held) not in map(id, gc.get_objects())
+        assert number > 20 and all_tracked() and gc.is_tracked(held)
     """)
 
 

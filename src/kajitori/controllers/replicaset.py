@@ -17,6 +17,7 @@ from kajitori.controllers.controller import ORPHANS, Controller, Source, is_name
 from kajitori.controllers.ownership import adopters, claim
 from kajitori.controllers.pods import deletion_order, is_available, next_available_s, pod_from_template
 from kajitori.controllers.replicas import replicas_of
+from kajitori.controllers.writes import revision_of
 from kajitori.kit.immutable import immutable
 
 # Upstream's burst limit: a large scale-up is spread over several rounds.
@@ -191,7 +192,7 @@ class ReplicaSetController(Controller):
             if not is_namespace_terminating(error):
                 self.events.event(owner, "Warning", "FailedCreate", f"Error creating: {error}")
             raise
-        created.append(pod)
+        created[:] = [max([*created, pod], key=revision_of)]  # whole pods would lengthen garbage collections
         self.events.event(owner, "Normal", "SuccessfulCreate", f"Created pod: {name_of(pod)}")
 
     async def _delete(self, owner: Object, pod: Object) -> None:

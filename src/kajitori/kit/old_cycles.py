@@ -10,15 +10,18 @@ import ctypes
 import gc
 import sys
 import types
-from collections import deque
+from array import array
+from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable, Generator, Iterable, Iterator
+from contextvars import Context
 from itertools import chain, filterfalse, islice
 from typing import Any
 
 STEP = 4000
 """Objects in one step, which takes a few milliseconds."""
+_LOOKS_PER_OBJECT = 10
+"""Skipping this many untracked objects takes as long as hiding one."""
 LATER_PASSES = 2
-_SCANNED_STEPS = 25
 LARGE_BLOCKS = 700_000
 """Allocations up to which one collection of everything is short enough: about 50 ms."""
 IS_TESTED = (
@@ -26,7 +29,7 @@ IS_TESTED = (
     and sys.version_info[:2] <= (3, 14)
     and getattr(sys, "_is_gil_enabled", lambda: True)()  # `_reveal` relies on the lock
 )
-_CONTAINERS = frozenset({dict, list, tuple, set, frozenset, deque})
+_CONTAINERS = frozenset({dict, list, tuple, set, frozenset, deque, OrderedDict, defaultdict, array, Context})
 _CODE = frozenset(
     {
         type,
@@ -68,9 +71,9 @@ def collect_in_steps(roots: Iterable[object]) -> Generator[None, None, None]:
         gc.collect()
         gc.freeze()
         while hidden:
-            yield
-            gc.collect()  # new garbage must not be frozen with them
             _reveal(hidden.pop())
+            yield
+            gc.collect()  # new garbage must not be frozen with the next ones
     finally:
         while hidden:
             _reveal(hidden.pop())
@@ -78,7 +81,7 @@ def collect_in_steps(roots: Iterable[object]) -> Generator[None, None, None]:
 
 class _Walk:
     """Hides containers, code and instances of Python classes. Other objects stay tracked, because the interpreter or an
-    extension may assume that they are; their number does not grow with the data."""
+    extension may assume that they are. Their number grows with the tasks and timers, but must not with the data."""
 
     def __init__(self, hidden: list[list[object]]) -> None:
         self._hidden = hidden
@@ -88,14 +91,17 @@ class _Walk:
         self._kinds: dict[int, tuple[type, bool, bool]] = {}
 
     def steps(self, roots: Iterable[object]) -> Iterator[None]:
-        """The later passes find what was added during the one before: an insertion tracks a dictionary again."""
-        yield from self._follow(filter(gc.is_tracked, roots))
+        """The later passes find what was added during the one before: an insertion tracks a dictionary again.
+
+        That also makes it young, and the next collection would look at all its items. So large containers are hidden
+        last, and revealed in the same step.
+        """
+        yield from self._follow(iter(roots))
         for _ in range(LATER_PASSES):
+            yield from self._follow(chain.from_iterable(self._hidden[:]))
             for obj in self._large[:]:
-                yield from self._follow(_referents(obj))
-            earlier = self._hidden[:]
-            for first in range(0, len(earlier), _SCANNED_STEPS):
-                yield from self._follow(filter(gc.is_tracked, chain(*earlier[first : first + _SCANNED_STEPS])))
+                yield from self._follow(_referents([obj]))
+        self._hidden.append(self._large)
         for obj in self._large:
             _untrack(id(obj))
 
@@ -108,12 +114,14 @@ class _Walk:
             self._hidden.append(step)
             room = STEP
             while pending and room > 0:
-                found = list(islice(pending[-1], room))
-                if len(found) < room:
+                looked_at = list(islice(pending[-1], STEP))
+                if len(looked_at) < STEP:
                     pending.pop()
-                large = len(self._large)
+                large, found = len(self._large), list(filter(gc.is_tracked, looked_at))
                 self._hide(found, step)
-                room = room - len(found) if len(self._large) == large else 0
+                room = room - len(found) - len(looked_at) // _LOOKS_PER_OBJECT if len(self._large) == large else 0
+            if not step:
+                self._hidden.pop()
             yield
 
     def _hide(self, found: list[Any], step: list[object]) -> None:
@@ -125,24 +133,24 @@ class _Walk:
             if id(kind) not in kinds:
                 kinds[id(kind)] = kind, _may_hide(kind), type(kind) is type and kind in _CONTAINERS
             _, may_hide, is_container = kinds[id(kind)]
+            if is_container and len(obj) > STEP:
+                seen.add(address)
+                self._large.append(obj)
+                self._pending.append(_referents([obj]))
+                continue
+            small.append(obj)
             if may_hide:
                 step.append(obj)
                 _untrack(address)
             else:
                 seen.add(address)
-            if is_container and len(obj) > STEP:
-                seen.add(address)
-                self._large.append(obj)
-                self._pending.append(_referents(obj))
-            else:
-                small.append(obj)
         if small:
-            self._pending.append(filter(gc.is_tracked, gc.get_referents(*small)))
+            self._pending.append(_referents(small))
 
 
-def _referents(obj: object) -> Iterator[object]:
-    """The tracked objects that `obj` refers to when the first of them is asked for."""
-    return filter(gc.is_tracked, chain.from_iterable(map(gc.get_referents, [obj])))
+def _referents(objects: list[object]) -> Iterator[object]:
+    """The objects that these refer to. Each is asked only when its turn comes."""
+    return chain.from_iterable(map(gc.get_referents, objects))
 
 
 def _may_hide(kind: type) -> bool:
