@@ -10,12 +10,12 @@ from collections.abc import Awaitable, Callable, Hashable, Sequence
 from functools import partial
 from typing import Any, TypeVar
 
-from kajitori.api.errors import NotFound, StatusError, Timeout
+from kajitori.api.errors import NotFound, Timeout
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.client.cache import Cache, Informer
 from kajitori.client.interface import Client, Disconnected, PatchType, WatchEventType
-from kajitori.kit.backoff import Backoff
+from kajitori.controllers.lost_responses import LostResponses
 from kajitori.kit.clock import Clock
 from kajitori.kit.deadlines import Deadlines
 from kajitori.kit.numbers import unsigned
@@ -25,9 +25,6 @@ from kajitori.kit.numbers import unsigned
 CACHE_WAIT_MAX_S = 10.0
 # Nothing else prevents duplicates of objects with generated names, so these get five minutes, as upstream's do.
 UNSEEN_WAITS_MAX = 30
-# The number of times (half a minute) that the server is asked about a creation after it closed the connection.
-ASKED_AGAIN_MAX = 10
-BACKOFF = Backoff(initial_s=0.1, max_s=5.0)
 
 
 T = TypeVar("T")
@@ -39,7 +36,7 @@ class Writes:
     def __init__(self, client: Client, cache: Cache, clock: Clock) -> None:
         self._client = client
         self._cache = cache
-        self._clock = clock
+        self._lost = LostResponses(client, clock, self.see)
         self._deadlines = Deadlines(clock, CACHE_WAIT_MAX_S)
         self.under_way = 0
         """The number of writes that the server has not answered yet."""
@@ -75,7 +72,8 @@ class Writes:
             return await self._answered(self._client.create(resource, obj, namespace))
         except (Disconnected, Timeout):
             # The object may have been created anyway; with a generated name the next round would create a second one.
-            await self._see_all_like(resource, obj, namespace)
+            if _kind(resource) in self._informers and labels_of(obj):
+                await self._lost.see_all_like(resource, obj, namespace or namespace_of(obj) or None)
             raise
 
     async def see(self, resource: Resource, created: Sequence[Object]) -> None:
@@ -85,21 +83,6 @@ class Writes:
             for _ in range(UNSEEN_WAITS_MAX):
                 if await self._shown(resource, newest):
                     return
-
-    async def _see_all_like(self, resource: Resource, obj: Object, namespace: str | None) -> None:
-        """Wait until the cache shows every object that the server has now with the labels of `obj`."""
-        if _kind(resource) not in self._informers or not labels_of(obj):
-            return
-        selector = ",".join(f"{key}={value}" for key, value in sorted(labels_of(obj).items()))
-        where = namespace or namespace_of(obj) or None
-        for failures in range(1, ASKED_AGAIN_MAX + 1):
-            try:
-                found = await self._client.list(resource, where, label_selector=selector)
-            except (Disconnected, StatusError):
-                await self._clock.sleep(BACKOFF.delay_s(failures))
-                continue
-            await asyncio.gather(*(self._shown(resource, each) for each in found.items))
-            return
 
     async def _shown(self, resource: Resource, obj: Object) -> bool:
         """Wait until the cache shows a creation. False if that takes too long."""

@@ -1,0 +1,64 @@
+"""Finds the objects that the server may have created although their responses were lost."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Hashable, Sequence
+from dataclasses import dataclass, field
+from weakref import WeakValueDictionary
+
+from kajitori.api.errors import StatusError
+from kajitori.api.meta import Object, controller_of, labels_of
+from kajitori.api.resource import Resource
+from kajitori.client.interface import Client, Disconnected
+from kajitori.kit.backoff import Backoff
+from kajitori.kit.clock import Clock
+
+LISTS_MAX = 10
+"""Attempts to reach the server, which take half a minute."""
+BACKOFF = Backoff(initial_s=0.1, max_s=5.0)
+
+See = Callable[[Resource, Sequence[Object]], Awaitable[None]]
+
+
+@dataclass
+class _Search:
+    """The failed creations of one owner, and the labels that they have in common."""
+
+    labels: set[tuple[str, str]]
+    failed: int = 0
+    covered: int = 0
+    lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+
+
+class LostResponses:
+    """Creations that fail together share one list. The server reads the whole namespace for a label selector, so a list
+    for each of hundreds of pods would stall it just after its restart."""
+
+    def __init__(self, client: Client, clock: Clock, see: See) -> None:
+        self._client = client
+        self._clock = clock
+        self._see = see
+        self._searches: WeakValueDictionary[Hashable, _Search] = WeakValueDictionary()
+
+    async def see_all_like(self, resource: Resource, obj: Object, namespace: str | None) -> None:
+        """Passes a list that was requested after this call, and has `obj` if it exists, to `see`."""
+        labels = set(labels_of(obj).items())
+        owner = (controller_of(obj) or {}).get("uid") or frozenset(labels)
+        search = self._searches.setdefault((resource.qualified_name, namespace, owner), _Search(labels))
+        search.labels &= labels
+        number = search.failed = search.failed + 1
+        async with search.lock:
+            if search.covered < number:
+                search.covered = await self._list(resource, namespace, search)
+
+    async def _list(self, resource: Resource, namespace: str | None, search: _Search) -> int:
+        """Returns the number of failures that need no further list."""
+        for attempt in range(1, LISTS_MAX + 1):
+            failed, selector = search.failed, ",".join(f"{key}={value}" for key, value in sorted(search.labels))
+            try:
+                found = await self._client.list(resource, namespace, label_selector=selector)
+            except (Disconnected, StatusError):
+                await self._clock.sleep(BACKOFF.delay_s(attempt))
+            else:
+                await self._see(resource, found.items)
+                break
+        return failed
