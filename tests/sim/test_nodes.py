@@ -18,7 +18,7 @@ from kajitori.api.times import parse_timestamp
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.client.cache import Cache
-from kajitori.client.interface import Client, PatchType
+from kajitori.client.interface import Client, Disconnected, PatchType
 from kajitori.kit.clock import VirtualClock
 from kajitori.sim.behaviour import KEY, NAME, NAMESPACE
 from kajitori.sim.node import LEASE_NAMESPACE
@@ -283,5 +283,21 @@ def test_a_slow_server_does_not_make_renewals_rarer(monkeypatch) -> None:
             await plane.virtual.advance(35)
             assert len(set(renewed)) == 20
             assert {renewed.count(name) for name in renewed} <= {3, 4}
+
+    asyncio.run(scenario())
+
+
+def test_each_outage_of_the_server_is_logged_once(monkeypatch, caplog) -> None:
+    async def unreachable(*arguments, **options):
+        raise Disconnected("cannot connect")
+
+    async def scenario() -> None:
+        async with ControlPlane() as plane, simulated(plane, 5):
+            for outages in (1, 2):
+                with monkeypatch.context() as outage:
+                    outage.setattr(plane.client, "patch", unreachable)
+                    await plane.virtual.advance(25)
+                await plane.virtual.advance(15)
+                assert caplog.text.count("cannot renew the lease") == outages
 
     asyncio.run(scenario())

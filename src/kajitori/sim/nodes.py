@@ -94,6 +94,7 @@ class SimulatedNodes:
         self._pods = SimulatedPods(self._numbers, client, self._nodes, pods, clock, self._queue, record, self._volumes)
         self._capacities: dict[str, Mapping[str, str]] = {shape.name: shape.capacity for shape in self._shapes}
         """The capacity that each node had at its last step."""
+        self._renewal_failed = False
         self.ready = asyncio.Event()
         """Set when every node is registered."""
 
@@ -196,10 +197,14 @@ class SimulatedNodes:
             return
         try:
             await self._renew_lease(node)
+            self._renewal_failed = False
             if not condition_is(node, "Ready"):  # a kubelet corrects that with its next heartbeat
                 self._queue.add(key_of(node))
         except (StatusError, Disconnected) as error:
-            logger.warning("cannot renew the lease of node %s: %s", name, error)
+            # Without an API server, thousands of renewals fail in a row.
+            level = logging.DEBUG if self._renewal_failed else logging.WARNING
+            logger.log(level, "cannot renew the lease of node %s: %s", name, error)
+            self._renewal_failed = True
 
     async def _renew_lease(self, node: Object) -> None:
         now_s = self._clock.now()
