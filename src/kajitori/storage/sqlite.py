@@ -175,6 +175,7 @@ class SqliteStorage:
 
     async def _look_at_the_rest(self, check: LaterCheck) -> None:
         """Check the rest of the file. Until that is done nothing is written, and no old revision is read."""
+        logger.info("checking %s (%d MB); writes wait until that is done", self._path, _size_bytes(self._path) >> 20)
         found = await asyncio.to_thread(check.run)
         self._check = None
         if self._ended:
