@@ -6,12 +6,13 @@ from typing import Any
 
 import orjson
 
+from kajitori.api.patch.typed import CONTAINERS
+
 Identity = Callable[[Any], Hashable]
-_CONTAINERS = (dict, list)
 
 
 def itself(item: Any) -> Hashable:
-    return orjson.dumps(item, option=orjson.OPT_SORT_KEYS) if isinstance(item, _CONTAINERS) else item
+    return orjson.dumps(item, option=orjson.OPT_SORT_KEYS) if type(item) in CONTAINERS else item
 
 
 def by_key(merge_key: str) -> Identity:

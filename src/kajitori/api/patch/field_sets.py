@@ -107,6 +107,11 @@ def key_of(keys: Object) -> str:
     return f"k:{_text_of({name: _number(value) for name, value in keys.items()})}"
 
 
+def key_of_text(name: str, text: str) -> str:
+    """The usual key, which needs no normalization."""
+    return f"k:{_text_of({name: text})}"
+
+
 def value_of(item: Any) -> str:
     return f"v:{_text_of(_number(item))}"
 

@@ -22,13 +22,13 @@ from kajitori.api.patch.refusals import (
     not_applicable,
     unsupported_media_type,
 )
+from kajitori.api.patch.typed import CONTAINERS
 from kajitori.api.resource import Resource
 from kajitori.api.schema.nodes import Node, node_of
 
 _DIRECTIVE, _RETAIN_KEYS = "$patch", "$retainKeys"
 _ELEMENT_ORDER, _DELETE_PRIMITIVES = "$setElementOrder/", "$deleteFromPrimitiveList/"
 _LISTS = (_ELEMENT_ORDER, _DELETE_PRIMITIVES)
-_CONTAINERS = (dict, list)
 _NO_MERGE_KEY = "cannot merge lists without merge key for struct"
 _BAD_RETAIN_KEYS = "invalid patch format of retainKeys"
 _BAD_PRIMITIVE_LIST = "invalid patch format of primitive list"
@@ -66,7 +66,7 @@ def _merge_map(original: Object, patch: Object, node: Node | None) -> Object:
             continue
         if value is None:
             original.pop(key, None)
-        elif type(value) not in _CONTAINERS:
+        elif type(value) not in CONTAINERS:
             original[key] = value
         elif key not in original or type(original[key]) is not type(value):
             if not _is_directive(value):

@@ -11,10 +11,8 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Any, Final
 
-import orjson
-
 from kajitori.api.meta import Object
-from kajitori.api.patch.field_sets import FieldSet, Path, key_of, value_of
+from kajitori.api.patch.field_sets import FieldSet, Path, key_of, key_of_text, value_of
 from kajitori.api.patch.field_sets import field as field_element
 from kajitori.api.schema.nodes import ANY, LIST, MAP, STRUCT, Node
 
@@ -69,7 +67,7 @@ def element_of(node: Node, item: Any, path: Path = ()) -> str:
         what = "a null element" if item is None else "non-map elements"
         raise InvalidList(f"associative list with keys may not have {what}")
     if len(node.list_keys) == 1 and type(text := item.get(node.list_keys[0])) is str:
-        return f"k:{orjson.dumps({node.list_keys[0]: text}).decode()}"
+        return key_of_text(node.list_keys[0], text)
     keys: Object = {}
     defaults = _element(node).key_defaults
     for name in node.list_keys:
