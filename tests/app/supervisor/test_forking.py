@@ -56,6 +56,35 @@ def test_a_fork_looks_like_its_command(kernel, tmp_path, monkeypatch):
     assert (tmp_path / "errors").read_text().endswith("ValueError: its last words\n")
 
 
+HOLDING_PARENT = """
+import os, sys
+from pathlib import Path
+from kajitori.app.supervisor import forking
+from kajitori.kit.interpreter import module_command
+(after, release), (reader, writer) = os.pipe(), os.pipe()
+forking.HELD_MAX_S = 0.0 if sys.argv[1] == "never" else 600.0
+process = forking.fork_command(module_command("child"), os.dup(2), writer, after=after)
+os.close(writer)
+if sys.argv[1] != "never":
+    own = Path(f"/proc/{process.pid}")
+    while b"\\0child\\0" not in (own / "cmdline").read_bytes() or ") S " not in (own / "stat").read_text():
+        os.sched_yield()
+    Path("released").touch()
+    os.write(release, b"ready") if sys.argv[1] == "writes" else os.close(release)
+print(os.read(reader, 99).decode())
+process.wait()
+"""
+
+
+@pytest.mark.parametrize(("other", "found"), [("writes", "True"), ("ends", "True"), ("never", "False")])
+def test_a_held_fork_has_its_command_line_and_waits_for_another_process(other, found, tmp_path, monkeypatch):
+    child = "import os; os.write(int(os.environ['KAJITORI_NOTIFY_FD']), b'%r' % os.path.exists('released'))"
+    (tmp_path / "child.py").write_text(child)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    command = [sys.executable, "-c", HOLDING_PARENT, other]
+    assert subprocess.check_output(command, cwd=tmp_path, text=True, timeout=60) == f"{found}\n"
+
+
 def test_a_process_with_a_thread_does_not_fork():
     end = threading.Event()
     threading.Thread(target=end.wait).start()

@@ -76,11 +76,17 @@ def start_part(name: str, command: Sequence[str], layout: Layout, launch: Launch
 
 
 def fork_parts(commands: Mapping[str, Sequence[str]], layout: Layout) -> dict[str, Started]:
-    """Start as many components as possible; the supervisor executes the others. Raises SystemExit in each fork."""
+    """Start as many components as possible; the supervisor executes the others. Raises SystemExit in each fork.
+
+    Without a core for each component, the controllers leave theirs to the API server until it is ready.
+    """
     started: dict[str, Started] = {}
+    lacks_cores = len(commands) > len(os.sched_getaffinity(0))
     for name, command in commands.items() if can_fork() else ():
+        awaited = started.get("apiserver") if lacks_cores and name == "controllers" else None
+        launch = partial(fork_command, ends_with_parent=True, after=awaited.reader if awaited else None)
         try:
-            started[name] = start_part(name, command, layout, partial(fork_command, ends_with_parent=True))
+            started[name] = start_part(name, command, layout, launch)
         except OSError as error:
             logger.warning("cannot fork %s: %s", name, one_line(error))
     return started

@@ -8,6 +8,7 @@ import ctypes
 import logging
 import os
 import runpy
+import selectors
 import signal
 import struct
 import subprocess
@@ -28,6 +29,7 @@ _MEMORY_FIELDS = (26, 27, 45, 46, 47, 28, 50, 51)
 """The fields of /proc/self/stat (proc(5)) with the bounds of code, data, heap, stack and environment."""
 _PREFIX = module_command("")[:-1]
 _LOOK_S, _LOOKS_MAX = 0.002, 50
+HELD_MAX_S = 1.0
 
 
 class Process(Protocol):
@@ -84,9 +86,11 @@ def execute_command(command: Sequence[str], errors: int, notify: int) -> Process
     )
 
 
-def fork_command(command: Sequence[str], errors: int, notify: int, *, ends_with_parent: bool = False) -> Process:
+def fork_command(
+    command: Sequence[str], errors: int, notify: int, *, ends_with_parent: bool = False, after: int | None = None
+) -> Process:
     """Like `execute_command`. In the child, it raises SystemExit when the command has ended, so callers must not clean
-    up on that exception."""
+    up on that exception. See `become` for `after`."""
     sys.stdout.flush()
     sys.stderr.flush()
     parent = os.getpid()
@@ -96,20 +100,28 @@ def fork_command(command: Sequence[str], errors: int, notify: int, *, ends_with_
         if ends_with_parent:
             end_with_parent(parent=parent)
         os.setsid()
-        _keep_descriptors(errors, notify)
+        _keep_descriptors(errors, notify, after)
         os.environ[NOTIFY] = str(notify)
-        become(command)
+        become(command, after)
     except (Exception, KeyboardInterrupt):
         sys.excepthook(*sys.exc_info())
         sys.exit(1)
 
 
-def become(command: Sequence[str]) -> NoReturn:
-    """Like `os.execv`, but keep the imported modules if possible. Raises SystemExit when the command has ended."""
+def become(command: Sequence[str], after: int | None = None) -> NoReturn:
+    """Like `os.execv`, but keep the imported modules if possible. Raises SystemExit when the command has ended.
+
+    With these modules, the command first waits up to `HELD_MAX_S` for data in the pipe `after`, or for its end.
+    """
     if list(command[: len(_PREFIX)]) != _PREFIX or not _show_as(command):
         for ignored_by_python in (signal.SIGPIPE, signal.SIGXFSZ):
             signal.signal(ignored_by_python, signal.SIG_DFL)
         os.execv(command[0], list(command))
+    if after is not None:
+        with selectors.PollSelector() as waiting:
+            waiting.register(after, selectors.EVENT_READ)
+            waiting.select(HELD_MAX_S)
+        os.close(after)
     if not sys.flags.safe_path and sys.orig_argv[: len(_PREFIX)] != _PREFIX:
         del sys.path[0]  # as -P does: it is the working directory after `python -m kajitori up`
     sys.orig_argv, sys.argv = list(command), list(command[len(_PREFIX) :])
@@ -118,14 +130,14 @@ def become(command: Sequence[str]) -> NoReturn:
     sys.exit(0)
 
 
-def _keep_descriptors(errors: int, notify: int) -> None:
+def _keep_descriptors(errors: int, notify: int, after: int | None) -> None:
     """Release the parent's files, above all its locks. Their numbers stay taken, because objects may still use them."""
     logging.getLogger().handlers.clear()
     null = os.open(os.devnull, os.O_RDWR)
     for source, target in ((null, 0), (errors, 1), (errors, 2)):
         os.dup2(source, target)
     for descriptor in [int(path.name) for path in Path("/proc/self/fd").iterdir()]:
-        if descriptor not in (0, 1, 2, null, notify):
+        if descriptor not in (0, 1, 2, null, notify, after):
             os.dup2(null, descriptor, inheritable=False)
     os.close(null)
     os.set_inheritable(notify, True)
