@@ -3,7 +3,7 @@
 `pki_files.py` keeps them.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
 
@@ -84,10 +84,19 @@ def issue_client(authority: Pair, user: str, groups: Sequence[str], now_s: float
     return _issue(authority, user, groups, _CLIENT, now_s)
 
 
-def issue_person(authority: Pair, user: str, groups: Sequence[str], now_s: float) -> Pair:
-    """Issues a client certificate for a kubeconfig that any client library may read. Its key is RSA, as kubeadm's:
-    fabric8's client for Java takes no other by itself."""
-    return _issue(authority, user, groups, _CLIENT, now_s, key=rsa.generate_private_key(65537, 2048))
+NewKey = Callable[[], rsa.RSAPrivateKey]
+
+
+def new_person_key() -> rsa.RSAPrivateKey:
+    """RSA, as kubeadm's: fabric8's client for Java takes no other key by itself. Takes 20 to 200 ms."""
+    return rsa.generate_private_key(65537, 2048)
+
+
+def issue_person(
+    authority: Pair, user: str, groups: Sequence[str], now_s: float, new_key: NewKey = new_person_key
+) -> Pair:
+    """Issues a client certificate for a kubeconfig that any client library may read."""
+    return _issue(authority, user, groups, _CLIENT, now_s, key=new_key())
 
 
 def create_signing_key() -> bytes:

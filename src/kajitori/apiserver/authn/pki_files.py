@@ -6,13 +6,15 @@ certificate.
 
 from collections.abc import Callable, Iterable, Sequence
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
-from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
+from kajitori.api.private_keys import public_key_of
 from kajitori.apiserver.authn.pki import (
+    NewKey,
     Pair,
     PkiError,
     create_authority,
@@ -21,6 +23,7 @@ from kajitori.apiserver.authn.pki import (
     issue_person,
     issue_serving,
     needs_reissue,
+    new_person_key,
     private_key,
     public_key,
     subject_of,
@@ -98,10 +101,13 @@ def ensure_client(stem: Path, authority: Pair, user: str, groups: Sequence[str],
     return ensure_pair(stem, authority, (), now_s, lambda: issue_client(authority, user, groups, now_s), subject)
 
 
-def ensure_person(stem: Path, authority: Pair, user: str, groups: Sequence[str], now_s: float) -> Pair:
+def ensure_person(
+    stem: Path, authority: Pair, user: str, groups: Sequence[str], now_s: float, new_key: NewKey = new_person_key
+) -> Pair:
     """Does what `ensure_client` does, for a kubeconfig that any client library may read."""
     subject = subject_of(user, groups)
-    return ensure_pair(stem, authority, (), now_s, lambda: issue_person(authority, user, groups, now_s), subject)
+    issue = partial(issue_person, authority, user, groups, now_s, new_key)
+    return ensure_pair(stem, authority, (), now_s, issue, subject)
 
 
 def ensure_pair(
@@ -165,7 +171,7 @@ def _signing_key(directory: Path) -> bytes:
 def _belong_together(pair: Pair) -> bool:
     try:
         certificate = x509.load_pem_x509_certificate(pair.certificate)
-        return certificate.public_key() == load_pem_private_key(pair.key, None).public_key()
+        return certificate.public_key() == public_key_of(pair.key)
     except (ValueError, TypeError, UnsupportedAlgorithm):
         return False
 

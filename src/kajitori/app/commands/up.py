@@ -2,9 +2,11 @@
 
 import json
 import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
+from kajitori.apiserver.authn.pki import NewKey, new_person_key
 from kajitori.app.commands.down import stop_supervisor
 from kajitori.app.commands.preflight import check_servers, check_settings, check_start, stored_record
 from kajitori.app.commands.start import start
@@ -34,8 +36,10 @@ def up(options: UpOptions, *, in_place: bool = False) -> None:
 
         change_nodes(layout, before, record)
         return
-    _check(layout, record)
-    record = _prepare(layout, before, record, secure_defaults=options.secure_defaults)
+    with ThreadPoolExecutor(1) as beside:  # the checks mostly wait for other programs
+        admin_key = beside.submit(new_person_key).result if before is None else new_person_key
+        _check(layout, record)
+        record = _prepare(layout, before, record, admin_key, secure_defaults=options.secure_defaults)
     start(layout, record, detach=options.detach, wait=options.wait, service=bool(options.service), in_place=in_place)
 
 
@@ -46,7 +50,12 @@ def _check(layout: Layout, record: ClusterRecord) -> None:
 
 
 def _prepare(
-    layout: Layout, before: ClusterRecord | None, record: ClusterRecord, *, secure_defaults: bool | None
+    layout: Layout,
+    before: ClusterRecord | None,
+    record: ClusterRecord,
+    admin_key: NewKey,
+    *,
+    secure_defaults: bool | None,
 ) -> ClusterRecord:
     """Create the data directory with its settings, certificates and datastore. Returns the record as stored."""
     record = still_readable(layout, before or record, record)
@@ -60,7 +69,7 @@ def _prepare(
         # migration to another datastore writes it when it is complete.
         if before is None or before.store == record.store:
             write_record(layout, record)
-        prepare(layout, record, time.time())
+        prepare(layout, record, time.time(), admin_key)
         if ETCD in (record.store, before.store if before else ""):
             from kajitori.app.etcd.move import keep_store
 

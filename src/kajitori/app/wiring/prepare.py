@@ -38,7 +38,7 @@ _USERS = {
 }
 
 
-def prepare(layout: Layout, record: ClusterRecord, now_s: float) -> None:
+def prepare(layout: Layout, record: ClusterRecord, now_s: float, admin_key: pki.NewKey = pki.new_person_key) -> None:
     """Create missing files and renew expiring certificates. Raises CommandError.
 
     The certificates of a joined machine are signed by its cluster.
@@ -55,7 +55,7 @@ def prepare(layout: Layout, record: ClusterRecord, now_s: float) -> None:
             )
         return
     try:
-        _prepare(layout, record, now_s)
+        _prepare(layout, record, now_s, admin_key)
     except pki.PkiError as error:
         raise CommandError(str(error)) from error
     except OSError as error:
@@ -82,7 +82,7 @@ def alternative_names(record: ClusterRecord) -> tuple[str, ...]:
     return tuple(dict.fromkeys((*SERVICE_NAMES, *own, *record.tls_san)))
 
 
-def _prepare(layout: Layout, record: ClusterRecord, now_s: float) -> None:
+def _prepare(layout: Layout, record: ClusterRecord, now_s: float, admin_key: pki.NewKey) -> None:
     settle(layout.pki, now_s)
     authority = pki_files.ensure(layout.pki, alternative_names(record), now_s).authority
     now_s = pki_files.credible(now_s, authority)
@@ -98,8 +98,10 @@ def _prepare(layout: Layout, record: ClusterRecord, now_s: float) -> None:
     identities.mkdir(mode=0o700, exist_ok=True)
 
     def identity(name: str, user: str, groups: tuple[str, ...], server: str, path: Path) -> None:
-        ensure = pki_files.ensure_person if path == layout.kubeconfig else pki_files.ensure_client
-        pair = ensure(identities / name, authority, user, groups, now_s)
+        if path == layout.kubeconfig:
+            pair = pki_files.ensure_person(identities / name, authority, user, groups, now_s, admin_key)
+        else:
+            pair = pki_files.ensure_client(identities / name, authority, user, groups, now_s)
         access = ClusterAccess(
             server=server,
             certificate_authority=authority.certificate,
