@@ -22,6 +22,7 @@ from kajitori.apiserver.authz.impersonation import asks_to_impersonate, imperson
 from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.flow.control import FlowControl
 from kajitori.apiserver.flow.seated_stream import SeatedStream
+from kajitori.apiserver.flow.write_turns import WriteTurns
 from kajitori.apiserver.metrics.requests import Metrics
 from kajitori.apiserver.requests.info import LONG_SUBRESOURCES, RequestInfo, attributes_of, request_info
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Credentials, User, Verdict, decided
@@ -89,6 +90,7 @@ class Pipeline:
         self._clock = clock
         self._metrics = metrics
         self._flow = flow
+        self._turns = WriteTurns()
         self._dispatch = dispatch
         self.extension = Extension()
 
@@ -192,6 +194,8 @@ class Pipeline:
         width = self._flow.width_of(flow, resource, query) if info.verb in _WIDE and resource is not None else 1
         waited = None if self._flow.enter(flow, width, mutating) else await self._flow.wait(flow, width, mutating)
         try:
+            if mutating and (turn := self._turns.wait()) is not None:
+                await turn
             response = await self._dispatch(info, context)
         except BaseException:
             self._flow.leave(flow, width, mutating, waited)

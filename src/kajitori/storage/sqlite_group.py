@@ -2,7 +2,7 @@
 durably.
 
 Every call into SQLite releases the interpreter's lock and must win it back from the event loop's thread, which takes up
-to a switch interval (5 ms) while that thread is busy. With six calls per write, the writer waited longer for the lock
+to a switch interval while that thread is busy. With six calls per write, the writer waited longer for the lock
 than for the disk. So a whole group is one multi-row INSERT into a view, whose trigger applies each row inside SQLite;
 outside an explicit transaction the statement is a transaction by itself, with its fsync inside.
 """

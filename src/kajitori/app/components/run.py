@@ -28,6 +28,9 @@ SPARED_BLOCKS = 250_000
 """About 20 MB of objects, which bounds the garbage that stays in a small component. A search for it writes to every
 object, and so copies the pages that the component shares with the supervisor and the others."""
 
+SWITCH_INTERVAL_S = 0.001
+"""How long the datastore's writer waits for the GIL while the event loop is busy; Python's default is 5 ms."""
+
 _PACKAGES = {
     "apiserver": ("api", "apiserver"),
     "controllers": ("api", "controllers", "scheduler"),
@@ -73,6 +76,8 @@ def run_component(part: str, options: ComponentOptions) -> None:
         raise CommandError(
             f"{part} needs the Python package {error.name}: install it with `pip install 'kajitori[node]'`"
         ) from error
+    if part == "apiserver":
+        sys.setswitchinterval(SWITCH_INTERVAL_S)
     hold_modules(f"kajitori.{package}" for package in _PACKAGES.get(part, ()) if f"kajitori.{package}" in sys.modules)
     try:
         uvloop.run(_until_signal(run, options))
