@@ -45,7 +45,7 @@ def test_no_pod_is_made_twice_when_the_server_hangs_up_after_it_made_one(loops: 
     loops.run([ReplicaSetController], scenario)
 
 
-@pytest.mark.parametrize("outage_s", [0, 12])
+@pytest.mark.parametrize("outage_s", [0, 12, 45])
 @pytest.mark.parametrize(
     ("controller", "kind", "spec"),
     [
@@ -82,7 +82,7 @@ def test_creations_that_fail_together_share_their_lists(
         await loops.settle()
         loops.api.create, loops.api.list = crashes, lists
         loops.api.put(kind, workload(**spec))
-        await loops.settle(30)
+        await loops.settle(70)
         assert len(loops.api.all(POD)) == 63
         loops.api.release(POD)
         await loops.settle(30)

@@ -51,7 +51,8 @@ class LostResponses:
                 search.covered = await self._list(resource, namespace, search)
 
     async def _list(self, resource: Resource, namespace: str | None, search: _Search) -> int:
-        """Returns the number of failures that need no further list."""
+        """Returns the number of failures that need no further list. A failure during an outage gets all attempts."""
+        earliest = search.failed
         for attempt in range(1, LISTS_MAX + 1):
             failed, selector = search.failed, ",".join(f"{key}={value}" for key, value in sorted(search.labels))
             try:
@@ -60,5 +61,5 @@ class LostResponses:
                 await self._clock.sleep(BACKOFF.delay_s(attempt))
             else:
                 await self._see(resource, found.items)
-                break
-        return failed
+                return failed
+        return earliest

@@ -80,7 +80,7 @@ class Writes:
         """Wait until the cache has caught up with these creations. A watch is ordered, so the newest one decides."""
         if created:
             newest = max(created, key=revision_of)
-            for _ in range(UNSEEN_WAITS_MAX):
+            for _ in range(UNSEEN_WAITS_MAX if newest["metadata"].get("generateName") else 1):
                 if await self._shown(resource, newest):
                     return
 
