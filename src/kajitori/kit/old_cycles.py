@@ -29,9 +29,10 @@ IS_TESTED = (
     and sys.version_info[:2] <= (3, 14)
     and getattr(sys, "_is_gil_enabled", lambda: True)()  # `_reveal` relies on the lock
 )
-_CONTAINERS = frozenset({dict, list, tuple, set, frozenset, deque, OrderedDict, defaultdict, array, Context})
-_CODE = frozenset(
+_CONTAINERS = frozenset({dict, list, tuple, set, frozenset, deque, OrderedDict, defaultdict, Context})
+_OTHERS = frozenset(
     {
+        array,
         type,
         property,
         types.BuiltinFunctionType,
@@ -80,8 +81,9 @@ def collect_in_steps(roots: Iterable[object]) -> Generator[None, None, None]:
 
 
 class _Walk:
-    """Hides containers, code and instances of Python classes. Other objects stay tracked, because the interpreter or an
-    extension may assume that they are. Their number grows with the tasks and timers, but must not with the data."""
+    """Hides containers, arrays, code and instances of Python classes. Other objects stay tracked, because the
+    interpreter or an extension may assume that they are. Their number grows only with tasks and timers.
+    """
 
     def __init__(self, hidden: list[list[object]]) -> None:
         self._hidden = hidden
@@ -156,7 +158,7 @@ def _referents(objects: list[object]) -> Iterator[object]:
 def _may_hide(kind: type) -> bool:
     """Whether all bases are known or written in Python. A subclass of `weakref.ref` must stay tracked."""
     return all(
-        base.__flags__ & (_HEAP_TYPE | _IMMUTABLE_TYPE) == _HEAP_TYPE or base in _CONTAINERS or base in _CODE
+        base.__flags__ & (_HEAP_TYPE | _IMMUTABLE_TYPE) == _HEAP_TYPE or base in _CONTAINERS or base in _OTHERS
         for base in kind.__mro__[:-1]
     )
 

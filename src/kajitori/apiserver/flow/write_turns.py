@@ -12,7 +12,7 @@ WRITES_A_TURN = 32
 
 
 class WriteTurns:
-    """Writes begin in the order of their arrival. Those that wait have their seats, which bounds their number."""
+    """Waiting writes begin in the order of their arrival. They have their seats, which bounds their number."""
 
     def __init__(self) -> None:
         self._begun = 0
