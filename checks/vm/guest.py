@@ -12,10 +12,11 @@ from checks.vm.disks import VmError
 
 LIMIT_S = 900.0
 """The limit for one step. It is generous, because emulation on a busy host is very slow."""
-# Without a trusted TSC, a guest on a busy host falls back to a slow clock. Other options skip slow work.
+# Without a trusted TSC, a guest on a busy host falls back to a slow clock. A kernel panic ends QEMU, so that a
+# check fails at once. Other options skip slow work.
 _KERNEL = (
     "root=/dev/vda rw console=ttyS0 quiet mitigations=off nowatchdog no_timer_check tsc=reliable clocksource=tsc "
-    "norandmaps cryptomgr.notests fsck.mode=skip"
+    "norandmaps cryptomgr.notests fsck.mode=skip panic=-1"
 )
 _ENVIRONMENT = "export PATH=/opt/kajitori/bin:$PATH KUBECONFIG=/var/lib/kajitori/kubeconfig; set -eo pipefail\n"
 
