@@ -47,7 +47,8 @@ class Web:
 
     @staticmethod
     def _pod(machine: str) -> dict[str, Any]:
-        container = {"name": "main", "image": IMAGE, "command": ["sh", "-c", SERVE]}
+        listens = {"tcpSocket": {"port": 8080}, "periodSeconds": 1, "failureThreshold": 120}
+        container = {"name": "main", "image": IMAGE, "command": ["sh", "-c", SERVE], "startupProbe": listens}
         spec = {"nodeName": NODES[machine], "terminationGracePeriodSeconds": 0, "containers": [container]}
         return obj("Pod", f"on-{machine}", labels={"app": "web", "on": machine}, spec=spec)
 
