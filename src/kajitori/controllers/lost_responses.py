@@ -8,6 +8,7 @@ from weakref import WeakValueDictionary
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object, controller_of, labels_of
 from kajitori.api.resource import Resource
+from kajitori.api.selectors import from_label_set
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
@@ -54,7 +55,7 @@ class LostResponses:
         """Returns the number of failures that need no further list. A failure during an outage gets all attempts."""
         earliest = search.failed
         for attempt in range(1, LISTS_MAX + 1):
-            failed, selector = search.failed, ",".join(f"{key}={value}" for key, value in sorted(search.labels))
+            failed, selector = search.failed, str(from_label_set(dict(search.labels)))
             try:
                 found = await self._client.list(resource, namespace, label_selector=selector)
             except (Disconnected, StatusError):

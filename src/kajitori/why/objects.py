@@ -8,6 +8,7 @@ from kajitori.api.errors import NotFound
 from kajitori.api.meta import Object, condition_is, condition_of, controller_of, name_of, namespace_of, uid_of
 from kajitori.api.pods import phase
 from kajitori.api.resource import Resource
+from kajitori.api.selectors import from_label_set
 from kajitori.client.interface import Client
 from kajitori.why.admission import rejection_cause
 from kajitori.why.explanation import Cause, Explanation, WhyError
@@ -129,7 +130,7 @@ def _labels(resource: Resource, obj: Object) -> str:
     """A selector that narrows the list; the owner reference decides."""
     selector = obj["spec"].get("selector") or {}
     labels = selector if resource is core.REPLICATION_CONTROLLER else selector.get("matchLabels") or {}
-    return ",".join(f"{key}={value}" for key, value in labels.items())
+    return str(from_label_set(labels))
 
 
 async def _explain_pods(client: Client, pods: list[Object], reader: Reader) -> list[Explanation]:
