@@ -288,6 +288,8 @@ class ApiServer:
     async def _dispatch(self, info: RequestInfo, context: RequestContext) -> Response:
         if not info.resource:
             return await self._non_resource(context)
+        if info.verb == "watch" and context.method not in ("GET", "HEAD"):
+            raise method_not_allowed()  # a write below /watch/ would be authorized and audited as a read
         if self._remote and (remote := self._remote.get((info.group, info.version))) is not None:
             return await remote(context)
         resource = context.resource

@@ -149,10 +149,3 @@ def test_the_log_tells_of_changes_and_secrets_but_not_of_reading(
     found = settings(layout, secured(layout, ClusterRecord()))
     assert found.audit is not None
     assert (found.audit.policy.decide(asked).level is Level.METADATA) == written
-
-
-@pytest.mark.parametrize(("plural", "verb"), [("configmaps", "create"), ("pods", "create"), ("pods", "get")])
-def test_what_is_done_by_the_thousand_costs_the_log_nothing(layout: Layout, plural: str, verb: str) -> None:
-    found = settings(layout, secured(layout, ClusterRecord()))
-    assert found.audit is not None
-    assert not found.audit.policy.may_tell(Attributes(User(""), verb, "", "v1", plural))

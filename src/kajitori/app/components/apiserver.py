@@ -29,6 +29,7 @@ from kajitori.app.host.processes import is_part, process_end, read_state
 from kajitori.app.host.readiness import notify_ready
 from kajitori.app.host.worker import this_worker
 from kajitori.app.settings.apiserver import ServerSettings, read_settings
+from kajitori.app.settings.audit_policy import upgrade_audit_policy
 from kajitori.app.settings.controllers_choice import server_loops
 from kajitori.app.settings.secure_defaults import ENCRYPTION, options_of
 from kajitori.app.state.addresses import reached_at
@@ -58,6 +59,7 @@ async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> N
     layout = Layout(options.data_dir)
     record = require_record(layout)
     arguments = options_of(layout, record.apiserver, options.apiserver)
+    upgrade_audit_policy(layout)
     clock = SystemClock()
     began_s, settings = clock.now(), read_settings(arguments)
     where, upkeep, links = _where(layout, record, options), None, None

@@ -10,7 +10,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from kajitori.app.settings.secure_files import ANONYMOUS, AUDIT_POLICY, KUBELET, encryption
+from kajitori.app.settings import audit_policy
+from kajitori.app.settings.secure_files import ANONYMOUS, KUBELET, encryption
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ADMINISTRATORS, ETCD, ClusterRecord
 from kajitori.cli.interface import CommandError
@@ -37,15 +38,15 @@ class Default:
 DEFAULTS: Mapping[str, Default] = {
     "audit": Default(
         (
-            f"--audit-policy-file={_HERE}/settings/audit-policy.yaml",
+            f"--audit-policy-file={_HERE}/settings/{audit_policy.FILE}",
             f"--audit-log-path={_HERE}/logs/audit.log",
             "--audit-log-maxage=30",
             "--audit-log-maxbackup=10",
             "--audit-log-maxsize=100",
             "--audit-log-compress=true",
         ),
-        "audit-policy.yaml",
-        lambda: AUDIT_POLICY,
+        audit_policy.FILE,
+        lambda: audit_policy.AUDIT_POLICY,
         ("audit-policy-file", "audit-log-path", "audit-webhook-config-file"),
     ),
     "anonymous": Default(
