@@ -127,9 +127,8 @@ class TestLast:
             finally:
                 foreground.send_signal(signal.SIGINT)
             assert foreground.wait(LIMIT_S) == 0
-        assert not traces(alone.data_dir)["processes"]
-        alone.down("--purge")
         assert traces(alone.data_dir) == NOTHING
+        alone.down("--purge")
 
     def test_ports_that_others_have_are_named(self, alone: Cluster) -> None:
         with socket.socket() as web:

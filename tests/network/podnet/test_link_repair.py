@@ -101,14 +101,14 @@ def cached(ipam_dir: str) -> dict[str, Any]:
     }
 
 
-def test_only_pods_of_this_node_are_looked_after() -> None:
-    found = parse_result(cached("/data/nodes/node-1/ipam"), Path("/data/nodes/node-1/ipam"), NOTED)
+def test_a_result_names_the_node_and_the_links_of_its_pod() -> None:
+    found = parse_result(cached("/data/nodes/node-1/ipam"), NOTED)
     assert found and (found.uplink, found.sandbox, len(found.port_mappings)) == ("veth1", "/var/run/netns/cni-1", 1)
-    assert parse_result(cached("/data/nodes/node-2/ipam"), Path("/data/nodes/node-1/ipam"), NOTED) is None
+    assert found.ipam_dir == Path("/data/nodes/node-1/ipam")
 
 
 def test_host_ports_are_missed_when_their_rules_or_the_way_to_them_are_gone() -> None:
-    pod = parse_result(cached("/ipam"), Path("/ipam"), NOTED)
+    pod = parse_result(cached("/ipam"), NOTED)
     assert pod
     entry = "-A PREROUTING -m addrtype --dst-type LOCAL -j CNI-HOSTPORT-DNAT\n"
     rule = '-A CNI-HOSTPORT-DNAT -p tcp -m comment --comment "dnat name: \\"kajitori\\" id: \\"abc\\"" -j CNI-DN-1\n'
@@ -120,7 +120,7 @@ def test_host_ports_are_missed_when_their_rules_or_the_way_to_them_are_gone() ->
 
 def test_ports_of_a_pod_that_is_being_removed_are_not_restored(monkeypatch: pytest.MonkeyPatch) -> None:
     """The plugin removes them a moment before the rest of the pod's network is gone."""
-    pod = parse_result(cached("/ipam"), Path("/ipam"), NOTED)
+    pod = parse_result(cached("/ipam"), NOTED)
     assert pod
     calls: list[str] = []
 

@@ -1,9 +1,12 @@
 """Leftovers of a cluster on the machine that it ran on."""
 
+import json
 import subprocess
+import sys
 from pathlib import Path
 
-from harness.machines import CGROUPS, GROUP, OWN, SHARED
+from harness.cluster import ROOT
+from harness.machines import CGROUPS, GROUP, OWN, SHARED, Machine
 
 NOTHING = {"processes": [], "mounts": [], "links": [], "tables": [], "namespaces": [], "cgroups": []}
 
@@ -28,6 +31,13 @@ def traces(*data_dirs: Path) -> dict[str, list[str]]:
     }
 
 
+def traces_on(machine: Machine, *data_dirs: str) -> dict[str, list[str]]:
+    """The same, on a machine of `machines`."""
+    command = ("env", f"PYTHONPATH={ROOT}", "python", "-m", "tests.support.cluster.leftovers")
+    found: dict[str, list[str]] = json.loads(machine.run(*command, stdin="\n".join(data_dirs)).stdout)
+    return found
+
+
 def _mounts() -> list[str]:
     """This machine's mounts, without its own disk if it is one of `machines` itself."""
     mounts = Path("/proc/mounts").read_text().splitlines()
@@ -46,3 +56,7 @@ def _commands() -> list[str]:
         if not elsewhere and not any(Path(word).name == "pytest" for word in words):
             found.append(" ".join(words))
     return found
+
+
+if __name__ == "__main__":
+    print(json.dumps(traces(*map(Path, sys.stdin.read().splitlines()))))  # noqa: T201

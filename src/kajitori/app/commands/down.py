@@ -6,16 +6,22 @@ It works on any state that `up` left: without a supervisor, without a readable r
 import asyncio
 import os
 import time
-from collections.abc import Awaitable
 from pathlib import Path
 
-from kajitori.api.machines import OF_FIRST_MACHINE
 from kajitori.app.host.processes import STOP_LIMIT_S, end_orphans, end_process, stop_limit_s
 from kajitori.app.host.service_unit import Service
 from kajitori.app.state import data_dir
 from kajitori.app.state.failure import one_line
 from kajitori.app.state.layout import Layout
-from kajitori.app.state.locks import host_is_free, is_running, lock_data_dir, remove_host_lock, supervisor_of
+from kajitori.app.state.locks import (
+    hold_host,
+    host_holder,
+    is_running,
+    last_on_host,
+    lock_data_dir,
+    remove_host_lock,
+    supervisor_of,
+)
 from kajitori.app.state.record import BrokenRecord, ClusterRecord, read_record
 from kajitori.cli.console import confirm, progress
 from kajitori.cli.interface import CommandError
@@ -26,7 +32,8 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
     layout = Layout(root)
     began = time.monotonic()
     if not data_dir.entries(layout) or not data_dir.is_ours(layout):
-        raise CommandError(f"there is no cluster in {root}, so there is nothing to stop: check --data-dir")
+        _stop_deleted(layout)
+        return Stopped(time.monotonic() - began, None, [])
     record = _record(layout)
     nodes = sorted({*layout.node_folders(), *record.node_names})
     if nodes and os.geteuid() != 0:
@@ -64,13 +71,22 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
 
             remove_merged_contexts(layout)
         left = data_dir.remove(layout, keep_record=bool(failure), keep_volumes=keep_volumes) if purge else []
-        if purge and nodes:
-            remove_host_lock()
     finally:
         os.close(held)
     if failure:
         raise CommandError(f"the cluster in {root} was not stopped completely: {failure}; run this again")
     return Stopped(time.monotonic() - began, layout.volumes if purge and layout.volumes.exists() else None, left)
+
+
+def _stop_deleted(layout: Layout) -> None:
+    """Stop the nodes of a cluster whose data directory was deleted while they ran. Raises CommandError."""
+    nodes = [path.name for path in layout.runtime.glob("*/")] if os.geteuid() == 0 else []
+    if not nodes:
+        raise CommandError(f"there is no cluster in {layout.root}, so there is nothing to stop: check --data-dir")
+    if last_on_host() == layout.root and (pid := host_holder()) is not None:
+        _end_supervisor(pid, 2 * STOP_LIMIT_S)
+    if failure := _stop_nodes(layout, ClusterRecord(), nodes, purge=False):
+        raise CommandError(f"the cluster in {layout.root} was not stopped completely: {failure}; run this again")
 
 
 def _confirm_loss_of_volumes(layout: Layout, *, yes: bool) -> None:
@@ -94,8 +110,11 @@ def _record(layout: Layout) -> ClusterRecord:
 
 def _record_of_folders(layout: Layout) -> ClusterRecord:
     """A record that fits the names of the nodes' directories, for stopping them."""
-    joined = next((name for name in layout.node_folders() if not OF_FIRST_MACHINE.fullmatch(name)), "")
-    return ClusterRecord(nodes=1 if joined else 0, joined_as=joined, control_plane=not joined)
+    if not (nodes := layout.node_folders()):
+        return ClusterRecord(nodes=0)
+    from kajitori.app.nodes.teardown import record_of_nodes
+
+    return record_of_nodes(nodes)
 
 
 def stop_supervisor(layout: Layout, record: ClusterRecord) -> None:
@@ -103,12 +122,15 @@ def stop_supervisor(layout: Layout, record: ClusterRecord) -> None:
     CommandError."""
     if not is_running(layout):
         return
-    limit_s = stop_limit_s(record) + STOP_LIMIT_S
     pid = supervisor_of(layout)
     if pid is None:
         raise CommandError(
             f"{layout.lock} is held by a process that has not written its pid yet: try again in a second"
         )
+    _end_supervisor(pid, stop_limit_s(record) + STOP_LIMIT_S)
+
+
+def _end_supervisor(pid: int, limit_s: float) -> None:
     try:
         gone = asyncio.run(end_process(pid, limit_s, kill=False))
     except PermissionError as error:
@@ -123,23 +145,15 @@ def stop_supervisor(layout: Layout, record: ClusterRecord) -> None:
 def _stop_nodes(layout: Layout, record: ClusterRecord, nodes: list[str], *, purge: bool) -> str:
     """Stop all nodes, even if one fails. Returns the errors in one line, empty when all are stopped."""
     # Imported here, because a control plane without nodes needs nothing of this.
-    from kajitori.app.nodes.teardown import remove_network, stop_node
-    from kajitori.network.kernel.netns_mounts import tidy_netns_mounts
+    from kajitori.app.nodes.leftovers import HostNode, nodes_on_host
+    from kajitori.app.nodes.teardown import node_is_running, stop_nodes
 
-    async def stop() -> list[BaseException]:
-        # Pods whose network namespaces are hidden by another mount could not be ended.
-        failures = await _failures_of(asyncio.to_thread(tidy_netns_mounts))
-        failures += await _failures_of(*(stop_node(layout, record, node, purge=purge) for node in nodes))
-        # The network belongs to the host, not to one cluster: another cluster that runs here still uses it.
-        if purge and host_is_free():
-            failures += await _failures_of(remove_network(record))
-        return failures
-
-    failures = asyncio.run(stop())
+    own = {HostNode(layout.root, name) for name in nodes}
+    with hold_host() as is_held:
+        # The network belongs to the host. Another cluster uses it while its containers run, even without a supervisor.
+        others = {node for node in nodes_on_host() if node.root != layout.root}
+        is_last = is_held and not any(map(node_is_running, others))
+        failures = asyncio.run(stop_nodes(own, record if is_last else None, purge=purge))
+        if is_last and not others and not failures:
+            remove_host_lock()
     return one_line(BaseExceptionGroup("stopping", failures)) if failures else ""
-
-
-async def _failures_of(*work: Awaitable[object]) -> list[BaseException]:
-    """Await everything at once, and return the errors."""
-    results = await asyncio.gather(*work, return_exceptions=True)
-    return [result for result in results if isinstance(result, BaseException)]

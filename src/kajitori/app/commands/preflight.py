@@ -72,7 +72,7 @@ def _check_kubelet_config(layout: Layout, record: ClusterRecord, *, in_use: bool
 
 
 def check_start(layout: Layout, record: ClusterRecord) -> None:
-    """Check the data directory, the host and the ports. Processes that a killed supervisor left are stopped."""
+    """Check the data directory, the host and the ports. What a killed or older cluster left is stopped."""
     if is_running(layout):
         raise CommandError(
             f"the cluster in {layout.root} is already running: see `kajitori status`, or stop it with `kajitori down`"
@@ -91,6 +91,10 @@ def check_start(layout: Layout, record: ClusterRecord) -> None:
         refuse_taken_host()
     if before:
         end_orphans(layout)
+    if record.nodes:
+        from kajitori.app.nodes.leftovers import clear_leftovers
+
+        clear_leftovers(layout, record, adopted=record.node_names if before else ())
     refuse_taken_ports(claims(record, ingress=not _ingress_runs(layout, record)))
 
 

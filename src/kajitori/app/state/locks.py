@@ -4,6 +4,7 @@ import contextlib
 import fcntl
 import os
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 from kajitori.app.state.failure import about_file
@@ -14,8 +15,9 @@ HOST_LOCK = Path("/run/kajitori/host.lock")
 LOOKING_S = 0.02
 
 
-def _lock(path: Path, note: str) -> int | str:
-    """Take the lock and write a note. Returns the descriptor that holds it until closed, or the holder's note."""
+def _lock(path: Path, note: str | None) -> int | str:
+    """Take the lock and write a note, if one is given. Returns the descriptor that holds the lock until it is closed,
+    or the holder's note."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         descriptor = os.open(path, os.O_RDWR | os.O_CREAT, 0o600)
@@ -28,6 +30,8 @@ def _lock(path: Path, note: str) -> int | str:
     if not os.fstat(descriptor).st_nlink:  # a purge has just removed the file
         os.close(descriptor)
         return _lock(path, note)
+    if note is None:
+        return descriptor
     try:
         os.ftruncate(descriptor, 0)
         os.write(descriptor, note.encode())
@@ -81,16 +85,40 @@ def _host_is_taken(holder: str) -> CommandError:
     )
 
 
-def host_is_free() -> bool:
-    """Whether no cluster with nodes runs on this host."""
-    return _holder(HOST_LOCK) is None
+@contextlib.contextmanager
+def hold_host() -> Iterator[bool]:
+    """Keep clusters with nodes from starting. Yields False if one is running."""
+    taken = _lock(HOST_LOCK, None)
+    try:
+        yield isinstance(taken, int)
+    finally:
+        if isinstance(taken, int):
+            os.close(taken)
+
+
+def last_on_host() -> Path | None:
+    """The data directory of the cluster with nodes that started last."""
+    try:
+        note = HOST_LOCK.read_text().strip()
+    except FileNotFoundError:
+        return None
+    return Path(note) if note else None
+
+
+def host_holder() -> int | None:
+    """The process that holds the host lock, according to /proc/locks (proc_locks(5))."""
+    try:
+        found = HOST_LOCK.stat()
+    except FileNotFoundError:
+        return None
+    file = f"{os.major(found.st_dev):02x}:{os.minor(found.st_dev):02x}:{found.st_ino}"
+    rows = (line.split() for line in Path("/proc/locks").read_text().splitlines())
+    return next((int(row[4]) for row in rows if row[1] == "FLOCK" and row[5] == file and int(row[4]) > 0), None)
 
 
 def remove_host_lock() -> None:
-    """Remove the lock's file and, if it is then empty, its directory, unless another cluster holds the lock."""
-    if HOST_LOCK.exists() and isinstance(taken := _lock(HOST_LOCK, ""), int):
-        HOST_LOCK.unlink()
-        os.close(taken)
+    """Remove the lock's file and, if it is then empty, its directory. Call this within `hold_host`."""
+    HOST_LOCK.unlink(missing_ok=True)
     with contextlib.suppress(OSError):
         HOST_LOCK.parent.rmdir()
 

@@ -94,7 +94,8 @@ def _run(supervisor: Supervisor, sleep: Sleep, layout: Layout, options: argparse
         asyncio.run(_supervise(supervisor, sleep, layout, detached=not (options.foreground or options.service)))
     finally:
         layout.supervisor_pid.unlink(missing_ok=True)
-        os.close(sleep.kept["locks"][0])
+        for lock in sleep.kept["locks"]:
+            os.close(lock)
     if sleep.kept["nodes"] and machine_is_stopping():
         subprocess.run(module_command("kajitori.app.nodes.power_off", str(layout.root)), check=False)
     elif options.foreground or (supervisor.failure and not (options.adopting or options.service)):

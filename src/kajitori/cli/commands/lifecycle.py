@@ -68,7 +68,7 @@ for _table in _STORED:
 
 @click.command(cls=Command, examples=("sudo kajitori down", "sudo kajitori down --purge --keep-volumes"))
 @data_dir_option
-@click.option("--purge", is_flag=True, help="Also delete data, containers, images, network and merged contexts.")
+@click.option("--purge", is_flag=True, help="Also delete data, containers, images, the service and merged contexts.")
 @click.option("--force", is_flag=True, help="Purge a server even if the other servers lose quorum.")
 @click.option("--keep-volumes", is_flag=True, help="With --purge, keep the data of PersistentVolumes.")
 @yes_option

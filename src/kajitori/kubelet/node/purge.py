@@ -13,6 +13,7 @@ from pathlib import Path
 
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.mounts import current_mounts_under, remove_tree, unmount
+from kajitori.kit.process_identity import read_running
 from kajitori.kubelet.cgroups.files import cgroup_directories, remove_cgroup
 from kajitori.kubelet.cgroups.systemd import stop_slice
 from kajitori.kubelet.node.leftovers import remove_task_files, task_ids
@@ -25,6 +26,8 @@ logger = logging.getLogger(__name__)
 
 SANDBOX_STOP_TIMEOUT_S = 20.0
 REMOVE_TRIES, REMOVE_TRY_S = 50, 0.02
+EXIT_TIMEOUT_S = 30.0
+"""A killed process may first have to write its files to a slow disk."""
 
 
 async def purge_node(
@@ -32,20 +35,50 @@ async def purge_node(
 ) -> None:
     """Stop and remove everything that this containerd runs. If `runtime` is given and answers, networks are torn down
     too."""
-    tasks = task_ids(config)
     if runtime is not None and Containerd(config, clock).running is not None:
         with contextlib.suppress(TimeoutError, RuntimeFailure):
             await within(clock, SANDBOX_STOP_TIMEOUT_S, _remove_sandboxes(runtime))
-    await halt_node(config, cgroup, clock)
-    remove_task_files(config, tasks)
-    for directory in (*mounts_below, config.state, config.root):
+    await release_node(config, cgroup, clock, *mounts_below)
+    for directory in (*mounts_below, config.root):
         await unmount_below(directory, clock)
-    await _remove_cgroups(config, cgroup, clock)
-    for directory in (config.state, config.root):
-        try:
-            await asyncio.to_thread(remove_tree, directory)
-        except OSError as error:
-            logger.warning("%s cannot be removed: %s", directory, error)
+    try:
+        await asyncio.to_thread(remove_tree, config.root)
+    except OSError as error:
+        logger.warning("%s cannot be removed: %s", config.root, error)
+
+
+async def release_node(config: ContainerdConfig, cgroup: str, clock: Clock, *mounts_inside: Path) -> None:
+    """Remove what a reboot would remove: processes, mounts, cgroups and the runtime's state. Images, containers and
+    data stay for the next start, and so does a disk that is mounted on one of `mounts_inside` itself.
+
+    Raises OSError if something stays, after removing the rest.
+    """
+    tasks = task_ids(config)
+    await halt_node(config, cgroup, clock)
+    survivors = await _await_exits(config, cgroup, clock)
+    remove_task_files(config, tasks)
+    for directory in mounts_inside:
+        await unmount_below(directory, clock, itself=False)
+    await unmount_below(config.state, clock)
+    await _remove_cgroups(cgroup, clock)
+    if survivors:
+        pids = ", ".join(map(str, sorted(survivors)))
+        raise OSError(f"container processes did not exit after SIGKILL (pid {pids}); they may wait for a disk")
+    await asyncio.to_thread(remove_tree, config.state)
+
+
+def has_processes(config: ContainerdConfig, cgroup: str) -> bool:
+    """Whether this containerd, a shim or a container runs."""
+    return read_running(config.pid_file) is not None or bool(_processes(config, cgroup))
+
+
+async def _await_exits(config: ContainerdConfig, cgroup: str, clock: Clock) -> set[int]:
+    """Returns the processes that are left after EXIT_TIMEOUT_S. Children that were forked meanwhile are killed too."""
+    deadline_s = clock.monotonic() + EXIT_TIMEOUT_S
+    while (pids := _processes(config, cgroup)) and clock.monotonic() < deadline_s:
+        _kill(pids)
+        await clock.sleep(REMOVE_TRY_S)
+    return pids
 
 
 async def halt_node(config: ContainerdConfig, cgroup: str, clock: Clock) -> None:
@@ -54,7 +87,11 @@ async def halt_node(config: ContainerdConfig, cgroup: str, clock: Clock) -> None
     `cgroup` is the node's as this agent makes it. Its pods may be in the slice of that name instead.
     """
     await Containerd(config, clock).stop()
-    for pid in _processes(config, cgroup):
+    _kill(_processes(config, cgroup))
+
+
+def _kill(pids: set[int]) -> None:
+    for pid in pids:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
 
@@ -155,22 +192,22 @@ def _cgroup_pids(cgroup: str) -> set[int]:
     return pids - {0}
 
 
-async def _remove_cgroups(config: ContainerdConfig, cgroup: str, clock: Clock) -> None:
+async def _remove_cgroups(cgroup: str, clock: Clock) -> None:
     if cgroup_directories(slice_of(cgroup)):
         await stop_slice(slice_of(cgroup))
     for _ in range(REMOVE_TRIES):
         gone = [remove_cgroup(each) for each in (cgroup, slice_of(cgroup))]
-        if all(gone) or not _processes(config, cgroup):
+        if all(gone):
             return
         await clock.sleep(REMOVE_TRY_S)
     logger.warning("cannot remove cgroup %s: it still contains processes", cgroup)
 
 
-async def unmount_below(directory: Path, clock: Clock) -> None:
-    """Unmount everything below the directory. Tried several times, because processes that were just killed may still
-    hold a mount."""
+async def unmount_below(directory: Path, clock: Clock, *, itself: bool = True) -> None:
+    """Unmount everything below the directory and, with `itself`, on it. Tried several times, because processes that
+    were just killed may still hold a mount."""
     for _ in range(REMOVE_TRIES):
-        points = current_mounts_under(directory)
+        points = current_mounts_under(directory) if itself else _mounts_inside(directory)
         if not points:
             return
         for point in points:
@@ -180,3 +217,7 @@ async def unmount_below(directory: Path, clock: Clock) -> None:
                 logger.debug("%s", error)
         await clock.sleep(REMOVE_TRY_S)
     logger.warning("%s still has mounts below it", directory)
+
+
+def _mounts_inside(directory: Path) -> list[str]:
+    return [point for point in current_mounts_under(directory) if Path(point) != directory.resolve()]

@@ -1,4 +1,4 @@
-"""Records the host's sysctls before Kajitori changes them, so that `down --purge` can restore them.
+"""Records the host's sysctls before Kajitori changes them, so that `down` can restore them.
 
 The record is below /run because, like the changes, it must not outlive a reboot.
 """

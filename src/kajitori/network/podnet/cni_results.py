@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from kajitori.kit.immutable import immutable
-from kajitori.network.layout import CNI_NETWORK
+from kajitori.network.layout import CNI_NETWORK, POD_BRIDGE
 
 RESULTS = (Path("/var/lib/cni/results"), Path("/var/lib/cni/cache/results"))
 
@@ -27,17 +27,21 @@ class PodResult:
     result: Mapping[str, Any]
     noted_in: Path
     """The runtime's note about this network; the file exists as long as the pod has its network."""
+    ipam_dir: Path
+    """Where the pod's address is reserved, which identifies its node."""
+    devices: tuple[str, ...]
+    """Further links outside the sandbox, which the bandwidth plugin makes."""
 
 
-def parse_result(document: Mapping[str, Any], ipam_dir: Path, noted_in: Path) -> PodResult | None:
-    """None for a pod of another node, or of a foreign network with the same name."""
+def parse_result(document: Mapping[str, Any], noted_in: Path) -> PodResult | None:
+    """None for a pod of a foreign network with the same name."""
     plugins: list[dict[str, Any]] = json.loads(base64.b64decode(document["config"])).get("plugins", [])
     bridge = next((plugin for plugin in plugins if plugin["type"] == "bridge"), None) or {}
-    if bridge.get("ipam", {}).get("dataDir") != str(ipam_dir):
+    if bridge.get("bridge") != POD_BRIDGE:
         return None
     links = document["result"].get("interfaces", ())
     inside = next((link for link in links if link.get("sandbox")), None) or {}
-    outside = [link["name"] for link in links if not link.get("sandbox") and link["name"] != bridge["bridge"]]
+    outside = [link["name"] for link in links if not link.get("sandbox") and link["name"] != POD_BRIDGE]
     mappings = (document.get("capabilityArgs") or {}).get("portMappings") or ()
     return PodResult(
         document["containerId"],
@@ -47,14 +51,21 @@ def parse_result(document: Mapping[str, Any], ipam_dir: Path, noted_in: Path) ->
         tuple(mappings),
         document["result"],
         noted_in,
+        Path(bridge["ipam"]["dataDir"]),
+        tuple(outside[1:]),
     )
 
 
 def read_results(ipam_dir: Path) -> Iterator[PodResult]:
-    """The results of the sandboxes that still exist."""
+    """The results of one node's sandboxes that still exist."""
+    return (found for found in read_all_results() if found.ipam_dir == ipam_dir)
+
+
+def read_all_results() -> Iterator[PodResult]:
+    """The results of the sandboxes that still exist, of all nodes and clusters on this machine."""
     for path in (path for directory in RESULTS for path in directory.glob(f"{CNI_NETWORK}-*")):
         try:
-            found = parse_result(json.loads(path.read_text()), ipam_dir, path)
+            found = parse_result(json.loads(path.read_text()), path)
         except (OSError, ValueError, KeyError, TypeError):
             continue  # half written, just deleted, or in another version's format
         if found is not None and found.sandbox and Path(found.sandbox).exists():

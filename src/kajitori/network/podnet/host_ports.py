@@ -103,11 +103,13 @@ def _configuration(pod: PodResult) -> dict[str, object]:
     }
 
 
-def plan_rule_removal(nat: str) -> list[list[str]]:
-    """Arguments of iptables that delete the ports of this network's pods, from what `iptables -t nat -S` prints."""
+def plan_rule_removal(nat: str, sandbox: str = "") -> list[list[str]]:
+    """Arguments of iptables that delete the ports of this network's pods, or of one sandbox, from what `iptables -t nat
+    -S` prints."""
     mine = [
         line for line in nat.splitlines() if line.startswith(f"-A {_CHAIN}") and f'name: \\"{CNI_NETWORK}\\"' in line
     ]
+    mine = [line for line in mine if sandbox in line]
     chains = [shlex.split(line)[-1] for line in mine]
     return [
         *(["-D", *shlex.split(line)[1:]] for line in mine),
@@ -115,8 +117,8 @@ def plan_rule_removal(nat: str) -> list[list[str]]:
     ]
 
 
-async def forget_host_ports() -> None:
+async def forget_host_ports(sandbox: str = "") -> None:
     """Remove the ports that the plugin left behind because their pods ended without it."""
     for family in kernel_families():
-        for arguments in plan_rule_removal(await _nat(family)):
+        for arguments in plan_rule_removal(await _nat(family), sandbox):
             await run(family.iptables, "-w", "-t", "nat", *arguments)

@@ -5,6 +5,7 @@ import contextlib
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import ip_interface, ip_network
+from pathlib import Path
 from typing import Any
 
 from kajitori.kit.addresses import Network
@@ -26,7 +27,7 @@ from kajitori.network.layout import (
     netns_of,
     uplink_of,
 )
-from kajitori.network.podnet.cni_results import RESULTS
+from kajitori.network.podnet.cni_results import RESULTS, PodResult
 from kajitori.network.podnet.firewall import close_firewall
 from kajitori.network.podnet.host import read_links
 from kajitori.network.podnet.host_ports import forget_host_ports
@@ -48,8 +49,8 @@ async def remove_all(network: ClusterNetwork | None = None) -> str:
     network = network or ClusterNetwork()
     note = await restore_sysctls(network, has_rules=bool(await _tables()))
     steps = (
-        _remove_links(network),
         _remove_namespaces(network),
+        _remove_links(network),
         _remove_tables(),
         close_firewall(),
         _remove_hostports(),
@@ -66,6 +67,25 @@ async def remove_all(network: ClusterNetwork | None = None) -> str:
         raise ExceptionGroup("the network", failures)
     RECORD.unlink(missing_ok=True)
     return note
+
+
+async def remove_pod_networks(pods: Sequence[PodResult]) -> None:
+    """Remove the links, host ports and namespaces of pods that were killed without their runtime. Their addresses stay
+    reserved until the node's runtime removes the sandboxes. Raises NetworkError."""
+    if not pods:
+        return
+    # The kernel deletes the links of a namespace late, and never while something else refers to the namespace. Those
+    # of further nodes are not visible here, and are deleted with the node's namespace at the latest.
+    present = await read_links()
+    links = [link for pod in pods for link in (pod.uplink, *pod.devices) if link in present]
+    with contextlib.suppress(CommandFailed):
+        await ip_batch([f"link delete {link}" for link in links], keep_going=True)
+    for pod in pods:
+        if pod.port_mappings:
+            await forget_host_ports(pod.container_id)
+    await ip_batch([f"netns delete {Path(pod.sandbox).name}" for pod in pods], keep_going=True)
+    for pod in pods:
+        pod.noted_in.unlink(missing_ok=True)
 
 
 async def remove_node_network(number: int) -> None:

@@ -21,7 +21,7 @@ from kajitori.kit.immutable import immutable
 from kajitori.kit.process_identity import ProcessIdentity, identify
 from kajitori.network.envoy.process.admin import ADMIN_SOCKET, OLD_ADMIN_SOCKET, Admin
 from kajitori.network.envoy.process.free_ports import listen_once
-from kajitori.network.envoy.process.pid_record import RECORD_FILE, read_record, runs, write_record
+from kajitori.network.envoy.process.pid_record import RECORD_FILE, read_record, runs, without_directory, write_record
 from kajitori.network.envoy.resources.clusters import FROM_AGENT
 from kajitori.network.envoy.resources.listeners import HTTP, HTTPS, STAT_PREFIX, TLS_STAT_PREFIX, ListenConfig
 from kajitori.network.envoy.resources.part_index import PART_PREFIX
@@ -233,7 +233,8 @@ class Envoy:
 
     async def stop(self) -> None:
         """Stop the Envoy of this directory, even one that another process started."""
-        await self._terminate(read_record(self._config.directory)[0])
+        directory = self._config.directory
+        await self._terminate(read_record(directory)[0] if directory.exists() else without_directory(directory))
         (self._config.directory / RECORD_FILE).unlink(missing_ok=True)
 
     def log_tail(self, lines: int = 5) -> str:

@@ -1,12 +1,13 @@
 """The Envoy processes of a directory, on record so that a later agent finds them."""
 
+import contextlib
 import json
 from collections.abc import Iterable
 from dataclasses import asdict
 from pathlib import Path
 
 from kajitori.kit.files import replace_file
-from kajitori.kit.process_identity import ProcessIdentity
+from kajitori.kit.process_identity import ProcessIdentity, identify
 
 RECORD_FILE = "envoy.json"
 
@@ -36,3 +37,18 @@ def read_record(directory: Path) -> tuple[list[ProcessIdentity], str]:
         return [], ""
     alive = [process for process in (newest, *before) if process.is_alive()]
     return alive, record.get("settings", "") if newest in alive else ""
+
+
+def without_directory(directory: Path) -> list[ProcessIdentity]:
+    """The Envoy processes of a directory that was deleted, and their record with it."""
+    found = []
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if (
+                str((process / "cwd").readlink()) == f"{directory} (deleted)"
+                and b"--disable-hot-restart" in (process / "cmdline").read_bytes().split(b"\0")
+                and (process / "ns/net").samefile("/proc/self/ns/net")
+                and (identity := identify(int(process.name)))
+            ):
+                found.append(identity)
+    return found

@@ -1,0 +1,77 @@
+"""Finds what clusters have left active on this host, and clears it before a cluster starts.
+
+A killed supervisor leaves its containers running, and `down` of an earlier release left the networks, mounts and
+cgroups of its pods. Their addresses and ports would collide with those of the next cluster.
+"""
+
+import asyncio
+import socket
+from collections.abc import Collection
+from dataclasses import dataclass
+from pathlib import Path
+
+from kajitori.app.state.failure import one_line
+from kajitori.app.state.layout import Layout
+from kajitori.app.state.locks import hold_host, last_on_host
+from kajitori.app.state.record import ClusterRecord
+from kajitori.cli.console import progress
+from kajitori.cli.interface import CommandError
+from kajitori.kit.mounts import MOUNTINFO, mount_points
+from kajitori.network.layout import POD_BRIDGE, ClusterNetwork
+from kajitori.network.podnet.cni_results import read_all_results
+
+
+@dataclass(frozen=True, order=True)
+class HostNode:
+    """A node of any cluster on this host. Its data directory may have been deleted."""
+
+    root: Path
+    name: str
+
+    @property
+    def layout(self) -> Layout:
+        return Layout(self.root)
+
+
+def nodes_on_host(*known: Path) -> set[HostNode]:
+    """The nodes that have started since the host booted, and have not been stopped completely.
+
+    Their directories below /run do not name the data directory, so it is taken from `known`, the host lock, mounts and
+    the networks of pods.
+    """
+    with_pods = {node for pod in read_all_results() if (node := _node_of(pod.ipam_dir))}
+    with_mounts = {node for point, _ in mount_points(MOUNTINFO.read_bytes()) if (node := _node_of(Path(point)))}
+    roots = {*known, *filter(None, [last_on_host()]), *(node.root for node in with_pods | with_mounts)}
+    return with_pods | {HostNode(root, path.name) for root in roots for path in Layout(root).runtime.glob("*/")}
+
+
+def _node_of(path: Path) -> HostNode | None:
+    """The node in whose directory a path lies."""
+    for directory in path.parents:
+        if directory.parent.name == "nodes" and path.relative_to(directory).parts[0] in ("kubelet", "ipam"):
+            return HostNode(directory.parent.parent, directory.name)
+    return None
+
+
+def clear_leftovers(layout: Layout, record: ClusterRecord, adopted: Collection[str]) -> None:
+    """Stop all nodes on the host except those in `adopted` that still run; their data is kept. If none of those runs,
+    remove the host's network too. Does nothing while a supervisor holds the host. Raises CommandError."""
+    if not nodes_on_host(layout.root) and not _has_bridge():
+        return
+    # Imported here, because a start on a clean host needs nothing of this.
+    from kajitori.app.nodes.teardown import node_is_running, stop_nodes
+
+    with hold_host() as is_held:
+        if not is_held:
+            return
+        found = nodes_on_host(layout.root)
+        kept = {node for node in found if node.root == layout.root and node.name in adopted and node_is_running(node)}
+        for root in sorted({node.root for node in found} - {layout.root}):
+            progress(f"stopping what the cluster in {root} left on this host; its data is kept")
+        if failures := asyncio.run(stop_nodes(found - kept, None if kept else record)):
+            why = one_line(BaseExceptionGroup("stopping", failures))
+            raise CommandError(f"an earlier cluster could not be stopped completely: {why}; run this again, or reboot")
+
+
+def _has_bridge() -> bool:
+    return not {name for _, name in socket.if_nameindex()}.isdisjoint((POD_BRIDGE, ClusterNetwork().bridge))
