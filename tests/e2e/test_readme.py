@@ -1,0 +1,49 @@
+"""Types the commands of the README in their order, on one machine."""
+
+import os
+import re
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from harness.cluster import LIMIT_S, NOTES, ROOT
+from harness.machines import laboratory
+from tests.support.cluster.leftovers import NOTHING, traces_on
+
+pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+
+FIRST_TEST = "tests/e2e/test_notes.py::test_the_page_shows_a_row_and_every_replica_serves"
+
+
+def blocks(page: str) -> list[list[str]]:
+    """The commands of each shell block, without comments."""
+    found = re.findall(r"^```sh\n(.*?)^```", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL)
+    return [[re.sub(r"\s+#.*", "", line) for line in block.splitlines()] for block in found]
+
+
+def test_the_demo_the_tests_and_the_quick_start_work_one_after_another(tmp_path: Path) -> None:
+    install, _for_all_users, quick_start = blocks("README.md")
+    assert blocks("README.ja.md") == blocks("README.md")
+    # The machine has no network, so it uses this checkout and environment. `./run test` would run this test again.
+    instead = {
+        "git clone https://git.example.com/kajitori.git && cd kajitori": f"cd {shlex.quote(str(ROOT))}",
+        ". .venv/bin/activate": f". {shlex.quote(sys.prefix)}/bin/activate",
+        "./run demo": "url=$(./run demo | tail -n 1); curl -fsS --resolve notes.localhost:80:127.0.0.1 $url",
+        "./run test": f"./run e2e -p no:cacheprovider --basetemp {tmp_path}/tests {FIRST_TEST}",
+        "kajitori dashboard": "coproc kajitori dashboard; head -n 1 <&${COPROC[0]}; kill $COPROC_PID",
+    }
+    commands = [*install, *quick_start]
+    assert set(instead) <= set(commands)
+    for definition in NOTES.glob("*/image.toml"):
+        subprocess.run([sys.executable, "-m", "kajitori", "image", "build", definition], check=True)
+    variables = (f"KAJITORI_VENV={sys.prefix}", f"KUBECONFIG={tmp_path}/kubeconfig", "BROWSER=true")
+    script = "\n".join(instead.get(command, command) for command in commands)
+    with laboratory(tmp_path / f"readme-{os.getpid()}", a=1) as machines:
+        shell = machines["a1"].command("env", "-u", "KAJITORI_RUNNING", *variables, "bash", "-exc", script)
+        done = subprocess.run(shell, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=3 * LIMIT_S)
+        assert done.returncode == 0, done.stdout + done.stderr
+        assert "<html" in done.stdout and "1 passed" in done.stdout and "http://127.0.0.1:" in done.stdout
+        assert traces_on(machines["a1"]) == NOTHING
