@@ -13,7 +13,11 @@ import pytest
 from harness.cluster import LIMIT_S
 from kajitori.api.core import CONFIG_MAP, POD
 from kajitori.api.meta import condition_is
+from kajitori.kubelet.images.loaded import ctr
 from kajitori.kubelet.node.purge import halt_node, unmount_below
+from kajitori.kubelet.runtime import containerd_config
+from kajitori.kubelet.runtime.containerd_config import sandbox_setting
+from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS, sandbox_image
 from tests.support.cluster.one_node import IMAGE, in_own_namespaces, one_node, output_of, pod_object
 
 pytestmark = [
@@ -72,6 +76,39 @@ def test_containers_survive_agent_and_runtime_and_are_adopted():
             await node.run_pod("third")
             await node.phase("third", "Running")
             assert first_status(await node.pod("web"))["containerID"] == before["containerID"]
+
+    in_own_namespaces(scenario)
+
+
+def test_the_sandbox_image_is_upgraded_under_running_pods_and_imported_again(monkeypatch):
+    async def scenario():
+        monkeypatch.setattr(containerd_config, "sandbox_image", lambda: PAUSE_ALIAS)
+        async with one_node() as node:
+            runtime_before = node.kubelet._containerd.running
+            await node.run_pod("web")
+            before = first_status(await node.phase("web", "Running"))
+            await node.stop()
+            monkeypatch.undo()
+            await node.start()
+
+            async def restarted():
+                return node.kubelet._containerd.running not in (None, runtime_before)
+
+            await node.until(restarted)
+            await node.run_pod("second")
+            await node.phase("second", "Running")
+            names = (await ctr(node.containerd.socket, "images", "ls", "-q")).split()
+            await ctr(node.containerd.socket, "images", "rm", *(name for name in names if "pause" in name))
+
+            async def removed():
+                return await node.kubelet.runtime.image(sandbox_image()) is None
+
+            await node.until(removed)
+            await node.run_pod("third")
+            await node.phase("third", "Running")
+            assert sandbox_setting() in node.containerd.config_file.read_text()
+            after = first_status(await node.pod("web"))
+            assert (after["containerID"], after["restartCount"], after["ready"]) == (before["containerID"], 0, True)
 
     in_own_namespaces(scenario)
 

@@ -160,6 +160,7 @@ class Kubelet:
         try:
             async with asyncio.TaskGroup() as group:
                 if self._containerd is not None:
+                    await self._containerd.stop_if_outdated()
                     group.create_task(self._containerd.run(), name="containerd")
                     await asyncio.sleep(0)
                     await self._containerd.ready(self._runtime)
@@ -216,7 +217,12 @@ class Kubelet:
             mounted=volumes.mounted,
             devices=self.devices,
             guard=self._guard,
+            ensure_sandbox_image=self._ensure_sandbox_image,
         )
+
+    async def _ensure_sandbox_image(self) -> None:
+        if self._containerd is not None:
+            await self._containerd.ensure_sandbox_image(self._runtime)
 
     # --- pods
 

@@ -374,7 +374,7 @@ def test_containerd_is_told_of_this_host():
     text = config_toml(CONTAINERD, HostTraits(may_lower_oom_score=False, snapshotter="native"))
     assert "restrict_oom_score_adj = true" in text
     assert 'snapshotter = "native"' in text
-    assert 'sandbox_image = "docker.io/kajitori/pause:1"' in text
+    assert 'sandbox_image = "kajitori.invalid/pause@sha256:' in text
 
 
 def test_the_file_system_of_a_path_is_the_nearest_mount():

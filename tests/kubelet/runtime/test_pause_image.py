@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from kajitori.kubelet.runtime.elf import pause_program
-from kajitori.kubelet.runtime.pause_image import PAUSE_IMAGE, pause_archive
+from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS, pause_archive, sandbox_image
 
 
 @pytest.fixture
@@ -75,7 +75,11 @@ def test_archive_names_the_image_and_every_blob_is_there():
         names = archive.getnames()
         index = json.load(archive.extractfile("index.json"))
         manifest = json.load(archive.extractfile("blobs/sha256/" + index["manifests"][0]["digest"].split(":")[1]))
-    assert index["manifests"][0]["annotations"]["io.containerd.image.name"] == PAUSE_IMAGE
+    assert [each["annotations"]["io.containerd.image.name"] for each in index["manifests"]] == [
+        sandbox_image("amd64"),
+        PAUSE_ALIAS,
+    ]
+    assert sandbox_image("amd64") == f"kajitori.invalid/pause@{index['manifests'][0]['digest']}"
     for blob in (manifest["config"], *manifest["layers"]):
         assert "blobs/sha256/" + blob["digest"].split(":")[1] in names
 

@@ -12,7 +12,7 @@ from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 from kajitori.cli.reports import ImageSummary
 from kajitori.kit.files import draft_of
-from kajitori.kubelet.runtime.pause_image import PAUSE_IMAGE
+from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS, sandbox_image
 
 STANDARD_OUTPUT = Path("-")
 
@@ -34,8 +34,8 @@ def remove_images(data_dir: Path, given: Sequence[str], *, force: bool) -> None:
     layout = Layout(data_dir)
     stored = {node: node.images() for node in local_nodes(layout)}
     names = _existing(given, stored)
-    if PAUSE_IMAGE in names:
-        raise CommandError(f"{PAUSE_IMAGE} cannot be removed: the sandbox of every pod uses it")
+    if sandbox := {PAUSE_ALIAS, sandbox_image()}.intersection(names):
+        raise CommandError(f"{min(sandbox)} cannot be removed: the sandbox of every pod uses it")
     if not force:
         _require_unused(layout, names, [node.node for node in stored])
     for node, images in stored.items():

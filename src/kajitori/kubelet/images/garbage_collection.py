@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from kajitori.kit.clock import Clock
 from kajitori.kit.immutable import immutable
 from kajitori.kubelet.runtime.interface import ImageRecord, Runtime
-from kajitori.kubelet.runtime.pause_image import PAUSE_IMAGE
+from kajitori.kubelet.runtime.pause_image import sandbox_image
 
 logger = logging.getLogger(__name__)
 
@@ -86,7 +86,7 @@ class ImageCollector:
         def may_go(image: ImageRecord) -> bool:
             age = self._ages[image.id]
             is_young = now_s - age.seen_s < self._limits.min_age_s
-            return bool(image.digests) and age.used_s < now_s and not is_young and PAUSE_IMAGE not in image.tags
+            return bool(image.digests) and age.used_s < now_s and not is_young and sandbox_image() not in image.digests
 
         found = [image for image in images if may_go(image)]
         return sorted(found, key=lambda image: (self._ages[image.id].used_s, self._ages[image.id].seen_s))

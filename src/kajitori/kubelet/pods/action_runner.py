@@ -199,6 +199,7 @@ class PodActions:
         await self._limit_pod(self._pod_resources())
         began_s = context.clock.monotonic()
         try:
+            await context.ensure_sandbox_image()
             await context.runtime.run_sandbox(config)
             context.figures.started_pods.add()
             context.figures.sandboxes.add(context.clock.monotonic() - began_s, handler)

@@ -47,4 +47,6 @@ class NodeContext:
     mounted: Callable[[Object], Awaitable[None]]
     """Called with each pod whose volumes have been set up."""
     devices: DeviceManager
+    ensure_sandbox_image: Callable[[], Awaitable[None]]
+    """Called before each new sandbox. Raises RuntimeFailure."""
     guard: Guard | None = None

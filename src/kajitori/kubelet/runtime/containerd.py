@@ -16,10 +16,16 @@ from kajitori.kit.distribution import install_command
 from kajitori.kit.files import replace_file
 from kajitori.kit.process_identity import ProcessIdentity, identify, read_running, write_identity
 from kajitori.kubelet.command import run
-from kajitori.kubelet.runtime.containerd_config import ContainerdConfig, config_toml, read_host_traits, snapshotter_file
+from kajitori.kubelet.runtime.containerd_config import (
+    ContainerdConfig,
+    config_toml,
+    read_host_traits,
+    sandbox_setting,
+    snapshotter_file,
+)
 from kajitori.kubelet.runtime.ctr import ctr_command, major_version
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure, RuntimeUnavailable
-from kajitori.kubelet.runtime.pause_image import PAUSE_IMAGE, host_architecture, pause_archive
+from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS, host_architecture, pause_archive, sandbox_image
 
 logger = logging.getLogger(__name__)
 
@@ -61,6 +67,7 @@ class Containerd:
         self._config = config
         self._clock = clock
         self._child: subprocess.Popen[bytes] | None = None
+        self._importing = asyncio.Lock()
 
     @property
     def running(self) -> ProcessIdentity | None:
@@ -136,8 +143,26 @@ class Containerd:
                 f"containerd did not respond on {self._config.socket} within {READY_TIMEOUT_S:g} s; see "
                 f"{self._config.log_file}"
             ) from None
-        if await runtime.image(PAUSE_IMAGE) is None:
-            await self._import_pause(runtime)
+        try:
+            await self.ensure_sandbox_image(runtime)
+        except RuntimeFailure as error:
+            raise ContainerdError(str(error)) from error
+
+    async def ensure_sandbox_image(self, runtime: Runtime) -> None:
+        """Import the image if it is missing, as after `ctr images rm`. Raises RuntimeFailure."""
+        async with self._importing:
+            try:
+                if not await _has_sandbox_image(runtime):
+                    await within(self._clock, READY_TIMEOUT_S, self._import_pause(runtime))
+            except (ContainerdError, OSError) as error:
+                raise RuntimeFailure(f"the sandbox image cannot be imported: {str(error) or 'timed out'}") from error
+
+    async def stop_if_outdated(self) -> None:
+        """Stop a containerd that an earlier release started with another sandbox image. Its containers keep running."""
+        file = self._config.config_file
+        if self.running and file.exists() and sandbox_setting() not in file.read_text().splitlines():
+            logger.info("restarting containerd, because the sandbox image has changed")
+            await self.stop()
 
     async def _answers(self, runtime: Runtime) -> None:
         while True:
@@ -161,7 +186,7 @@ class Containerd:
             await import_archive(self._config.socket, archive)
         finally:
             archive.unlink()
-        while await runtime.image(PAUSE_IMAGE) is None:
+        while not await _has_sandbox_image(runtime):
             await self._clock.sleep(READY_TRY_S)
 
     async def stop(self) -> None:
@@ -176,6 +201,11 @@ class Containerd:
             await process_exit(identity.pid)
         self._reap()
         self._config.pid_file.unlink(missing_ok=True)
+
+
+async def _has_sandbox_image(runtime: Runtime) -> bool:
+    record = await runtime.image(sandbox_image())
+    return record is not None and PAUSE_ALIAS in record.tags
 
 
 async def import_archive(socket: Path, archive: Path) -> None:

@@ -7,7 +7,7 @@ from kajitori.kit.immutable import immutable
 from kajitori.kit.kernel_modules import load_module
 from kajitori.kit.mounts import MOUNTINFO, mount_points
 from kajitori.kubelet.runtime.host_containerd import HOST_CONFIG, read_host_containerd, toml_tables
-from kajitori.kubelet.runtime.pause_image import PAUSE_IMAGE, host_architecture
+from kajitori.kubelet.runtime.pause_image import host_architecture, sandbox_image
 
 CAP_SYS_RESOURCE = 24
 CDI_DIR, STATIC_CDI_DIR = Path("/var/run/cdi"), Path("/etc/cdi")
@@ -107,6 +107,11 @@ def cgroup_setting(config: ContainerdConfig) -> str:
     return f"        SystemdCgroup = {str(config.systemd_cgroups).lower()}"
 
 
+def sandbox_setting() -> str:
+    """The line that names the sandbox image."""
+    return f'  sandbox_image = "{sandbox_image()}"'
+
+
 def config_toml(config: ContainerdConfig, traits: HostTraits) -> str:
     """Version 2 of the configuration, which containerd 1.6 and later read."""
     host = read_host_containerd(config.host_config, OWN_RUNTIME, systemd_cgroups=config.systemd_cgroups)
@@ -144,7 +149,7 @@ disabled_plugins = [
   disable = true
 
 [plugins."io.containerd.grpc.v1.cri"]
-  sandbox_image = {quoted(PAUSE_IMAGE)}
+{sandbox_setting()}
   restrict_oom_score_adj = {str(not traits.may_lower_oom_score).lower()}
   stream_server_address = "127.0.0.1"
   stream_server_port = "0"

@@ -1,6 +1,6 @@
 """The sandbox image as an OCI archive: one layer with one file."""
 
-import gzip
+import functools
 import hashlib
 import io
 import json
@@ -8,7 +8,9 @@ import platform
 
 from kajitori.kubelet.runtime.elf import pause_program
 
-PAUSE_IMAGE = "docker.io/kajitori/pause:1"
+PAUSE_ALIAS = "docker.io/kajitori/pause:1"
+"""The sandbox image's name in earlier builds, which pods may still use. No sandbox is started by this name."""
+_REPOSITORY = "kajitori.invalid/pause"
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
@@ -41,15 +43,33 @@ def _descriptor(media_type: str, content: bytes) -> dict[str, object]:
     return {"mediaType": f"application/vnd.oci.image.{media_type}", "digest": _digest(content), "size": len(content)}
 
 
+@functools.cache
+def sandbox_image(architecture: str = "") -> str:
+    """The name by which containerd starts sandboxes, by default on this machine.
+
+    containerd pulls this name if the image is missing. No registry has a name below `.invalid` (RFC 6761), and the
+    digest keeps a mirror for all registries from supplying another program.
+    """
+    return f"{_REPOSITORY}@{_digest(_pause_blobs(architecture or host_architecture())[-1])}"
+
+
 def pause_archive(architecture: str) -> bytes:
-    return one_file_archive(PAUSE_IMAGE, "pause", pause_program(architecture), architecture, user="65535:65535")
+    return _archive((sandbox_image(architecture), PAUSE_ALIAS), _pause_blobs(architecture), architecture)
+
+
+def _pause_blobs(architecture: str) -> tuple[bytes, ...]:
+    return _blobs("pause", pause_program(architecture), architecture, "65535:65535")
 
 
 def one_file_archive(image: str, name: str, program: bytes, architecture: str, *, user: str) -> bytes:
     """An OCI image layout in a tar archive. It has the same bytes every time, and a name that containerd's import
     keeps."""
+    return _archive((image,), _blobs(name, program, architecture, user), architecture)
+
+
+def _blobs(name: str, program: bytes, architecture: str, user: str) -> tuple[bytes, ...]:
+    """The layer, the configuration and the manifest. Compression would make the digests depend on the zlib in use."""
     layer = _tar({name: program}, mode=0o755)
-    packed = gzip.compress(layer, mtime=0)
     config = _json(
         {
             "architecture": architecture,
@@ -63,13 +83,16 @@ def one_file_archive(image: str, name: str, program: bytes, architecture: str, *
             "schemaVersion": 2,
             "mediaType": "application/vnd.oci.image.manifest.v1+json",
             "config": _descriptor("config.v1+json", config),
-            "layers": [_descriptor("layer.v1.tar+gzip", packed)],
+            "layers": [_descriptor("layer.v1.tar", layer)],
         }
     )
-    named = _descriptor("manifest.v1+json", manifest) | {
-        "annotations": {"io.containerd.image.name": image, "org.opencontainers.image.ref.name": image},
-        "platform": {"architecture": architecture, "os": "linux"},
-    }
-    blobs = {f"blobs/sha256/{_digest(b).removeprefix('sha256:')}": b for b in (packed, config, manifest)}
-    index = _json({"schemaVersion": 2, "manifests": [named]})
-    return _tar({"oci-layout": _json({"imageLayoutVersion": "1.0.0"}), "index.json": index} | blobs)
+    return layer, config, manifest
+
+
+def _archive(images: tuple[str, ...], blobs: tuple[bytes, ...], architecture: str) -> bytes:
+    entry = _descriptor("manifest.v1+json", blobs[-1]) | {"platform": {"architecture": architecture, "os": "linux"}}
+    keys = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
+    named = [entry | {"annotations": dict.fromkeys(keys, image)} for image in images]
+    files = {f"blobs/sha256/{_digest(blob).removeprefix('sha256:')}": blob for blob in blobs}
+    index = _json({"schemaVersion": 2, "manifests": named})
+    return _tar({"oci-layout": _json({"imageLayoutVersion": "1.0.0"}), "index.json": index} | files)
