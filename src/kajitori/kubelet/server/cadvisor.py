@@ -19,7 +19,7 @@ from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.machine import Machine
 from kajitori.kubelet.runtime.cgroup_names import as_on_one_node, container_cgroup
 from kajitori.kubelet.runtime.interface import ContainerRecord
-from kajitori.kubelet.runtime.pause_image import PAUSE_IMAGE
+from kajitori.kubelet.runtime.pause_image import sandbox_image
 
 _GAUGES = {
     "file_descriptors": "Number of open file descriptors for the container.",
@@ -116,7 +116,7 @@ def cadvisor_families(
         cgroup = pod_cgroup(config.cgroup, runs.pod)
         place = as_on_one_node(config.cgroup, cgroup)
         add(_labels(place, runs.pod), files.figures(cgroup), runs.started_s)
-        box = _labels(container_cgroup(place, runs.sandbox_id), runs.pod, name=runs.sandbox_id, image=PAUSE_IMAGE)
+        box = _labels(container_cgroup(place, runs.sandbox_id), runs.pod, name=runs.sandbox_id, image=sandbox_image())
         inside = files.processes(container_cgroup(cgroup, runs.sandbox_id))
         network = network_figures(inside[0]) if inside else ()
         add(box, [*files.figures(container_cgroup(cgroup, runs.sandbox_id)), *network], runs.started_s)
