@@ -87,6 +87,14 @@ def test_names_are_rewritten(rule: str, asked: str, instead: str) -> None:
     assert rewrite(override(f"rewrite {rule}").rewrites, name(asked), dns.rdatatype.A).name == name(instead)
 
 
+def test_a_block_with_a_domain_and_a_range_serves_the_reverse_names_of_its_hosts() -> None:
+    custom_rules = custom({"home.server": "home 192.0.2.0/24 {\n hosts {\n 192.0.2.7 nas.home other.test\n }\n}"})
+    reverse = name("7.2.0.192.in-addr.arpa")
+    found = custom_rules.rules_of(reverse).known(reverse, dns.rdatatype.PTR)
+    assert found and [record.to_text() for record in found.answers[0]] == ["nas.home."]
+    assert custom_rules.problems == ()
+
+
 def test_own_hosts_are_known_in_both_directions() -> None:
     rules = override(
         "hosts {\n 192.0.2.7 nas.home printer.home\n 192.0.2.8 nas.home\n fd00::7 nas.home\n ttl 60\n fallthrough\n}"

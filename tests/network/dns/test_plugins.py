@@ -60,6 +60,7 @@ def test_everything_unimplemented_is_reported_with_its_reason(name: str) -> None
         (". { kubernetes { pods verified } }", "pods verified is ignored"),
         (". { prometheus :9253 }", "port 9153"),
         (". {\n forward . 192.0.2.1\n forward . 192.0.2.2\n}", "never used"),
+        ("192.0.2.0/24 { hosts { 192.0.2.1 nas.home } }", "add the domain of nas.home."),
         (". { hosts { nas.home 192.0.2.1 } }", "not an IP address followed by names"),
         (". { rewrite name regex (.*) {2}.test }", "refers to a group"),
     ],

@@ -29,6 +29,8 @@ class Line:
     """The other keys of the ConfigMap."""
     warn: Callable[[str], None]
     """Reports a part of the directive that is ignored while the rest applies."""
+    block_zones: Zones = ()
+    """All zones of a server block, which is read once for each of them."""
 
     def has_file(self, path: str) -> bool:
         return path.rpartition("/")[2] in self.files

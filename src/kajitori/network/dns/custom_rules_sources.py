@@ -15,7 +15,7 @@ from typing import Any
 import orjson
 
 from kajitori.network.dns.answers import Name
-from kajitori.network.dns.arguments import ROOT, read_name, read_zones, split_port
+from kajitori.network.dns.arguments import ROOT, Zones, read_name, read_zones, split_port
 from kajitori.network.dns.config_maps import COREDNS, CUSTOM, KUBE_DNS
 from kajitori.network.dns.corefile import Directive, SyntaxMistake, parse
 from kajitori.network.dns.custom_rules import CustomRules, Problem, ZoneRules
@@ -117,10 +117,10 @@ class _Reading:
         else:
             self._report(f"{key} is ignored: {mistake}")
 
-    def _apply(self, key: str, zone: Name, directives: Iterable[Directive]) -> None:
+    def _apply(self, key: str, zone: Name, directives: Iterable[Directive], block_zones: Zones = ()) -> None:
         rules = self._zones.get(zone, ZoneRules(zone))
         self._zones[zone] = with_directives(
-            rules, directives, self._data, lambda text, closes: self._report(f"{key}, {text}", closes)
+            rules, directives, self._data, lambda text, closes: self._report(f"{key}, {text}", closes), block_zones
         )
 
     def _parsed(self, key: str, *, has_blocks: bool) -> Sequence[Directive]:
@@ -168,9 +168,10 @@ class _Reading:
 
     def _server_blocks(self, key: str) -> None:
         for block in self._parsed(key, has_blocks=True):
-            for zone in self._zones_of(block, key):
+            zones = tuple(self._zones_of(block, key))
+            for zone in zones:
                 self.served.add(zone)
-                self._apply(key, zone, block.children)
+                self._apply(key, zone, block.children, zones)
 
     def _zones_of(self, block: Directive, key: str) -> Iterable[Name]:
         """Zones may have a scheme and a port, but only DNS on port 53 is served."""

@@ -39,18 +39,22 @@ def restricts(text: str) -> bool:
 
 
 def with_directives(
-    rules: ZoneRules, directives: Iterable[Directive], files: Mapping[str, str], report: Report
+    rules: ZoneRules, directives: Iterable[Directive], files: Mapping[str, str], report: Report, block_zones: Zones = ()
 ) -> ZoneRules:
     """The rules with these directives added."""
     for directive in directives:
-        rules = _with_directive(replace(rules, is_empty=False), directive, files, report)
+        rules = _with_directive(replace(rules, is_empty=False), directive, files, report, block_zones)
     return rules
 
 
-def _with_directive(rules: ZoneRules, directive: Directive, files: Mapping[str, str], report: Report) -> ZoneRules:
+def _with_directive(
+    rules: ZoneRules, directive: Directive, files: Mapping[str, str], report: Report, block_zones: Zones
+) -> ZoneRules:
     name, *words = directive.words
     place = f"line {directive.line}: {name}"
-    line = Line(words, directive.children, rules.zone, files, lambda text: report(f"{place}: {text}", False))
+    line = Line(
+        words, directive.children, rules.zone, files, lambda text: report(f"{place}: {text}", False), block_zones
+    )
     plugin = "forward" if name == "proxy" else name
     try:
         _require(plugin, "unknown plugin")

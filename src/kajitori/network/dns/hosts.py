@@ -8,7 +8,7 @@ import dns.reversename
 
 from kajitori.kit.immutable import immutable
 from kajitori.network.dns.answers import Answer, Name, RdataType, addresses, if_asked
-from kajitori.network.dns.arguments import Line, Zones, read_name, read_number, within
+from kajitori.network.dns.arguments import Line, Zones, read_name, read_number, read_zones, within
 
 OPTIONS = ("ttl", "fallthrough", "no_reverse", "reload")
 
@@ -44,7 +44,9 @@ def read_hosts(line: Line) -> Hosts:
             )
         except ValueError as missing:
             line.warn(str(missing))
-    zones = line.zones(line.words[1:])
+    # A block with a domain and an address range serves the reverse names of that domain.
+    zones = read_zones(line.words[1:]) or line.block_zones or (line.zone,)
+    outside: list[Name] = []
     by_name: dict[Name, list[str]] = {}
     by_address: dict[Name, list[str]] = {}
     for first, *rest in entries:
@@ -57,5 +59,9 @@ def read_hosts(line: Line) -> Hosts:
             if within(name, zones):
                 by_name.setdefault(name, []).append(address)
                 by_address.setdefault(dns.reversename.from_address(address), []).append(name.to_text())
+            else:
+                outside.append(name)
+    if outside and not by_name:
+        line.warn(f"its entries are ignored, because no name is in its zones; add the domain of {outside[0]} to them")
     ttl_s = read_number(options.get("ttl", ("3600",))[0])
     return Hosts(zones, by_name, {} if "no_reverse" in options else by_address, ttl_s, line.fallthrough())
