@@ -25,3 +25,9 @@ def test_parameters_of_our_classes_and_classes_that_do_not_exist_are_told() -> N
         ),
         ("IngressClass", "ours", "IngressParameters external has no effect: use annotations on the Ingresses instead"),
     ]
+
+
+def test_a_missing_class_in_the_old_annotation_is_reported() -> None:
+    metadata = {"namespace": "shop", "name": "a", "annotations": {"kubernetes.io/ingress.class": "nginx"}}
+    (notice,) = class_notices([{"metadata": metadata, "spec": {}}], [ingress_class("ours", "kajitori.io/ingress")])
+    assert notice.message.startswith("there is no IngressClass nginx") and notice.message.endswith("ours")

@@ -96,6 +96,49 @@ def test_no_other_ingress_opens_a_guarded_path(served: Served, guarded: Object, 
     assert served.ask("/admin/users", host=host).status in (403, 503)
 
 
+@pytest.mark.parametrize(
+    ("notes", "expected", "notice"),
+    [
+        ({"allowlist_source_range": ""}, [503, 503], "allowlist-source-range is empty"),
+        ({"allowlist_source_range": " ", "whitelist_source_range": "0.0.0.0/0"}, [503, 503], "is empty"),
+        ({"allowlist_source_range": "", "whitelist_source_range": ""}, [503, 503], "is empty"),
+        ({"denylist_source_range": ""}, [503, 503], "denylist-source-range is empty"),
+        ({"whitelist_source_range": " "}, [503, 503], "whitelist-source-range is empty"),
+        ({"whitelist_source_range": ""}, [200, 200], "restricts nothing"),
+        ({"auth_url": ""}, [200, 200], "restricts nothing"),
+        ({**OFFICE, "whitelist_source_range": "0.0.0.0/0"}, [403, 200], "is overridden by allowlist-source-range"),
+        ({"allowlist_source_range": "", "whitelist_source_range": "127.0.0.2"}, [403, 200], ""),
+    ],
+)
+def test_empty_and_renamed_source_ranges(
+    served: Served, notes: dict[str, str], expected: list[int], notice: str
+) -> None:
+    served.serve(site(**notes))
+    assert [served.ask(source=source).status for source in ("127.0.0.1", "127.0.0.2")] == expected
+    assert notice in "".join(served.notices) and bool(notice) == bool(served.notices)
+
+
+def test_an_old_exemption_does_not_widen_the_new_one(served: Served) -> None:
+    limit = {"limit_rpm": "1", "limit_burst_multiplier": "1"}
+    served.serve(site(**limit, limit_allowlist="127.0.0.2/32", limit_whitelist="0.0.0.0/0"))
+    assert {served.ask(source="127.0.0.2").status for _ in range(5)} == {200}
+    assert 503 in {served.ask(source="127.0.0.3").status for _ in range(5)}
+
+
+def test_an_ingress_without_paths_gives_an_alias_and_reports_unused_guards(served: Served) -> None:
+    bare = site(name="b", server_alias="alias.test", **OFFICE)
+    del bare["spec"]["rules"][0]["http"]
+    served.serve(site("/x"), bare)
+    assert [served.ask(path, host="alias.test").status for path in ("/x", "/y")] == [200, 404]
+    assert ["shop.test has no paths in this Ingress" in notice for notice in served.notices] == [True]
+
+
+def test_header_names_with_punctuation_do_not_reach_the_backend(served: Served) -> None:
+    served.serve(site())
+    forged = {f"x{sign}auth{sign}user": "admin" for sign in "-_.!#$%&'*+^`|~"}
+    assert [name for name in served.ask(headers=forged).seen["headers"] if "auth" in name] == ["x-auth-user"]
+
+
 def test_the_number_of_origins_is_limited(served: Served) -> None:
     served.serve(site(enable_cors="true", cors_allow_origin=",".join(f"https://{n}.test" for n in range(5000))))
     responses = [served.ask(headers={"origin": f"https://{n}.test"}, method="OPTIONS") for n in (99, 100)]

@@ -35,12 +35,12 @@ class Pair:
         return context
 
 
-def issue(name: str, issuer: Pair | None = None, *, ca: bool = False) -> Pair:
+def issue(name: str, issuer: Pair | None = None, *, ca: bool = False, valid: tuple = (START, END)) -> Pair:
     key, subject = ec.generate_private_key(ec.SECP256R1()), x509.Name.from_rfc4514_string(f"CN={name}")
     above = issuer.certificate.subject if issuer else subject
-    builder = x509.CertificateBuilder(above, subject, key.public_key(), x509.random_serial_number(), START, END)
+    builder = x509.CertificateBuilder(above, subject, key.public_key(), x509.random_serial_number(), *valid)
     builder = builder.add_extension(x509.BasicConstraints(ca, None), critical=True)
-    builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(name)]), critical=False)
+    builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(name.partition(",")[0])]), critical=False)
     made = builder.sign(issuer.key if issuer else key, hashes.SHA256())
     between = issuer.chain if issuer and issuer.certificate.issuer != above else b""
     return Pair(made, key, made.public_bytes(Encoding.PEM) + between)
@@ -49,6 +49,12 @@ def issue(name: str, issuer: Pair | None = None, *, ca: bool = False) -> Pair:
 CA, OTHER_CA = issue("ca", ca=True), issue("other-ca", ca=True)
 ANNA, BERT, STRANGER = issue("anna", CA), issue("bert", CA), issue("anna", OTHER_CA)
 TRUST = secret("ca", {"ca.crt": CA.chain})
+
+
+def revoking(ca: Pair, client: Pair) -> dict:
+    entry = x509.RevokedCertificateBuilder(client.certificate.serial_number, START).build()
+    crl = x509.CertificateRevocationListBuilder(ca.certificate.subject, START, END).add_revoked_certificate(entry)
+    return secret("ca", {"ca.crt": ca.chain, "ca.crl": crl.sign(ca.key, hashes.SHA256()).public_bytes(Encoding.PEM)})
 
 
 def status(served: Served, folder: Path, client: Pair | None, path: str = "/", **more: str) -> int:
@@ -82,13 +88,49 @@ def test_subject_depth_revocation_and_error_page(served: Served, tmp_path: Path)
     clients = (ANNA, BERT, issue("anna", near), issue("anna", issue("far", near, ca=True)))
     served.serve(site(auth_tls_secret="ca", auth_tls_match_cn="CN=(anna|carl)"), TRUST)
     assert [status(served, tmp_path, client) for client in clients] == [200, 403, 200, 400]
-    entry = x509.RevokedCertificateBuilder(BERT.certificate.serial_number, START).build()
-    revoked = x509.CertificateRevocationListBuilder(CA.certificate.subject, START, END).add_revoked_certificate(entry)
-    lists = secret(
-        "ca", {"ca.crt": CA.chain, "ca.crl": revoked.sign(CA.key, hashes.SHA256()).public_bytes(Encoding.PEM)}
-    )
-    served.serve(site(auth_tls_secret="ca", auth_tls_error_page="https://help.test/"), lists)
+    served.serve(site(auth_tls_secret="ca", auth_tls_error_page="https://help.test/"), revoking(CA, BERT))
     assert [status(served, tmp_path, client) for client in (ANNA, BERT, None)] == [200, 302, 302]
+
+
+def test_optional_no_ca_excuses_only_an_unknown_issuer(served: Served, tmp_path: Path) -> None:
+    """The statuses are those of nginx 1.22, without and with a CRL."""
+    past, future = (START, START.replace(year=2021)), (END.replace(year=2119), END)
+    expected = [
+        (ANNA, 200, 200),
+        (BERT, 200, 400),
+        (STRANGER, 200, 200),
+        (issue("self-signed"), 200, 400),
+        (issue("x", issue("between", OTHER_CA, ca=True)), 200, 400),
+        *((issue("x", ca, valid=time), 400, 400) for ca in (CA, OTHER_CA, None) for time in (past, future)),
+    ]
+    for column, trust in enumerate((TRUST, revoking(CA, BERT)), 1):
+        served.serve(site(auth_tls_secret="ca", auth_tls_verify_client="optional_no_ca"), trust)
+        assert [status(served, tmp_path, row[0]) for row in expected] == [row[column] for row in expected]
+
+
+@pytest.mark.parametrize("name", ["Root,O=Shop\\, Inc.,C=JP", "root,O=舵取り", "root,2.5.4.5=7", "root,O=a+OU=b"])
+def test_a_revoked_certificate_is_rejected_whatever_the_name_of_its_ca(
+    served: Served, tmp_path: Path, name: str
+) -> None:
+    ca = issue(name, ca=True)
+    good, revoked = issue("anna", ca), issue("bert", ca)
+    served.serve(site(auth_tls_secret="ca", auth_tls_verify_client="optional_no_ca"), revoking(ca, revoked))
+    assert [status(served, tmp_path, client) for client in (good, revoked)] == [200, 400]
+
+
+@pytest.mark.parametrize(
+    ("notes", "expected"),
+    [({"server_snippet": "deny all;"}, 503), ({"auth_tls_secret": "ca"}, 400), ({"auth_tls_secret": "missing"}, 503)],
+)
+def test_a_host_is_guarded_by_an_ingress_that_serves_no_path(
+    served: Served, tmp_path: Path, notes: dict[str, str], expected: int
+) -> None:
+    without_paths, hidden = site(name="b", **notes), site("/x", name="b", use_regex="true", **notes)
+    del without_paths["spec"]["rules"][0]["http"]
+    for guard in (without_paths, hidden):
+        served.serve(site("/x"), guard, TRUST)
+        assert status(served, tmp_path, None, "/x") == expected
+        assert status(served, tmp_path, ANNA, "/x") == (200 if expected == 400 else 503)
 
 
 def test_a_certificate_for_another_hosts_ca_opens_nothing(served: Served, tmp_path: Path) -> None:

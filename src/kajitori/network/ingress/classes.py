@@ -3,7 +3,7 @@ nothing happens, and no other message says why."""
 
 from collections.abc import Collection, Iterable, Iterator
 
-from kajitori.api.ingresses import class_names
+from kajitori.api.ingresses import class_names, class_of
 from kajitori.api.meta import Object, key_of
 from kajitori.api.networking import INGRESS_CLASS
 from kajitori.network.envoy.resources.notices import NO_CLASS, PARAMETERS, Notice
@@ -13,12 +13,13 @@ def class_notices(ingresses: Iterable[Object], classes: Collection[Object]) -> I
     known = {key_of(found).name for found in classes}
     ours = class_names(classes)
     for ingress in ingresses:
-        wanted = (ingress.get("spec") or {}).get("ingressClassName")
+        wanted = class_of(ingress)
         if wanted and wanted not in known:
             served = ", ".join(sorted(ours)) or "none"
-            said = (
-                f"there is no IngressClass {wanted}, so no controller serves this Ingress; available classes: {served}"
-            )
+            # Some controllers serve the name in the old annotation without an IngressClass.
+            who = "no" if (ingress.get("spec") or {}).get("ingressClassName") else "probably no"
+            said = f"there is no IngressClass {wanted}, so {who} controller serves this Ingress"
+            said += f"; available classes: {served}"
             yield Notice(key_of(ingress), NO_CLASS, said)
     for found in classes:
         if key_of(found).name in ours and (parameters := (found.get("spec") or {}).get("parameters")):

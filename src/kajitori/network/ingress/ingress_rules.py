@@ -60,6 +60,11 @@ def read_ingress(ingress: Object, complete: Callable[[Settings], Settings] = lam
         backend = backend_of(spec["defaultBackend"], owner.namespace)
         default = Rule("", "/", False, backend, owner, replace(settings, rewrite_target=""), True)
         rules += [replace(default, host=host) for host in dict.fromkeys(hosts)]
+    if settings.guards or settings.aliases or settings.passthrough:
+        for host in _without_rules(hosts, rules):
+            rules.append(_host_rule(host, owner, settings))
+            if said := _unused_by_host(host, settings):
+                notices.append(Notice(owner, ANNOTATION, said))
     if settings.www_redirect:
         rules += [_www_redirect(host, owner) for host in dict.fromkeys(hosts) if host and "*" not in host]
     if settings.https_redirect and (listed := _listed_for_tls(spec, hosts)):
@@ -75,8 +80,29 @@ def read_unserved(ingress: Object, reason: str) -> Reading:
     if not any(may_restrict_access(name.rpartition("/")[2], text) for name, text in annotations_of(ingress).items()):
         return Reading()
     of_host = any(NGINX_PREFIX + name in annotations_of(ingress) for name in ("auth-tls-secret", "server-snippet"))
-    rules = _path_rules(ingress.get("spec") or {}, key_of(ingress), Settings(closes_host=of_host))
-    return Reading(tuple(_closed(rule, reason) for rule in rules))
+    owner, spec, settings = key_of(ingress), ingress.get("spec") or {}, Settings(closed=reason, closes_host=of_host)
+    rules = [_closed(rule, reason) for rule in _path_rules(spec, owner, settings)]
+    bare = _without_rules([_host_of(entry) for entry in spec.get("rules") or ()], rules)
+    return Reading((*rules, *(_host_rule(host, owner, settings) for host in bare)))
+
+
+def _without_rules(hosts: Iterable[str], rules: Iterable[Rule]) -> list[str]:
+    return sorted(set(hosts) - {rule.host for rule in rules})
+
+
+def _host_rule(host: str, owner: ObjectKey, settings: Settings) -> Rule:
+    """A closed Ingress also closes the paths of the host that no other Ingress serves."""
+    return Rule(host, "/", False, None, owner, settings, fallback=True, host_only=not settings.closed)
+
+
+def _unused_by_host(host: str, settings: Settings) -> str:
+    """A message if settings that need paths are given for a host without paths."""
+    if not (settings.auth or settings.external_auth or settings.allowed or settings.denied or settings.passthrough):
+        return ""
+    return (
+        f"{host or 'a rule without a host'} has no paths in this Ingress, so its source ranges, authentication and "
+        "ssl-passthrough have no effect there: put them on the Ingresses that have the paths"
+    )
 
 
 def _closed(rule: Rule, reason: str) -> Rule:
@@ -152,7 +178,8 @@ def route(readings: Sequence[Reading], only: str | None = None) -> Routing:
     alone = canaries.keys() - {_place(rule) for rule in rules} if canaries else ()
     if canaries:
         rules = [_with_canary(rule, canaries.get(_place(rule)), notices) for rule in rules]
-    ordered = _in_order(with_host_settings(list(_without_newer_patterns(rules, notices)), notices), notices)
+    settled = with_host_settings(list(_without_newer_patterns(rules, notices)), notices)
+    ordered = _in_order([rule for rule in settled if not rule.host_only], notices)
     defaults = [found for reading in readings if (found := reading.default) and not found.settings.canary]
     tls = tuple(entry for reading in readings for entry in reading.tls)
     lonely = tuple(canary for place, canary in canaries.items() if place in alone)
@@ -184,6 +211,8 @@ def _without_newer_patterns(rules: Sequence[Rule], notices: list[Notice]) -> Ite
         first = rule if rule.exact or rule.fallback else oldest.setdefault(place, rule)
         if rule.pattern and first.owner != rule.owner:
             notices.append(_hidden(rule, first))
+            if rule.settings.client_auth or rule.settings.closes_host:
+                yield replace(rule, pattern=False, host_only=True)
         else:
             yield rule
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from kajitori.api.meta import Object, ObjectKey
-from kajitori.network.envoy.resources.certificates import read_ca_bundle, read_crl, read_pair
+from kajitori.network.envoy.resources.certificates import ca_subjects, read_ca_bundle, read_crl, read_pair
 from kajitori.network.envoy.resources.clusters import (
     Backend,
     Upstream,
@@ -84,7 +84,8 @@ class References:
         assert settings.client_auth is not None
         secret = self._secret(settings.client_auth.secret)
         ca, crl = read_ca_bundle(_data(secret, "ca.crt")), _data(secret, "ca.crl")
-        return replace(settings, client_auth=replace(settings.client_auth, ca=ca, crl=read_crl(crl) if crl else ""))
+        auth = replace(settings.client_auth, ca=ca, crl=read_crl(crl) if crl else "", issuers=ca_subjects(ca))
+        return replace(settings, client_auth=auth)
 
     def _backend_tls(self, settings: Settings) -> Settings:
         assert settings.backend_tls is not None

@@ -40,4 +40,5 @@ def passed_hosts(
 
 
 def _shortest(rules: Iterable[Rule]) -> dict[str, Rule]:
-    return {rule.host: rule for rule in sorted(rules, key=lambda r: (r.fallback, -len(r.path)))}
+    served = (rule for rule in rules if not rule.host_only)
+    return {rule.host: rule for rule in sorted(served, key=lambda r: (r.fallback, -len(r.path)))}

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 Resource = dict[str, Any]
 _HOST = re.compile(r"(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
+_PLAIN_SUBJECT = re.compile(r"(?:(?:cn|o|ou|c|l|st|dc|emailaddress)=(?:[a-z0-9 ._@*/:()'&-]|\\,)+(?:,|$))+")
 
 
 @immutable
@@ -105,6 +106,16 @@ def read_ca_bundle(pem: bytes) -> str:
         return "".join(one.public_bytes(Encoding.PEM).decode() for one in x509.load_pem_x509_certificates(pem))
     except ValueError as error:
         raise ValueError(f"ca.crt cannot be read: {error}") from None
+
+
+def ca_subjects(pem: str) -> tuple[str, ...] | None:
+    """The subjects of a CA bundle as Envoy prints issuers, in lower case. None if one has attributes or characters that
+    Envoy may print differently."""
+    from cryptography import x509
+
+    email = {x509.NameOID.EMAIL_ADDRESS: "emailAddress"}
+    found = tuple(one.subject.rfc4514_string(email).lower() for one in x509.load_pem_x509_certificates(pem.encode()))
+    return found if all(map(_PLAIN_SUBJECT.fullmatch, found)) else None
 
 
 def read_crl(pem: bytes) -> str:

@@ -33,8 +33,9 @@ _LOOPBACK = ("127.0.0.0/8", "::1/128")
 def filter_chain() -> list[Resource]:
     """The order is nginx's: choose the route, limit the rate, check the address, authenticate. No filter after `PATHS`
     may clear the route cache, because the request has its own path again by then."""
-    # nginx drops such headers too: an application may take X_Forwarded_For for X-Forwarded-For.
-    underscores = {"request_mutations": [{"remove_on_match": {"key_matcher": {"contains": "_"}}}]}
+    # nginx drops such headers too: an application may take X_Forwarded_For or X.Forwarded.For for X-Forwarded-For.
+    punctuated = {"safe_regex": {"regex": ".*[^:a-zA-Z0-9-].*"}}
+    underscores = {"request_mutations": [{"remove_on_match": {"key_matcher": punctuated}}]}
     return [
         _filter(UNDERSCORES, f"{_HTTP}header_mutation.v3.HeaderMutation", mutations=underscores),
         script_filter(PATHS),

@@ -29,6 +29,8 @@ class Rule:
     fallback: bool = False
     for_alias: bool = False
     """Whether the host is only an alias. It gives way to any Ingress that has rules for it."""
+    host_only: bool = False
+    """Whether the rule stands for a host without paths. It carries settings for the whole host, and serves nothing."""
     within: bool = False
     """Whether the path may end within an element of a request's path: /api is for /apidocs, too."""
     pattern: bool = False

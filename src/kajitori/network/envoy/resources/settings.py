@@ -79,6 +79,8 @@ class ClientAuth:
     passes_certificate: bool = False
     ca: str = ""
     crl: str = ""
+    issuers: tuple[str, ...] | None = ()
+    """The subjects of `ca`, as `ca_subjects` returns them."""
 
     @property
     def fingerprint(self) -> str:

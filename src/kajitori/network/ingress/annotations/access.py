@@ -22,7 +22,7 @@ _DEPTH_MAX = 99
 
 
 def with_access(settings: Settings, reader: Reader) -> Settings:
-    allowed = reader.ranges("whitelist-source-range") + reader.ranges("allowlist-source-range")
+    allowed = reader.renamed_ranges("allowlist-source-range", "whitelist-source-range")
     satisfy_any = reader.take("satisfy", values.satisfy, "all") == "any"
     if set(allowed) >= _EVERYBODY and not satisfy_any:  # cert-manager sets this for its challenge paths
         allowed = ()
@@ -117,6 +117,6 @@ def _rate_limit(reader: Reader) -> RateLimit | None:
         reader.take("limit-rps", values.number, 0),
         reader.take("limit-rpm", values.number, 0),
         reader.take("limit-burst-multiplier", values.number, 0) or 5,
-        reader.ranges("limit-allowlist") + reader.ranges("limit-whitelist"),
+        reader.renamed_ranges("limit-allowlist", "limit-whitelist"),
     )
     return found if found.per_second or found.per_minute else None

@@ -11,6 +11,8 @@ from kajitori.network.ingress.annotations.table import BY_NAME
 
 T = TypeVar("T")
 _SHOWN_MAX = 60
+_NEVER_EMPTY = ("allowlist-source-range", "denylist-source-range")
+"""ingress-nginx closes an Ingress if one of these is empty, and ignores other empty annotations."""
 
 
 @dataclass(slots=True)
@@ -27,8 +29,11 @@ class Reader:
         return not values.is_off(self.left.get(name, ""))
 
     def take(self, name: str, parse: Callable[[str], T], default: T) -> T:
-        text = self.left.pop(name, "").strip()
+        written = self.left.pop(name, None)
+        text = (written or "").strip()
         if not text:
+            if written is not None and BY_NAME[name].is_access_control:
+                self._note_empty(name, written)
             return default
         try:
             return parse(text)
@@ -38,6 +43,21 @@ class Reader:
             else:
                 self.ignore(name, text, str(wrong))
             return default
+
+    def _note_empty(self, name: str, written: str) -> None:
+        """Charts write an empty value for an empty list, and for a setting that was left out."""
+        if name in _NEVER_EMPTY or (written and name.endswith("-source-range")):
+            self.closing.append(f"{PREFIX}{name} is empty: list address ranges, or remove the annotation")
+        else:
+            self.problems.append(f"annotation {PREFIX}{name} is ignored: it is empty, so it restricts nothing")
+
+    def renamed_ranges(self, name: str, old_name: str) -> tuple[str, ...]:
+        """The old name counts only if the new one has no value."""
+        if self.left.get(old_name) and not self.left.get(name):
+            self.left.pop(name, None)
+        elif name in self.left and (old := self.left.pop(old_name, "")):
+            self.ignore(old_name, old, f"is overridden by {name}")
+        return self.ranges(name) or self.ranges(old_name)
 
     def ignore(self, name: str, text: str, reason: str) -> None:
         shown = text if len(text) <= _SHOWN_MAX else f"{text[:_SHOWN_MAX]}..."

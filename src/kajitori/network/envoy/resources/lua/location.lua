@@ -132,6 +132,16 @@ local function set_header(headers, name, value)
   if value == nil or value == "" then headers:remove(name) else headers:replace(name, value) end
 end
 
+-- optional_no_ca excuses only an unknown issuer, and Envoy does not say why a certificate failed. With a CRL, nginx
+-- also rejects chains and self-signed certificates, because it has no CRL for their CA.
+local function only_issuer_is_unknown(tls, wanted)
+  local now, issuer = os.time(), tls:issuerPeerCertificate()
+  if now < tls:validFromPeerCertificate() or now > tls:expirationPeerCertificate() then return false end
+  if wanted.known and wanted.known[issuer:lower()] then return false end
+  local _, length = tls:urlEncodedPemEncodedPeerCertificateChain():gsub("%-BEGIN", "")
+  return not wanted.crl or (length == 1 and issuer ~= tls:subjectPeerCertificate())
+end
+
 local function check_certificate(request, wanted)
   local verdict = VARIABLES.ssl_client_verify(request)
   -- A connection that was made for another host was verified against another CA, or against none.
@@ -141,7 +151,9 @@ local function check_certificate(request, wanted)
     respond(request, "421", "this host needs a TLS connection of its own")
   end
   local is_missing = verdict == "NONE" and wanted.mode == "on"
-  if is_missing or (verdict:sub(1, 6) == "FAILED" and wanted.mode ~= "optional_no_ca") then
+  local has_failed = verdict:sub(1, 6) == "FAILED"
+  local is_excused = has_failed and wanted.unknown_ca and only_issuer_is_unknown(certificate_of(request), wanted.unknown_ca)
+  if is_missing or (has_failed and not is_excused) then
     if wanted.error_page then redirect(request, { code = "302", to = wanted.error_page }) end
     respond(request, "400", is_missing and "no client certificate was sent" or "the client certificate is not trusted")
   end
