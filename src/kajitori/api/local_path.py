@@ -35,6 +35,8 @@ SNAPSHOT_PREFIX = "snapshot-"
 FAILURE_ANNOTATION = "kajitori.io/local-path-failure"
 """Why the node's last attempt to create a snapshot failed."""
 IMAGE_FILE = "disk.img"
+SIZE_FILE = "size"
+"""Beside the image: the size of its file system in bytes. The image is larger after an expansion that failed."""
 ENFORCE_SIZE = "enforceSize"
 """The parameter of a StorageClass whose volumes have an enforced size."""
 SHARED_MODES = frozenset(("ReadWriteMany", "ReadOnlyMany"))

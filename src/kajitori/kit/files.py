@@ -5,9 +5,11 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from kajitori.kit.durability import sync_path
+
 
 def replace_file(path: Path, content: bytes, mode: int = 0o600, *, durable: bool = False) -> None:
-    """Write a draft beside `path`, and rename it to `path`. `durable` waits until the content is on disk. Raises
+    """Write a draft beside `path`, and rename it to `path`. `durable` waits until the change is on disk. Raises
     OSError."""
     path.parent.mkdir(parents=True, exist_ok=True)
     draft = path.with_name(f".{path.name}.{os.getpid()}")
@@ -21,6 +23,8 @@ def replace_file(path: Path, content: bytes, mode: int = 0o600, *, durable: bool
     except BaseException:
         draft.unlink(missing_ok=True)
         raise
+    if durable:
+        sync_path(path.parent)
 
 
 @contextmanager

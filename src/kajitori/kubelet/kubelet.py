@@ -73,14 +73,17 @@ class Kubelet:
         furnish: Callable[[], Awaitable[None]] | None = None,
         guard: Guard | None = None,
         copy_image: Copy | None = None,
+        volumes_changed: Callable[[], None] = lambda: None,
     ) -> None:
         """`cache` must be run by the caller, who may share it with other parts of the node.
 
-        `furnish` prepares the runtime before the node takes pods.
+        `furnish` prepares the runtime before the node takes pods. `volumes_changed` is called in a thread when the
+        directory of a local-path volume appears or disappears, and may raise OSError.
         """
         self._furnish = furnish
         self._guard = guard
         self._copy_image = copy_image
+        self._volumes_changed = volumes_changed
         self.config = config
         self._client = client
         self._clock = clock
@@ -142,7 +145,10 @@ class Kubelet:
         machine = read_machine(self.config.root_dir)
         self._abilities = HostAbilities(machine.apparmor, self.config.allowed_unsafe_sysctls)
         events = EventRecorder(self._client, self._clock, "kubelet", self.config.node_name)
-        volumes = VolumeDuties(self._client, self._cache, self._clock, events, self.config, self.workers)
+        volumes = VolumeDuties(
+            self._client, self._cache, self._clock, events, self.config, self.workers, self._volumes_changed
+        )
+        await volumes.recover()
         self._context = self._new_context(events, machine, volumes)
         limits = pods_limits(machine, self.config)
         self._cgroups = NodeCgroups(self.config, limits, self._admitted_pods, self._clock)

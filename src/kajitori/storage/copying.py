@@ -5,12 +5,17 @@ Objects get new revisions, and the ones of before count as compacted: clients th
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+from contextlib import closing
 from pathlib import Path
+
+import apsw
 
 from kajitori.storage.etcd import EtcdStorage, offset_key
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.interface import CannotOpen, Record, Revision, Storage
-from kajitori.storage.sqlite_file import checksum, open_writer, read_meta, unavailable
+from kajitori.storage.sqlite_check import fault
+from kajitori.storage.sqlite_file import checksum, open_reader, open_writer, read_meta, unavailable
+from kajitori.storage.sqlite_reader import record_of
 
 PAGE = 1_000
 BATCH_BYTES, BATCH_RECORDS = 1 << 20, 100
@@ -69,6 +74,20 @@ async def copy_to_sqlite(source: Storage, path: Path) -> int:
     return count
 
 
+def verify_records(path: Path) -> str:
+    """The first fault in a SQLite file's structure or current records; "" for none. Raises StorageError."""
+    with unavailable(path), closing(open_reader(path)) as connection:
+        try:
+            if found := fault(connection):
+                return found
+            has_checksums = any(row[1] == "checksum" for row in connection.execute("PRAGMA table_info(history)"))
+            for row in connection.execute(_CURRENT.format("checksum" if has_checksums else "NULL")):
+                record_of(*row)
+        except (apsw.CorruptError, apsw.NotADBError) as error:
+            return str(error)
+    return ""
+
+
 def skip_revisions(path: Path, count: int, at_least: Revision) -> None:
     """Verify a SQLite file and move its revision ahead. Earlier ones count as compacted. Raises StorageError."""
     connection = open_writer(path)
@@ -80,6 +99,7 @@ def skip_revisions(path: Path, count: int, at_least: Revision) -> None:
 
 
 _HISTORY = "INSERT INTO history (revision, key, created, previous, value, checksum) VALUES (?, ?, ?, 0, ?, ?)"
+_CURRENT = "SELECT current.key, value, created, revision, {} FROM current LEFT JOIN history USING (revision)"
 _META = "UPDATE meta SET value = ? WHERE name IN ('revision', 'oldest')"
 
 

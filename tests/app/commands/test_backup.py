@@ -1,22 +1,32 @@
 """A cluster is backed up while it is being written to, and restored elsewhere."""
 
 import asyncio
+import gzip
 import io
 import os
+import shutil
+import subprocess
 import tarfile
+import zlib
+from contextlib import closing, suppress
 from pathlib import Path
+from random import Random
+from unittest.mock import Mock
 
+import apsw
 import pytest
 
 from kajitori.app.commands.backup import back_up
 from kajitori.app.commands.restore import restore
 from kajitori.app.etcd.member import remember_members
+from kajitori.app.state import restore_commit
 from kajitori.app.state.known_servers import write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import lock_data_dir
 from kajitori.app.state.record import ClusterRecord, read_record, write_record
 from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
+from kajitori.kit.tar import PATH_BYTES_MAX
 from kajitori.storage.etcd_cluster import MemberStatus
 from kajitori.storage.interface import Compacted, Put
 from kajitori.storage.sqlite import SqliteStorage
@@ -273,3 +283,95 @@ def test_volumes_are_saved_on_request_and_replace_their_successors(layout: Layou
     assert (volume / "link").readlink() == Path("/absent")
     assert (layout.volumes / "pvc-2").is_dir()
     assert [path.read_text() for path in layout.volumes.glob(".before-restore.*/pvc-1/table")] == ["newer"]
+
+
+def test_every_flipped_bit_that_gzip_detects_is_rejected(layout: Layout, archive: Path) -> None:
+    whole, random = archive.read_bytes(), Random(1)
+    for position in (*random.sample(range(100, len(whole)), 12), len(whole) - 8, len(whole) - 1):
+        damaged = bytearray(whole)
+        damaged[position] ^= 1 << random.randrange(8)
+        with suppress(gzip.BadGzipFile, EOFError, zlib.error):
+            if gzip.decompress(damaged):
+                continue
+        archive.write_bytes(damaged)
+        with pytest.raises(CommandError, match=r"is not a backup|is damaged"):
+            restore(layout.root, archive)
+    assert stored(layout.store)[0] == ["/later", "/saved"]
+
+
+def test_a_damaged_record_is_neither_saved_nor_restored(layout: Layout, archive: Path, tmp_path: Path) -> None:
+    with closing(apsw.Connection(str(layout.store))) as store:
+        store.execute("UPDATE history SET value = x'00' WHERE key = '/saved'")
+    with pytest.raises(CommandError, match=r"is damaged .*/saved at revision"):
+        back_up(layout.root, tmp_path / "damaged.tar.gz")
+    with tarfile.open(tmp_path / "damaged.tar.gz", "x:gz") as file:
+        for path in (layout.pki, layout.store, layout.record):
+            file.add(path, path.name)
+    with pytest.raises(CommandError, match=r"is damaged .*/saved at revision"):
+        restore(tmp_path / "new", tmp_path / "damaged.tar.gz")
+
+
+def test_linked_volumes_and_keys_are_saved_with_their_files(layout: Layout, archive: Path, tmp_path: Path) -> None:
+    for path in (layout.volumes / "pvc-1", layout.pki):
+        path.symlink_to(path.rename(tmp_path / path.name))
+    archive.unlink()
+    back_up(layout.root, archive, volumes=True)
+    new = Layout(tmp_path / "new")
+    (tmp_path / "pvc-1").rename(tmp_path / "unmounted")
+    restore(new.root, archive)
+    assert (new.volumes / "pvc-1" / "orders").read_text() == "42"
+    assert (new.pki / "ca.key").read_bytes() == (layout.pki / "ca.key").read_bytes()
+    with pytest.raises(CommandError, match="volume pvc-1 is a link"):
+        back_up(layout.root, tmp_path / "dangling.tar.gz", volumes=True)
+
+
+def test_a_path_is_saved_only_if_it_can_be_restored(layout: Layout, archive: Path, tmp_path: Path) -> None:
+    deep = ("pvc-1/" + "\N{CHERRY BLOSSOM}\n\\dddd/" * 400).encode()[: PATH_BYTES_MAX - 1].decode().rstrip("/")
+    subprocess.run(("mkdir", "-p", deep), cwd=layout.volumes, check=True)
+    back_up(layout.root, tmp_path / "longest.tar.gz", volumes=True)
+    restore(layout.root, tmp_path / "longest.tar.gz")
+    subprocess.run(("mkdir", f"{deep}/more"), cwd=layout.volumes, check=True)
+    with pytest.raises(CommandError, match="volume pvc-1 has a path of more than 4000 bytes"):
+        back_up(layout.root, tmp_path / "too-long.tar.gz", volumes=True)
+    assert not (tmp_path / "too-long.tar.gz").exists()
+
+
+def test_a_backup_of_a_volume_with_an_enforced_size_has_its_format(layout: Layout, archive: Path) -> None:
+    for name in ("disk.img", "size"):
+        (layout.volumes / "pvc-1" / name).touch()
+    archive.unlink()
+    back_up(layout.root, archive)
+    assert b'"format": 2' in gzip.decompress(archive.read_bytes())
+
+
+def test_containers_are_stopped_before_their_volumes_are_replaced(
+    layout: Layout, archive: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    seen = []
+
+    async def stop_node(_layout: Layout, _record: ClusterRecord, node: str, *, purge: bool) -> None:
+        seen.append((node, purge, (layout.volumes / "pvc-1" / "orders").read_text()))
+
+    monkeypatch.setattr("kajitori.app.nodes.teardown.stop_node", stop_node)
+    layout.node("node-1").root.mkdir(parents=True)
+    archive.unlink()
+    back_up(layout.root, archive, volumes=True)
+    (layout.volumes / "pvc-1" / "orders").write_text("43")
+    restore(layout.root, archive)
+    assert seen == [("node-1", False, "43")]
+
+
+def test_a_restore_whose_draft_was_deleted_must_be_repeated(
+    layout: Layout, archive: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with monkeypatch.context() as patched, pytest.raises(KeyboardInterrupt):
+        patched.setattr(restore_commit, "_install", Mock(side_effect=KeyboardInterrupt))
+        restore(layout.root, archive)
+    with pytest.raises(CommandError, match="`kajitori up` completes it"):
+        back_up(layout.root, archive.with_name("during.tar.gz"))
+    shutil.rmtree(layout.restore_draft)
+    for _ in range(2):
+        with pytest.raises(CommandError, match="run `kajitori restore` again"):
+            restore_commit.recover(layout)
+    restore(layout.root, archive)
+    assert (stored(layout.store)[0], read_record(layout)) == (["/saved"], RECORD)

@@ -2,13 +2,22 @@
 
 import json
 import os
+import shutil
 from pathlib import Path
 
 import pytest
 
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running, lock_data_dir, supervisor_of
-from kajitori.app.state.record import BrokenRecord, ClusterRecord, read_record, require_record, write_record
+from kajitori.app.state.record import (
+    FORMAT,
+    BrokenRecord,
+    ClusterRecord,
+    read_record,
+    require_record,
+    update_format,
+    write_record,
+)
 from kajitori.cli.interface import CommandError
 
 
@@ -57,8 +66,8 @@ def test_a_broken_record_names_the_file_and_the_remedies(tmp_path: Path, text: s
 
 def test_another_format_is_refused(tmp_path: Path) -> None:
     layout = Layout(tmp_path)
-    layout.record.write_text(json.dumps({"format": 2}))
-    with pytest.raises(CommandError, match="format 2"):
+    layout.record.write_text(json.dumps({"format": FORMAT + 1}))
+    with pytest.raises(CommandError, match=f"format {FORMAT + 1}"):
         read_record(layout)
 
 
@@ -72,3 +81,26 @@ def test_a_locked_data_directory_counts_as_running(tmp_path: Path) -> None:
         lock_data_dir(layout)
     os.close(held)
     assert not is_running(layout)
+
+
+@pytest.mark.parametrize(
+    ("files", "wanted"),
+    [
+        (["pvc-1/disk.img"], 1),
+        (["snapshot-1/file", ".snapshot-2.draft/file"], 1),
+        ([".before-restore.1/pvc-1/disk.img", ".before-restore.1/pvc-1/size"], 1),
+        (["pvc-1/disk.img", "pvc-1/size"], 2),
+        ([".pvc-1.draft/file"], 2),
+    ],
+)
+def test_the_format_is_raised_only_while_volumes_need_it(tmp_path: Path, files: list[str], wanted: int) -> None:
+    layout = Layout(tmp_path)
+    write_record(layout, ClusterRecord(port=7443))
+    for path in map(layout.volumes.joinpath, files):
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.touch()
+    update_format(layout)
+    assert read_record(layout) == ClusterRecord(port=7443, format=wanted)
+    shutil.rmtree(layout.volumes)
+    update_format(layout)
+    assert read_record(layout) == ClusterRecord(port=7443, format=1)

@@ -41,7 +41,7 @@ def _without_flushing_the_disk(monkeypatch):
         return (0, "") if words[0] == "sync" else await run(*words)
 
     monkeypatch.setattr(tree_copy, "run", without_sync)
-    monkeypatch.setattr(local_path_creation, "run", without_sync)
+    monkeypatch.setattr(tree_copy, "sync_file_system", lambda _: None)
     monkeypatch.setattr(tree_copy, "_MARGIN_S", -0.001)
 
 

@@ -1,18 +1,21 @@
 """`kajitori restore` puts a backup into a new data directory, or in place of a stopped cluster's objects.
 
-Images and logs are never touched, and volumes only if the backup has them. Replaced files are moved aside.
+Images and logs are never touched, and volumes only if the backup has them. Everything is unpacked, verified and
+flushed before `restore_commit` replaces anything. Replaced files are moved aside.
 """
 
 import asyncio
 import os
 import shutil
 import time
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from kajitori.app.commands.backup import as_command_error, unpack
-from kajitori.app.commands.backup_volumes import MEMBER, restore_volumes
+from kajitori.app.commands.backup import as_command_error
+from kajitori.app.commands.backup_archive import VOLUMES_MEMBER, unpack
+from kajitori.app.commands.backup_volumes import release_volumes, unpack_volumes
 from kajitori.app.etcd.member import known_members, member_address
 from kajitori.app.etcd.membership import running_members
 from kajitori.app.etcd.move import RESTORED_SKIP
@@ -22,12 +25,15 @@ from kajitori.app.state.addresses import outside_addresses
 from kajitori.app.state.known_servers import read_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running, lock_data_dir
-from kajitori.app.state.record import ETCD, BrokenRecord, ClusterRecord, read_record, write_record
+from kajitori.app.state.record import ETCD, BrokenRecord, ClusterRecord, UnfinishedRestore, read_record
+from kajitori.app.state.restore_commit import MissingDraft, Move, commit, recover, remove_drafts
 from kajitori.cli.console import confirm, progress
 from kajitori.cli.interface import CommandError
 from kajitori.cli.options.cluster import Scope, in_scope
 from kajitori.kit.clock import SystemClock
-from kajitori.storage.copying import skip_revisions
+from kajitori.kit.durability import open_directory, sync_file_system
+from kajitori.kit.mounts import is_mount
+from kajitori.storage.copying import skip_revisions, verify_records
 
 REVISIONS_PER_S = 10_000
 """Revisions continue at this multiple of the time, so that each restore is ahead of all earlier ones."""
@@ -46,6 +52,8 @@ def restore(root: Path, archive: Path, *, force: bool = False, yes: bool = False
     servers, if there are any. Raises CommandError."""
     layout = Layout(root)
     data_dir.refuse_foreign(layout)
+    with suppress(MissingDraft):
+        recover(layout)
     in_place, existed = data_dir.is_ours(layout), root.exists()
     present = _stopped_server(layout) if in_place else None
     saved = Layout(layout.restore_draft)
@@ -53,6 +61,7 @@ def restore(root: Path, archive: Path, *, force: bool = False, yes: bool = False
         data_dir.make(layout, with_runtime=False)
         held = lock_data_dir(layout)
         try:
+            remove_drafts(layout)
             record = _merged(_checked(saved, archive), present)
             keeps_keys = _has_same_ca(layout, saved)
             if record.store not in _OWN_STORES:
@@ -60,11 +69,10 @@ def restore(root: Path, archive: Path, *, force: bool = False, yes: bool = False
             if in_place:
                 _confirm(layout, archive, record, other_ca=not keeps_keys, force=force, yes=yes)
             others = _advice_for_others(layout, saved, keeps_keys=keeps_keys)
-            if (saved.root / MEMBER).is_file():
-                restore_volumes(layout, saved.root / MEMBER)
             _install(layout, saved, record, in_place=in_place, keeps_keys=keeps_keys)
         finally:
-            shutil.rmtree(saved.root, ignore_errors=True)
+            with suppress(OSError):
+                remove_drafts(layout)
             if not in_place:
                 layout.lock.unlink()
             os.close(held)
@@ -80,9 +88,12 @@ def _stopped_server(layout: Layout) -> ClusterRecord | None:
             f"the cluster in {layout.root} is running: stop every server with `kajitori down`, then run this again"
         )
     end_orphans(layout)
-    record = None
-    with suppress(BrokenRecord):
+    try:
         record = read_record(layout)
+    except UnfinishedRestore as unfinished:
+        record = unfinished.record
+    except BrokenRecord:
+        record = None
     if record is not None and not record.role.is_server:
         raise CommandError(f"this machine is the worker {record.joined_as}: restore the backup on a server")
     if running := asyncio.run(running_members(layout, SystemClock())):
@@ -95,16 +106,20 @@ def _stopped_server(layout: Layout) -> ClusterRecord | None:
 
 
 def _checked(saved: Layout, archive: Path) -> ClusterRecord:
-    """Unpack the archive and verify its store. Returns its record."""
-    shutil.rmtree(saved.root, ignore_errors=True)
+    """Unpack the archive and verify it. Returns its record."""
+    progress(f"verifying {archive}")
     saved.root.mkdir(mode=0o700)
-    unpack(saved, archive)
+    with open_directory(saved.root) as disk:
+        unpack(saved, archive)
+        sync_file_system(disk)
     record = read_record(saved)
     if record is None:
         raise CommandError(f"{archive} is incomplete: it has no {saved.record.name}")
     if record.store in _OWN_STORES and not saved.store.exists():
         raise CommandError(f"{archive} is incomplete: it has no {saved.store.name}")
     if saved.store.exists():
+        if fault := verify_records(saved.store):
+            raise CommandError(f"the datastore in {archive} is damaged ({fault}): use another backup")
         skip_revisions(saved.store, RESTORED_SKIP, int(time.time() * REVISIONS_PER_S))
     return record
 
@@ -136,7 +151,7 @@ def _confirm(layout: Layout, archive: Path, record: ClusterRecord, *, other_ca: 
             "rotation; --force restores it with its CA, and the other machines must then join again"
         )
     replaced = "all objects" if record.store in _OWN_STORES else "the keys and settings"
-    has_volumes = (layout.restore_draft / MEMBER).exists()
+    has_volumes = (layout.restore_draft / VOLUMES_MEMBER).exists()
     volumes = "The volumes that it contains are replaced too" if has_volumes else "Volumes are kept"
     warning = f"This replaces {replaced} of the cluster in {layout.root} with those in {archive}. {volumes}."
     confirm(warning, "Restore the backup?", yes=yes)
@@ -156,34 +171,47 @@ def _advice_for_others(layout: Layout, saved: Layout, *, keeps_keys: bool) -> st
 def _install(layout: Layout, saved: Layout, record: ClusterRecord, *, in_place: bool, keeps_keys: bool) -> None:
     """With the same CA the present certificates stay: they are newer, and other servers may share an etcd CA that the
     backup does not have yet."""
-    if in_place:
-        aside = Layout(layout.before_restore(f"{time.strftime('%Y%m%d-%H%M%S')}-{os.urandom(2).hex()}"))
-        aside.root.mkdir(mode=0o700)
-        if layout.record.exists():
-            shutil.copy2(layout.record, aside.record)
-        if layout.settings.exists():
-            shutil.copytree(layout.settings, aside.settings)
-        keys = () if keeps_keys else (layout.pki,)
-        replaced = (*layout.root.glob(f"{layout.store.name}*"), layout.etcd.root, *keys)
-        for path in filter(Path.exists, replaced):
-            shutil.move(path, aside.root / path.name)
-        progress(f"the replaced state is in {aside.root}; delete it when you no longer need it")
-    if saved.store.exists():
-        saved.store.replace(layout.store)
-    if saved.pki.exists():
-        _move_files(saved.pki, layout.pki, overwrite=not keeps_keys)
-    if saved.settings.exists():
-        _move_files(saved.settings, layout.settings, overwrite=True)
-    write_record(layout, record)
+    stamp, packed = f"{time.strftime('%Y%m%d-%H%M%S')}-{os.urandom(2).hex()}", saved.root / VOLUMES_MEMBER
+    aside, volumes_aside = layout.before_restore(stamp), layout.volumes_before_restore(stamp)
+    install = [(path, layout.volumes / path.name) for path in unpack_volumes(layout, packed)] if packed.exists() else []
+    set_aside = [(path, volumes_aside / path.name) for _, path in install if os.path.lexists(path)]
+    if install:
+        release_volumes(layout, record)
+    with open_directory(saved.root) as disk:
+        if in_place:
+            set_aside += _replaced_state(layout, saved.root / aside.name, aside, keeps_keys=keeps_keys)
+        sync_file_system(disk)
+    install += _moves(saved.pki, layout.pki, overwrite=False) if keeps_keys else _moves_whole(saved.pki, layout.pki)
+    install += _moves(saved.settings, layout.settings, overwrite=True)
+    install += _moves_whole(saved.store, layout.store)
+    commit(layout, record, set_aside, install)
+    for name, path in (("volumes are", volumes_aside), ("state is", aside)):
+        if path.exists():
+            progress(f"the replaced {name} in {path}; delete it when you no longer need it")
 
 
-def _move_files(source: Path, target: Path, *, overwrite: bool) -> None:
+def _replaced_state(layout: Layout, draft: Path, aside: Path, *, keeps_keys: bool) -> list[Move]:
+    """Copy the record and the settings to `draft`. Returns the moves that bring it and the other files to `aside`."""
+    draft.mkdir(mode=0o700)
+    if layout.record.exists():
+        shutil.copy2(layout.record, Layout(draft).record)
+    if layout.settings.exists():
+        shutil.copytree(layout.settings, Layout(draft).settings)
+    keys = () if keeps_keys else (layout.pki,)
+    replaced = list(filter(Path.exists, (*sorted(layout.root.glob(f"{layout.store.name}*")), layout.etcd.root, *keys)))
+    if mounted := next(filter(is_mount, replaced), None):
+        raise CommandError(f"{mounted} is a mount point, which cannot be replaced: unmount it")
+    return [(draft, aside), *((path, aside / path.name) for path in replaced)]
+
+
+def _moves_whole(source: Path, target: Path) -> list[Move]:
+    return [(source, target)] if source.exists() else []
+
+
+def _moves(source: Path, target: Path, *, overwrite: bool) -> Iterator[Move]:
     """Without `overwrite`, only a missing directory is restored: single keys would not fit the present ones."""
-    if not target.exists():
-        source.replace(target)
-        return
-    for path in source.iterdir():
-        if path.is_dir():
-            _move_files(path, target / path.name, overwrite=overwrite)
-        elif overwrite:
-            shutil.move(path, target / path.name)
+    if source.is_dir() and target.exists():
+        for path in sorted(source.iterdir()):
+            yield from _moves(path, target / path.name, overwrite=overwrite)
+    elif source.is_dir() or (overwrite and source.exists()):
+        yield source, target

@@ -13,7 +13,7 @@ from kajitori.app.commands.start import start
 from kajitori.app.etcd.member import member_address, member_name, peer_url, permit_birth
 from kajitori.app.host.service_unit import Service
 from kajitori.app.settings.secure_defaults import making_room, secured, still_readable
-from kajitori.app.state import data_dir
+from kajitori.app.state import data_dir, restore_commit
 from kajitori.app.state.failure import about_file
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import is_running
@@ -27,6 +27,7 @@ from kajitori.cli.options.option import renewed
 def up(options: UpOptions, *, in_place: bool = False) -> None:
     """See `start` for `in_place`."""
     layout = Layout(options.data_dir)
+    restore_commit.recover(layout)
     if options.service is not None:
         _change_service(layout, wanted=options.service)
     before = stored_record(layout)

@@ -24,7 +24,7 @@ from kajitori.app.settings.secure_defaults import kubelet_settings_file
 from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.failure import leaves
 from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord, require_record
+from kajitori.app.state.record import ClusterRecord, require_record, update_format
 from kajitori.app.wiring.access import access_of, client_of
 from kajitori.app.wiring.identities import DNS, INGRESS, PROXY
 from kajitori.app.wiring.services import run_until
@@ -144,6 +144,7 @@ class _Node:
             furnish=self._take_over_images,
             guard=self._policies.admit,
             copy_image=elsewhere.copy,
+            volumes_changed=partial(update_format, self._layout),
         )
         self._waited.append(_node_ready(cache, self._name, self._clock.now()))
         services = [cache.run(), kubelet.run(), *self._network()]

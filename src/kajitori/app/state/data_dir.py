@@ -11,6 +11,7 @@ from kajitori.cli.interface import CommandError
 from kajitori.kit.mounts import remove_tree
 
 _OF_THE_FILE_SYSTEM = frozenset({"lost+found"})
+_OF_VOLUMES = ("pvc-", "snapshot-", ".pvc-", ".snapshot-", ".restore", ".before-restore.")
 # Characters that overlayfs cannot take in a path, because its options are one string in which they are separators.
 _UNMOUNTABLE = ',:\\"\n'
 
@@ -49,12 +50,11 @@ def has_run(layout: Layout) -> bool:
 def refuse_foreign(layout: Layout) -> None:
     """Raises CommandError for a directory with files of other programs. Volumes of an earlier cluster may be there."""
     found = entries(layout)
-    if layout.volumes.is_dir() and all(
-        path.name.startswith(("pvc-", "snapshot-", "lost+found")) for path in volume_directories(layout)
-    ):
+    if layout.volumes.is_dir() and all(path.name.startswith(_OF_VOLUMES) for path in volume_directories(layout)):
         found.remove(layout.volumes)
-    if layout.restore_draft in found:  # a restore was killed
-        found = [path for path in found if path not in (layout.restore_draft, layout.lock)]
+    if layout.lock in found:  # a restore was killed
+        drafts = (layout.lock, layout.restore_draft, *layout.root.glob(f".{layout.record.name}.*"))
+        found = [path for path in found if path not in drafts]
     if found and not is_ours(layout):
         raise CommandError(
             f"{layout.root} is not empty (it has {found[0].name}) and is not a Kajitori data directory: choose an "

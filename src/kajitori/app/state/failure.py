@@ -5,6 +5,7 @@ import re
 from pathlib import Path
 
 LINE_CHARACTERS_MAX = 400
+ANOTHER_DATA_DIR = "choose another directory with --data-dir"
 
 
 def one_line(error: BaseException) -> str:
@@ -30,20 +31,20 @@ def last_words(log: Path) -> str:
     return _cut(next((line for line in stripped if line), "").removeprefix("kajitori: "))
 
 
-def about_file(error: OSError, fallback: Path) -> str:
-    """A message about a file that cannot be written: the file, the reason, and the remedy."""
-    where = error.filename or fallback
-    return f"{where} cannot be written ({error.strerror}): {_REMEDY.get(error.errno or 0, _ELSEWHERE)}"
+def about_file(error: OSError, fallback: Path, alternative: str = ANOTHER_DATA_DIR) -> str:
+    """A message about a file that cannot be written: the file, the reason, the remedy and an alternative to it."""
+    remedy = _REMEDY.get(error.errno or 0, "fix that")
+    message = f"{error.filename or fallback} cannot be written ({error.strerror or error}): {remedy}"
+    return f"{message}, or {alternative}" if alternative else message
 
 
-_ELSEWHERE = "fix that, or choose another directory with --data-dir"
 _REMEDY = {
-    errno.ENOSPC: "the disk is full; free some space, or choose another directory with --data-dir",
-    errno.EDQUOT: "the disk quota is exceeded; free some space, or choose another directory with --data-dir",
-    errno.EACCES: "run as root, or choose another directory with --data-dir",
-    errno.EPERM: "run as root, or choose another directory with --data-dir",
-    errno.EROFS: "the file system is read-only; remount it, or choose another directory with --data-dir",
-    errno.ENOTDIR: "a parent in the path is not a directory; choose another directory with --data-dir",
+    errno.ENOSPC: "the disk is full; free some space",
+    errno.EDQUOT: "the disk quota is exceeded; free some space",
+    errno.EACCES: "run as root",
+    errno.EPERM: "run as root",
+    errno.EROFS: "the file system is read-only; remount it",
+    errno.ENOTDIR: "a parent in the path is not a directory; fix that",
 }
 
 

@@ -139,6 +139,15 @@ class Layout:
         """Where a backup is unpacked and checked before it replaces anything."""
         return self.root / ".restore"
 
+    @property
+    def volumes_draft(self) -> Path:
+        """The same for a backup's volumes, which may be on another file system."""
+        return self.volumes / ".restore"
+
+    def volumes_before_restore(self, stamp: str) -> Path:
+        """The volumes that one restore has replaced."""
+        return self.volumes / f".before-restore.{stamp}"
+
     def before_restore(self, stamp: str) -> Path:
         """The files that one restore has replaced."""
         return self.root / f"before-restore.{stamp}"

@@ -1,8 +1,10 @@
 """The options of `up`, kept in the data directory for all processes of the cluster and for later commands."""
 
 import dataclasses
+import fcntl
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from ipaddress import ip_network
@@ -12,12 +14,17 @@ from typing import Any
 from kajitori.app.state.address_ranges import Ranges, ranges_of
 from kajitori.app.state.flags import Flags
 from kajitori.app.state.layout import Layout
+from kajitori.app.state.volume_format import MANAGED_VOLUMES, PLAIN_VOLUMES, volume_format
 from kajitori.cli.interface import CommandError
 from kajitori.cli.options.cluster import NODE_NETWORK, ClusterOptions
+from kajitori.kit.durability import open_directory
 from kajitori.kit.files import replace_file
 
-FORMAT = 1
-"""Increased when the previous version can no longer read a data directory of this one."""
+FORMAT = MANAGED_VOLUMES
+"""The highest format that this version reads. A change that the previous version would misread adds one."""
+
+Moves = dict[str, list[list[str]]]
+"""The steps of a restore (`restore_commit`)."""
 
 MASTERS = "system:masters"
 """Members of this group may do everything, whatever RBAC says, until their certificate expires."""
@@ -52,6 +59,15 @@ class BrokenRecord(CommandError):
     """The record exists but cannot be used."""
 
 
+class UnfinishedRestore(BrokenRecord):
+    """A restore has begun to replace the cluster's files. `record` applies when `moves` are complete."""
+
+    def __init__(self, layout: Layout, record: "ClusterRecord", moves: Moves) -> None:
+        super().__init__(f"a restore in {layout.root} has not finished: `kajitori up` completes it")
+        self.record = record
+        self.moves = moves
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterRecord(ClusterOptions):
     """The cluster's configuration on this machine. Node 1 is the machine itself, further ones are namespaces on it."""
@@ -70,7 +86,8 @@ class ClusterRecord(ClusterOptions):
     """Its address of the cluster's second family, if there are both."""
     control_plane: bool = True
     """Whether the API server and the controllers run on this machine. Readers use `role`."""
-    format: int = FORMAT
+    format: int = PLAIN_VOLUMES
+    """The format that was read. Each write computes it again."""
 
     @property
     def role(self) -> Role:
@@ -173,10 +190,10 @@ def read_record(layout: Layout) -> ClusterRecord | None:
         raise _broken(layout, str(error)) from error
     if not isinstance(document, dict):
         raise _broken(layout, "it is not a JSON object")
-    if document.get("format") != FORMAT:
+    if document.get("format") not in range(1, FORMAT + 1):
         raise CommandError(
             f"the data directory {layout.root} has format {document.get('format')} and this version of Kajitori reads "
-            f"format {FORMAT}: use the version that wrote it, or another --data-dir"
+            f"formats 1 to {FORMAT}: use the version that wrote it, or another --data-dir"
         )
     fields = dataclasses.fields(ClusterRecord)
     values = {field.name: document[field.name] for field in fields if field.name in document}
@@ -186,6 +203,8 @@ def read_record(layout: Layout) -> ClusterRecord | None:
         # Each default has the type of its field.
         if not isinstance(values.get(field.name, field.default), type(field.default)):
             raise _broken(layout, f"its `{field.name}` is {values[field.name]!r}")
+    if "restore" in document:
+        raise UnfinishedRestore(layout, ClusterRecord(**values), document["restore"])
     return ClusterRecord(**values)
 
 
@@ -196,8 +215,38 @@ def _broken(layout: Layout, reason: str) -> BrokenRecord:
     )
 
 
-def write_record(layout: Layout, record: ClusterRecord) -> None:
-    replace_file(layout.record, json.dumps(dataclasses.asdict(record), indent=2).encode())
+def encode_record(layout: Layout, record: ClusterRecord, restore: Moves | None = None) -> bytes:
+    """The record's file, with the format that the data directory has now. Raises OSError."""
+    state = {"format": volume_format(layout.volumes)} if restore is None else {"format": FORMAT, "restore": restore}
+    return json.dumps(dataclasses.asdict(record) | state, indent=2).encode()
+
+
+def write_record(layout: Layout, record: ClusterRecord, *, restore: Moves | None = None) -> None:
+    """Raises OSError."""
+    with _only_writer(layout):
+        replace_file(layout.record, encode_record(layout, record, restore), durable=True)
+
+
+def update_format(layout: Layout) -> None:
+    """Record the format after volumes have changed. Raises OSError."""
+    with _only_writer(layout):
+        try:
+            record = require_record(layout)
+        except CommandError as error:
+            raise OSError(str(error)) from error
+        if record.format != volume_format(layout.volumes):
+            replace_file(layout.record, encode_record(layout, record), durable=True)
+
+
+@contextmanager
+def _only_writer(layout: Layout) -> Iterator[None]:
+    """Where there are volumes, node agents update the format while commands write the record."""
+    if not layout.volumes.is_dir():
+        yield
+        return
+    with open_directory(layout.volumes) as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
 
 
 def require_record(layout: Layout) -> ClusterRecord:

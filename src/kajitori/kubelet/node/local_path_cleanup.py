@@ -20,9 +20,14 @@ COPIED_POLL_S = 5.0
 
 class LocalPathCleanup:
     def __init__(
-        self, client: Client, node_name: str, is_being_copied: Callable[[str], bool] = lambda _: False
+        self,
+        client: Client,
+        node_name: str,
+        is_being_copied: Callable[[str], bool] = lambda _: False,
+        directories_changed: Callable[[], None] = lambda: None,
     ) -> None:
-        """`is_being_copied` is asked about a directory."""
+        """`is_being_copied` is asked about a directory; `directories_changed` is called after a removal."""
+        self._directories_changed = directories_changed
         self._is_being_copied = is_being_copied
         self._client = client
         self._node_name = node_name
@@ -34,9 +39,11 @@ class LocalPathCleanup:
         path, name = local_path.path_of(volume), name_of(volume)
         if self._is_being_copied(path):
             return COPIED_POLL_S
-        if local_path.removes_data(volume) and is_removable(path, name):
-            await asyncio.to_thread(remove_tree, Path(path))
+        if is_removable(path, name):
+            if local_path.removes_data(volume):
+                await asyncio.to_thread(_remove, Path(path))
             await asyncio.to_thread(remove_tree, draft_of(volume))
+            await asyncio.to_thread(self._directories_changed)
         finalizers = [f for f in volume["metadata"].get("finalizers") or () if f != local_path.CLEANUP_FINALIZER]
         patch = {
             "metadata": {"finalizers": finalizers, "resourceVersion": volume["metadata"]["resourceVersion"]},
@@ -47,6 +54,15 @@ class LocalPathCleanup:
             return None
         logger.info("volume %s: its directory is removed", name)
         return None
+
+
+def _remove(directory: Path) -> None:
+    """A volume that is a link to another disk loses only the link, as in a purge."""
+    if directory.is_symlink():
+        logger.warning("%s is a link: its data in %s is kept", directory, directory.readlink())
+        directory.unlink()
+    else:
+        remove_tree(directory)
 
 
 def is_removable(path: str, volume_name: str) -> bool:

@@ -2,8 +2,9 @@
 enforced size or several nodes (contract: `kajitori.api.local_path`)."""
 
 import asyncio
-from collections.abc import AsyncIterator, Iterator, Mapping
-from contextlib import asynccontextmanager, suppress
+import logging
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from contextlib import asynccontextmanager, nullcontext, suppress
 from pathlib import Path
 
 from kajitori.api import local_path
@@ -13,14 +14,17 @@ from kajitori.api.pod_claims import claims_of
 from kajitori.api.quantity import value
 from kajitori.client.events import WARNING, EventRecorder
 from kajitori.client.interface import Client
-from kajitori.kit.mounts import remove_tree
+from kajitori.kit.mounts import is_mount, remove_tree, unmount_under
 from kajitori.kit.tar import copy_tree
-from kajitori.kubelet.command import run
+from kajitori.kit.threads import in_own_thread
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.pods.worker import PodWorker
-from kajitori.kubelet.volumes.disk_image import create_image, locked, mount_image, unmount_image
+from kajitori.kubelet.volumes.copy_check import verify_copy
+from kajitori.kubelet.volumes.disk_image import check_image, create_image, locked, mount_image, unmount_image
 from kajitori.kubelet.volumes.local_directory import create_directory, draft_of
-from kajitori.kubelet.volumes.tree_copy import CopySpace, frozen, unchanged
+from kajitori.kubelet.volumes.tree_copy import CopySpace, flushed, frozen, mark_changes, thaw, unchanged
+
+logger = logging.getLogger(__name__)
 
 COPIES_MAX = 4
 """Clones and snapshots that a node copies at a time; further ones wait."""
@@ -28,14 +32,35 @@ COPIES_MAX = 4
 
 class LocalPathCreation:
     def __init__(
-        self, client: Client, events: EventRecorder, config: KubeletConfig, workers: Mapping[str, PodWorker]
+        self,
+        client: Client,
+        events: EventRecorder,
+        config: KubeletConfig,
+        workers: Mapping[str, PodWorker],
+        directories_changed: Callable[[], None] = lambda: None,
     ) -> None:
+        """`directories_changed` is called before a draft is filled, and when it has become a volume."""
+        self._directories_changed = directories_changed
         self._client = client
         self._events = events
         self._config = config
         self._workers = workers
         self._space = CopySpace()
         self._copies = asyncio.Semaphore(COPIES_MAX)
+
+    @property
+    def _mounts(self) -> Path:
+        return self._config.root_dir / "local-path"
+
+    async def recover(self) -> None:
+        """Release the volumes that a killed agent has left mounted or frozen. Call this before anything else."""
+        for mount_point in sorted(self._mounts.glob("*")):
+            try:
+                if is_mount(mount_point):
+                    await thaw(mount_point)
+                await asyncio.to_thread(_release, mount_point)
+            except OSError as error:
+                logger.warning("cannot release %s: %s", mount_point, error)
 
     def concerns(self, volume: Object) -> bool:
         is_due = local_path.awaits_creation(volume, self._config.node_name) and not is_deleting(volume)
@@ -51,6 +76,7 @@ class LocalPathCreation:
             raise
         for worker in self._users(volume):
             worker.objects_changed()
+        await asyncio.to_thread(self._directories_changed)
 
     async def _report(self, volume: Object, error: OSError) -> None:
         if local_path.is_snapshot(volume):
@@ -72,37 +98,66 @@ class LocalPathCreation:
                 yield worker
 
     async def _fill(self, volume: Object, draft: Path) -> None:
-        notes, is_sized = annotations_of(volume), local_path.is_sized(volume)
-        if is_sized:
-            await create_image(draft, value(volume["spec"]["capacity"]["storage"]))
-        async with self._opened(draft, name_of(volume), is_sized=is_sized) as target:
-            _open_to_all(target)
-            if source := notes.get(local_path.SOURCE_ANNOTATION):
-                is_source_sized = local_path.SIZED_SOURCE_ANNOTATION in notes
-                opened = self._opened(Path(source), f"{name_of(volume)}.source", is_sized=is_source_sized)
-                async with (
-                    self._copies,
-                    opened as origin,
-                    self._space.reserved(origin, draft),
-                    _steady(volume, Path(source), origin),
-                ):
+        await asyncio.to_thread(self._directories_changed)
+        async with flushed(draft):
+            if local_path.is_sized(volume):
+                await self._fill_image(volume, draft)
+            elif local_path.SOURCE_ANNOTATION in annotations_of(volume):
+                async with self._source(volume, draft) as origin:
+                    await copy_tree(origin, draft)
+
+    async def _fill_image(self, volume: Object, draft: Path) -> None:
+        await create_image(draft, value(volume["spec"]["capacity"]["storage"]))
+        name = name_of(volume)
+        async with self._mounted(draft, name) as target, flushed(target):
+            await asyncio.to_thread(_open_to_all, target)
+        if local_path.SOURCE_ANNOTATION in annotations_of(volume):
+            async with self._source(volume, draft) as origin:
+                since_s = await mark_changes(origin)
+                async with self._mounted(draft, name) as target, flushed(target):
                     await copy_tree(origin, target)
-        await run("sync", "--file-system", str(draft))
+                # A new mount reads from the image, not from the cache of the writes.
+                async with self._mounted(draft, name) as target:
+                    await in_own_thread(lambda: verify_copy(origin, target, since_s))
+        await check_image(draft)
 
     @asynccontextmanager
-    async def _opened(self, directory: Path, name: str, *, is_sized: bool) -> AsyncIterator[Path]:
-        """The directory with a volume's files. An image is mounted for the time, where a purge would find it."""
-        if not is_sized:
-            yield directory
-            return
-        target = self._config.root_dir / "local-path" / name
+    async def _source(self, volume: Object, draft: Path) -> AsyncIterator[Path]:
+        """The directory with the files to copy, once it is this volume's turn and there is space."""
+        notes = annotations_of(volume)
+        source = Path(notes[local_path.SOURCE_ANNOTATION])
+        is_sized = local_path.SIZED_SOURCE_ANNOTATION in notes
+        async with (
+            self._copies,
+            self._mounted(source, f"{name_of(volume)}.source") if is_sized else nullcontext(source) as origin,
+            self._space.reserved(origin, draft),
+            _steady(volume, source, origin),
+        ):
+            yield origin
+
+    @asynccontextmanager
+    async def _mounted(self, directory: Path, name: str) -> AsyncIterator[Path]:
+        """Mounts a volume's image where `recover` and `down` find it."""
+        target = self._mounts / name
         await unmount_image(target)
-        await mount_image(directory, target)
         try:
+            await mount_image(directory, target)
             yield target
         finally:
-            await unmount_image(target)
-            await asyncio.to_thread(target.rmdir)
+            await asyncio.to_thread(_release, target)
+
+
+def _open_to_all(directory: Path) -> None:
+    """Also removes `lost+found`: databases do not initialise a directory that is not empty."""
+    directory.chmod(0o777)
+    (directory / "lost+found").rmdir()
+
+
+def _release(mount_point: Path) -> None:
+    """The unmount is lazy, so a program that still reads there cannot make it fail."""
+    unmount_under(mount_point)
+    with suppress(FileNotFoundError):
+        mount_point.rmdir()
 
 
 @asynccontextmanager
@@ -120,10 +175,3 @@ async def _steady(volume: Object, directory: Path, files: Path) -> AsyncIterator
 
 def _claim_names(pod: Object) -> set[str]:
     return {name for _, name in claims_of(pod)}
-
-
-def _open_to_all(directory: Path) -> None:
-    """Also removes `lost+found`: databases refuse to initialise a directory that is not empty."""
-    directory.chmod(0o777)
-    with suppress(FileNotFoundError):
-        (directory / "lost+found").rmdir()

@@ -1,7 +1,7 @@
 """The node's work on PersistentVolumes when they change. Volumes are handled concurrently, with retries."""
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Protocol
 from weakref import WeakValueDictionary
 
@@ -42,11 +42,14 @@ class VolumeDuties:
         events: EventRecorder,
         config: KubeletConfig,
         workers: Mapping[str, PodWorker],
+        directories_changed: Callable[[], None],
     ) -> None:
-        """`workers` are those of all pods, by uid."""
+        """`workers` are those of all pods, by uid. `directories_changed` is called in a thread when the directory of a
+        local-path volume appears or disappears, and may raise OSError."""
+        self._creation = LocalPathCreation(client, events, config, workers, directories_changed)
         self._duties: tuple[Duty, ...] = (
-            LocalPathCreation(client, events, config, workers),
-            LocalPathCleanup(client, config.node_name, lambda path: bool(self._volumes.by_index(BY_SOURCE, path))),
+            self._creation,
+            LocalPathCleanup(client, config.node_name, self._is_being_copied, directories_changed),
             VolumeGrowth(client, clock, events, config.node_name, workers),
         )
         self._volumes = cache.informer(PERSISTENT_VOLUME)
@@ -54,6 +57,10 @@ class VolumeDuties:
         self._volumes.add_index(BY_SOURCE, being_cloned)
         self._tasks = KeyedTasks(clock, "volume", self._look, _FAILURES)
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+
+    async def recover(self) -> None:
+        """Undo what a killed agent has left. Call this before pods start."""
+        await self._creation.recover()
 
     async def run(self) -> None:
         """Runs until cancelled."""
@@ -74,6 +81,9 @@ class VolumeDuties:
                     is_done = False
                 if not is_done:
                     self._tasks.add(name)
+
+    def _is_being_copied(self, directory: str) -> bool:
+        return bool(self._volumes.by_index(BY_SOURCE, directory))
 
     def _changed(self, kind: WatchEventType, volume: Object, old: Object | None) -> None:
         if old is not None and _failure_of(volume) not in ("", _failure_of(old)):

@@ -1,7 +1,6 @@
 """Creates the directory of a local-path volume, once (contract: `kajitori.api.local_path`)."""
 
 import asyncio
-import os
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
@@ -10,6 +9,7 @@ from kajitori.api.core import PERSISTENT_VOLUME
 from kajitori.api.errors import Forbidden
 from kajitori.api.meta import Object, annotations_of, name_of
 from kajitori.client.interface import Client
+from kajitori.kit.durability import sync_path
 from kajitori.kit.mounts import remove_tree
 from kajitori.kubelet.volumes.payload import MissingPart
 
@@ -19,7 +19,7 @@ Fill = Callable[[Path], Awaitable[None]]
 async def create_directory(client: Client, volume: Object, fill: Fill | None = None) -> None:
     """Create a new volume's directory and record that in the API. Raises StatusError, Disconnected, OSError.
 
-    `fill` writes the initial content to a draft, so the directory appears only when it is complete.
+    `fill` writes the initial content to a draft and flushes it, so the directory appears only when it is complete.
     """
     name = name_of(volume)
     # The given copy comes from a cache, which may be older than the first mount.
@@ -33,7 +33,8 @@ async def create_directory(client: Client, volume: Object, fill: Fill | None = N
         _make(draft)
         await fill(draft)
         await asyncio.to_thread(draft.rename, path)
-    await asyncio.to_thread(_flush, path.parent)
+    # After a power failure, a directory that the API reports as created would count as lost.
+    await asyncio.to_thread(sync_path, path.parent)
     done = dict.fromkeys((local_path.NEW_ANNOTATION, local_path.FAILURE_ANNOTATION))
     try:
         await client.patch(PERSISTENT_VOLUME, name, {"metadata": {"annotations": done}})
@@ -49,15 +50,6 @@ def draft_of(volume: Object) -> Path:
 
 async def _is_new(client: Client, name: str) -> bool:
     return local_path.NEW_ANNOTATION in annotations_of(await client.get(PERSISTENT_VOLUME, name))
-
-
-def _flush(directory: Path) -> None:
-    """After a power failure, a directory that the API reports as created would count as lost."""
-    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
 
 
 def _make(path: Path) -> None:

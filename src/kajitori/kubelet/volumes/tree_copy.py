@@ -7,6 +7,8 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+from kajitori.kit.durability import open_directory, sync_file_system
+from kajitori.kit.threads import in_own_thread
 from kajitori.kubelet.command import run
 
 _MIB = 2**20
@@ -33,16 +35,22 @@ class CopySpace:
     @asynccontextmanager
     async def reserved(self, source: Path, target: Path) -> AsyncIterator[None]:
         """Raises unless `target` has space for a copy of `source`, beside the copies that are under way."""
-        size_bytes, disk = await _size_of(source), os.statvfs(target)
-        reserve_bytes = min(_RESERVE_MAX_BYTES, int(disk.f_blocks * disk.f_frsize * _RESERVE_SHARE))
-        if self._promised_bytes + size_bytes + reserve_bytes > disk.f_bavail * disk.f_frsize:
-            needed = f"{-(-size_bytes // _MIB)}Mi and a reserve of {-(-reserve_bytes // _MIB)}Mi"
-            raise OSError(f"no space left on the node for a copy of {needed}: free disk space")
+        size_bytes = await _size_of(source)
+        require_space(target, size_bytes, "a copy", self._promised_bytes)
         self._promised_bytes += size_bytes
         try:
             yield
         finally:
             self._promised_bytes -= size_bytes
+
+
+def require_space(directory: Path, size_bytes: int, purpose: str, promised_bytes: int = 0) -> None:
+    """Raises unless the directory's disk keeps a reserve after `size_bytes` and `promised_bytes` are written."""
+    disk = os.statvfs(directory)
+    reserve_bytes = min(_RESERVE_MAX_BYTES, int(disk.f_blocks * disk.f_frsize * _RESERVE_SHARE))
+    if promised_bytes + size_bytes + reserve_bytes > disk.f_bavail * disk.f_frsize:
+        needed = f"{-(-size_bytes // _MIB)}Mi and a reserve of {-(-reserve_bytes // _MIB)}Mi"
+        raise OSError(f"no space left on the node for {purpose} of {needed}: free disk space")
 
 
 async def _size_of(source: Path) -> int:
@@ -73,13 +81,35 @@ async def frozen(mount_point: Path) -> AsyncIterator[None]:
         await guard.wait()
 
 
-@asynccontextmanager
-async def unchanged(directory: Path) -> AsyncIterator[None]:
-    """Raises at the end of the context if anything below the directory has changed during it."""
+async def thaw(mount_point: Path) -> None:
+    """For a file system that may have stayed frozen, because the process that thaws it was killed too."""
+    await run("fsfreeze", "--unfreeze", str(mount_point))
+
+
+async def mark_changes(directory: Path) -> float:
+    """A time that the change time of every file below the directory exceeds once the file is written again."""
     await run("sync", "--file-system", str(directory))  # shortens the next one, during which writes count as changes
     since_s = time.time() - _MARGIN_S
     # A write through a memory mapping updates the change time only if its page was clean.
     await run("sync", "--file-system", str(directory))
+    return since_s
+
+
+@asynccontextmanager
+async def flushed(directory: Path) -> AsyncIterator[None]:
+    """Waits at the end of the context until the directory's file system is on disk, and raises if a write was lost."""
+    with open_directory(directory) as disk:
+        yield
+        try:
+            await in_own_thread(lambda: sync_file_system(disk))
+        except OSError as error:
+            raise OSError(f"the data did not reach the disk ({error.strerror}): check the node's free space") from error
+
+
+@asynccontextmanager
+async def unchanged(directory: Path) -> AsyncIterator[None]:
+    """Raises at the end of the context if anything below the directory has changed during it."""
+    since_s = await mark_changes(directory)
     yield
     status, found = await run("find", str(directory), "-xdev", "-newerct", f"@{since_s:.3f}", "-printf", "x", "-quit")
     if status or found:

@@ -1,0 +1,46 @@
+"""Waits until files are on disk, and reports the write errors that the page cache has hidden. All functions raise
+OSError."""
+
+import errno
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+
+def sync_path(path: Path) -> None:
+    """Flush a file's content, or a directory's entries."""
+    descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        os.fsync(descriptor)
+    except OSError as error:
+        if error.errno != errno.EINVAL:  # some network file systems cannot flush a directory
+            raise OSError(error.errno, error.strerror, str(path)) from error
+    finally:
+        os.close(descriptor)
+
+
+def rename(source: Path, target: Path) -> None:
+    """Replace `target` and flush both directories. The content of `source` must be on disk already."""
+    source.replace(target)
+    for directory in dict.fromkeys((target.parent, source.parent)):
+        sync_path(directory)
+
+
+@contextmanager
+def open_directory(path: Path) -> Iterator[int]:
+    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    try:
+        yield descriptor
+    finally:
+        os.close(descriptor)
+
+
+def sync_file_system(descriptor: int) -> None:
+    """Flush a whole file system. Open `descriptor` before writing: syncfs(2) reports the errors since then, including
+    those that another process has seen first."""
+    import ctypes  # slow to import, and every command imports this module
+
+    if ctypes.CDLL(None, use_errno=True).syncfs(descriptor):
+        number = ctypes.get_errno()
+        raise OSError(number, os.strerror(number))
