@@ -46,6 +46,26 @@ def test_only_a_shared_volume_is_attached_to_two_nodes(mode, nodes):
     asyncio.run(scenario())
 
 
+@pytest.mark.parametrize(("state", "node"), [(None, SECOND), ("waiting", SECOND), ("running", FIRST)])
+def test_a_deleted_pod_keeps_its_volume_on_a_failed_node_only_if_a_container_runs(state, node):
+    async def scenario():
+        async with simulated_cluster(2) as cluster:
+            await bound_claim(cluster.client, "data")
+            await cluster.fail_node(FIRST)
+            await start(cluster, "a", "data", nodeName=FIRST)
+            name = using("data")["containers"][0]["name"]
+            statuses = [{"name": name, "state": {state: {}}}] if state else None
+            patch = {"status": {"containerStatuses": statuses}}
+            await cluster.client.patch(POD, "a", patch, "default", subresource="status")
+            await start(cluster, "b", "data", nodeName=SECOND)
+            assert await attached_to(cluster) == [FIRST]
+            await cluster.client.delete(POD, "a", "default")
+            await cluster.advance(2)
+            assert (await phase(cluster, "a"), await attached_to(cluster)) == ("Pending", [node])
+
+    asyncio.run(scenario())
+
+
 @pytest.mark.parametrize("out_of_service", [False, True])
 def test_a_failed_node_keeps_its_volume_for_six_minutes_unless_it_is_out_of_service(out_of_service):
     async def scenario():

@@ -17,6 +17,7 @@ from kajitori.api.meta import (
     annotations_of,
     condition_is,
     controller_of,
+    is_deleting,
     name_of,
     namespace_of,
     uid_of,
@@ -178,10 +179,18 @@ def _persistent_volume_of(attachment: Object) -> str:
 
 def _claims_of_scheduled(pod: Object) -> list[str]:
     """The claims that the containers of a scheduled, unfinished pod use."""
-    if not pod["spec"].get("nodeName") or not (claims := list(claims_of(pod))) or is_terminal(pod):
+    if not pod["spec"].get("nodeName") or not (claims := list(claims_of(pod))) or _is_terminated(pod):
         return []
     used = set().union(*used_volumes(pod))
     return sorted({f"{namespace_of(pod)}/{name}" for entry, name in claims if entry["name"] in used})
+
+
+def _is_terminated(pod: Object) -> bool:
+    """Upstream's `IsPodTerminated`: a deleted pod starts no further containers, even if its node is gone."""
+    status = pod.get("status") or {}
+    kinds = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
+    states = (each.get("state") or {} for kind in kinds for each in status.get(kind) or ())
+    return is_terminal(pod) or (is_deleting(pod) and all("terminated" in each or "waiting" in each for each in states))
 
 
 def _node_facts(node: Object) -> tuple[object, ...]:
