@@ -7,6 +7,7 @@ import grpc.aio
 import pytest
 import uvloop
 from h2.errors import ErrorCodes
+from hyperframe.frame import ContinuationFrame, HeadersFrame
 
 from kajitori.rpc.channel import MESSAGE_BYTES_MAX, Channel
 from kajitori.rpc.connection import Connection
@@ -70,6 +71,26 @@ def test_concurrent_calls_get_their_own_responses_and_errors(tmp_path):
             assert await channel.call("/s/echo", b"still", 10**9) == b"still"
 
     uvloop.run(main())
+
+
+@pytest.mark.parametrize("size", [70_000, 1_200_000])
+def test_a_large_error_keeps_its_code_and_text(tmp_path, size):
+    async def main():
+        channel = Channel(str(tmp_path / "s"))
+        async with reference_server(tmp_path / "s"):
+            assert await failure(channel.call("/s/fail", b"x" * size)) == ("NotFound", "x" * size)
+
+    uvloop.run(main())
+
+
+def test_headers_beyond_the_limit_end_the_connection(monkeypatch):
+    monkeypatch.setattr("kajitori.rpc.connection.RESPONSE_HEADER_BYTES_MAX", 100_000)
+    connection = Connection(MESSAGE_BYTES_MAX)
+    connection.data_received(HeadersFrame(1, b"").serialize())
+    for _ in range(7):
+        assert connection.is_open
+        connection.data_received(ContinuationFrame(1, bytes(1 << 14)).serialize())
+    assert not connection.is_open
 
 
 def test_an_unread_stream_holds_back_no_call_and_is_cancelled_with_its_reader(tmp_path):

@@ -11,8 +11,9 @@ from h2.config import H2Configuration
 from h2.connection import H2Connection
 from h2.errors import ErrorCodes
 from h2.exceptions import ProtocolError
-from h2.settings import SettingCodes
-from hyperframe.frame import Frame, GoAwayFrame
+from h2.frame_buffer import FrameBuffer
+from h2.settings import SettingCodes, Settings
+from hyperframe.frame import ContinuationFrame, Frame, GoAwayFrame
 
 from kajitori.rpc.status import RpcError
 
@@ -24,12 +25,29 @@ _STREAM_WINDOW_BYTES = 1 << 20
 """The peer stops sending on a stream that is this far ahead of its reader."""
 _CONNECTION_WINDOW_BYTES = 1 << 30
 """So large that a stream with a slow reader does not hold back the others."""
+RESPONSE_HEADER_BYTES_MAX = 16 << 20
+"""The limit of grpc-go. An error's message is a header, and may contain a program's whole output."""
+_FULL_FRAME_BYTES, _JOINED_BYTES_MAX = 1 << 14, 1 << 20
 _RESETS: dict[int, str] = {ErrorCodes.CANCEL: "Canceled", ErrorCodes.REFUSED_STREAM: "Unavailable"}
 
 
 class _Draining(events.Event):
     def __init__(self, last_stream: int) -> None:
         self.last_stream = last_stream
+
+
+class _ResponseFrames(FrameBuffer):
+    """h2 accepts 64 frames for one block of headers. Full frames are joined here, so that they count by their size."""
+
+    def _update_header_buffer(self, f: Frame | None) -> Frame | None:
+        frame, parts = super()._update_header_buffer(f), self._headers_buffer
+        if isinstance(f, ContinuationFrame) and len(parts) > 1 and len(f.data) >= _FULL_FRAME_BYTES:
+            if len(parts[-2].data) < _JOINED_BYTES_MAX:
+                last = parts.pop()
+                parts[-1].data += last.data
+            if sum(len(part.data) for part in parts) > RESPONSE_HEADER_BYTES_MAX:
+                raise ProtocolError(f"the headers are larger than {RESPONSE_HEADER_BYTES_MAX} bytes")
+        return frame
 
 
 class _H2(H2Connection):
@@ -160,6 +178,8 @@ class Connection(asyncio.Protocol):
     def __init__(self, message_bytes_max: int, accept: Callable[[Stream], None] | None = None) -> None:
         # Validation would end the connection for a status message that ends with a space, which Go sends.
         self.h2 = _H2(H2Configuration(client_side=accept is None, validate_inbound_headers=False))
+        if accept is None:
+            self._accept_large_headers()
         self.message_bytes_max = message_bytes_max
         self.streams: dict[int, Stream] = {}
         self.is_open = True
@@ -171,6 +191,13 @@ class Connection(asyncio.Protocol):
         """Set when the peer has sent its settings, or the connection has ended."""
         self._accept = accept
         self._transport: asyncio.Transport | None = None
+
+    def _accept_large_headers(self) -> None:
+        """The limit is among the first settings: a server applies it to its first response."""
+        settings = {**self.h2.local_settings, SettingCodes.MAX_HEADER_LIST_SIZE: RESPONSE_HEADER_BYTES_MAX}
+        self.h2.local_settings = Settings(initial_values={SettingCodes(code): each for code, each in settings.items()})
+        self.h2.decoder.max_header_list_size = RESPONSE_HEADER_BYTES_MAX
+        self.h2.incoming_buffer = _ResponseFrames()
 
     async def room(self) -> bool:
         """Waits until the server accepts another concurrent call. False if it never will on this connection."""
