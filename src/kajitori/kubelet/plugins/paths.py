@@ -2,20 +2,21 @@
 
 Published manifests assume that the kubelet's root directory is `/var/lib/kubelet`. Here it is in the data directory,
 and several nodes may share a machine. So hostPath volumes and plugin endpoints are translated to this node's
-directories, and paths in calls to a plugin are translated back.
+directories, and paths in calls to a plugin are translated back. The same holds for containerd's socket.
 """
 
 import os
 from pathlib import Path
 
 from kajitori.kubelet.config import KubeletConfig
-from kajitori.kubelet.runtime.containerd_config import CDI_DIR
+from kajitori.kubelet.runtime.containerd_config import CDI_DIR, ContainerdConfig
 
 STANDARD_ROOT = Path("/var/lib/kubelet")
 REGISTRY = "plugins_registry"
 NODE_DIRECTORIES = ("pods", "plugins", REGISTRY, "device-plugins", "pod-resources")
 """The directories that each node has for itself. Other entries, such as `seccomp`, belong to the machine."""
 _CDI_ALIASES = (CDI_DIR, Path("/run/cdi"))
+_CONTAINERD_ALIASES = (Path("/run/containerd"), Path("/var/run/containerd"))
 
 
 def host_path(config: KubeletConfig, path: str | Path) -> Path:
@@ -28,7 +29,17 @@ def host_path(config: KubeletConfig, path: str | Path) -> Path:
     for alias in _CDI_ALIASES:
         if normal.is_relative_to(alias):
             return config.cdi_dir / normal.relative_to(alias)
+    for alias in _CONTAINERD_ALIASES:
+        if normal.is_relative_to(alias):
+            return _containerd_path(config.containerd, normal.relative_to(alias)) or Path(path)
     return Path(path)
+
+
+def _containerd_path(config: ContainerdConfig, inside: Path) -> Path | None:
+    """None for what shims and runc keep in the machine's directory."""
+    if not inside.parts or inside.parts[0].startswith(config.socket.name):
+        return config.state / inside
+    return config.run_state / inside if inside.parts[0].startswith("io.containerd.") else None
 
 
 def plugin_path(root_dir: Path, path: Path) -> str:
