@@ -2,6 +2,8 @@
 
 import asyncio
 
+import pytest
+
 from kajitori.api.core import NODE, POD
 from kajitori.kubelet.devices.pod_resources import allocatable_message, pod_message
 from kajitori.kubelet.plugins.interface import CallFailed
@@ -103,3 +105,36 @@ async def test_a_pod_waits_for_a_plugin_that_hangs_and_fails_when_it_is_rejected
     await node.advance(5)
     status = (await node.pod())["status"]
     assert (status["phase"], status["reason"]) == ("Failed", "UnexpectedAdmissionError")
+
+
+@pytest.mark.parametrize("restarts_agent", [False, True])
+@pytest.mark.parametrize(("needs_pre_start", "away_s", "restarts"), [(False, 1, 1), (True, 1, 0), (False, 301, 0)])
+def test_a_container_restarts_without_its_plugin_unless_it_needs_it(needs_pre_start, away_s, restarts, restarts_agent):
+    async def main():
+        async with fake_node() as node:
+            plugin = await DevicePlugin("a", needs_pre_start=needs_pre_start).register(node)
+            await run_pod(node, "web", 1)
+            plugin.die()
+            if restarts_agent:
+                await node.stop()
+                await node.start()
+            await node.advance(away_s)
+            node.runtime.exit(node.runtime.running("web").id, 1)
+            await node.advance(15)
+            assert (await node.container())["restartCount"] == restarts
+
+    asyncio.run(main())
+
+
+@scenario
+async def test_a_slow_allocation_is_awaited_except_by_a_deleted_pod(node, plugin):
+    plugin.durations_s["Allocate"] = 100
+    await run_pod(node, "gone", 1)
+    await node.client.delete(POD, "gone", "default")
+    await node.advance(3)
+    assert not (await node.client.list(POD)).items
+    await run_pod(node, "web", 1)
+    await node.advance(31)
+    assert await node.reasons() == ["FailedAllocateDevices"]
+    await node.advance(70)
+    assert gpus_of(node, "web") == "c"

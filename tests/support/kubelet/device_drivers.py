@@ -15,15 +15,20 @@ class _Driver:
 
     def __init__(self, kind, name, version, socket):
         self.plugin = Plugin(kind, name, (version,), self, Path(socket))
-        self.calls, self.failures, self._messages = [], {}, asyncio.Queue()
+        self.calls, self.failures, self.durations_s, self._messages = [], {}, {}, asyncio.Queue()
 
     async def register(self, node):
+        self._clock = node.clock
         await node.kubelet.plugins.handlers[self.plugin.type].register(self.plugin)
         await node.settle()
         return self
 
     async def call(self, method, request, response, timeout_s):
         name = method.rpartition("/")[2]
+        if duration_s := self.durations_s.get(name):
+            await self._clock.sleep(min(duration_s, timeout_s))
+            if duration_s > timeout_s:
+                raise CallFailed("DeadlineExceeded", "context deadline exceeded")
         if name in self.failures:
             raise self.failures[name]
         return getattr(self, name)(request)
@@ -62,7 +67,8 @@ class DraDriver(_Driver):
 class DevicePlugin(_Driver):
     """Prefers its last devices. A container finds its IDs in `GPUS`, and `/dev/zero` as `/dev/ID`."""
 
-    def __init__(self, *ids):
+    def __init__(self, *ids, needs_pre_start=True):
+        self._needs_pre_start = needs_pre_start
         super().__init__(DEVICE_PLUGIN, GPU, "v1beta1", "gpu.sock")
         self.report(*ids)
 
@@ -73,7 +79,9 @@ class DevicePlugin(_Driver):
         self._messages.put_nowait(device_plugin_pb2.DeviceList(devices=devices))
 
     def GetDevicePluginOptions(self, _request):
-        return device_plugin_pb2.Options(pre_start_required=True, get_preferred_allocation_available=True)
+        return device_plugin_pb2.Options(
+            pre_start_required=self._needs_pre_start, get_preferred_allocation_available=True
+        )
 
     def GetPreferredAllocation(self, request):
         (asked,) = request.containers

@@ -4,7 +4,7 @@ import asyncio
 import logging
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -19,6 +19,8 @@ logger = logging.getLogger(__name__)
 VERSION = "v1beta1"
 SERVICE = f"/{VERSION}.DevicePlugin"
 CALL_TIMEOUT_S = 30.0
+ALLOCATION_TIMEOUT_S = 3600.0
+"""A plugin may reset or program a device first, and a retry would begin that again. Upstream waits without a limit."""
 GRACE_S = 300.0
 """How long the devices of a disconnected plugin still count as capacity."""
 
@@ -37,11 +39,13 @@ class PluginResource:
     has_preference: bool = False
     task: asyncio.Task[None] | None = None
 
-    async def call(self, method: str, request: Any, response: type[Response]) -> Response:
+    async def call(
+        self, method: str, request: Any, response: type[Response], timeout_s: float = CALL_TIMEOUT_S
+    ) -> Response:
         """Raises CallFailed."""
         if self.plugin is None:
             raise CallFailed("Unavailable", "the device plugin is not connected")
-        return await self.plugin.endpoint.call(f"{SERVICE}/{method}", request, response, CALL_TIMEOUT_S)
+        return await self.plugin.endpoint.call(f"{SERVICE}/{method}", request, response, timeout_s)
 
 
 class DevicePlugins:
@@ -117,7 +121,7 @@ class DevicePlugins:
     def _disconnect(self, name: str) -> None:
         devices = {key: each._replace(is_healthy=False) for key, each in self.resources[name].devices.items()}
         task = asyncio.create_task(self._expire(name), name=f"device plugin {name}")
-        self._replace(name, PluginResource(devices, task=task))
+        self._replace(name, replace(self.resources[name], devices=devices, plugin=None, task=task))
         self._changed()
 
     async def _expire(self, name: str) -> None:

@@ -11,7 +11,7 @@ from kajitori.api.pods import containers_in_start_order
 from kajitori.api.quantity import value
 from kajitori.api.resource_claims import claimed_resources
 from kajitori.kubelet.devices.checkpoint import Checkpoint
-from kajitori.kubelet.devices.device_plugins import DevicePlugins, PluginDevice
+from kajitori.kubelet.devices.device_plugins import ALLOCATION_TIMEOUT_S, DevicePlugins, PluginDevice
 from kajitori.kubelet.devices.edits import AllocationRejected, ContainerEdits, DeviceProblem
 from kajitori.kubelet.plugins.interface import CallFailed
 from kajitori.kubelet.runtime.interface import Device, Mount
@@ -20,7 +20,8 @@ _CDI_ANNOTATION = "cdi.k8s.io/"
 
 
 class PluginAllocations:
-    """The checkpoint has, by pod UID, container and resource, the device `ids` and the plugin's response."""
+    """The checkpoint has, by pod UID, container and resource, the device `ids`, the plugin's response, and whether
+    it needs the `preStart` call."""
 
     def __init__(self, plugins: DevicePlugins, checkpoint: Checkpoint) -> None:
         self._plugins, self._checkpoint = plugins, checkpoint
@@ -88,26 +89,30 @@ class PluginAllocations:
                 asked = pb.PreferenceRequest(
                     containers=[pb.Preference(available=chosen + free, must_include=chosen, size=count)]
                 )
-                response = await resource.call("GetPreferredAllocation", asked, pb.PreferenceResponse)
+                response = await resource.call(
+                    "GetPreferredAllocation", asked, pb.PreferenceResponse, ALLOCATION_TIMEOUT_S
+                )
                 preferred = {each for ids in response.containers for each in ids.ids}
                 free.sort(key=lambda each: each not in preferred)
             ids = (chosen + free)[:count]
             request = pb.AllocateRequest(containers=[pb.DeviceIds(ids=ids)])
-            allocations = (await resource.call("Allocate", request, pb.AllocateResponse)).containers
+            allocations = (
+                await resource.call("Allocate", request, pb.AllocateResponse, ALLOCATION_TIMEOUT_S)
+            ).containers
         except CallFailed as error:
             if error.code in ("Unavailable", "DeadlineExceeded"):
                 raise DeviceProblem(f"the device plugin for {name} does not respond: {error}") from None
             raise AllocationRejected(f"Allocate failed due to {error}, which is unexpected") from None
         if not allocations:
             raise AllocationRejected(f"Allocate failed: the device plugin for {name} returned no allocation")
-        return {"ids": ids, **_as_document(allocations[0])}
+        return {"ids": ids, "preStart": resource.needs_pre_start, **_as_document(allocations[0])}
 
     async def add_edits(
         self, pod: Object, container: str, edits: ContainerEdits, on_host: Callable[[str], Path]
     ) -> None:
         """Also runs the plugins' pre-start step. Raises DeviceProblem."""
         for name, held in self.held(uid_of(pod), container).items():
-            await self._pre_start(name, held["ids"])
+            await self._pre_start(name, held)
             edits.default_env |= held["env"]
             edits.mounts += [Mount(inside, str(on_host(path)), read_only) for inside, path, read_only in held["mounts"]]
             edits.devices += [Device(*each) for each in held["devices"]]
@@ -118,15 +123,18 @@ class PluginAllocations:
                 else:
                     edits.annotations[key] = text
 
-    async def _pre_start(self, name: str, ids: list[str]) -> None:
+    async def _pre_start(self, name: str, held: Object) -> None:
+        """A plugin that is away delays the container only if it needs the call, or after its devices have expired."""
         from kajitori.kubelet.devices.api import device_plugin_pb2 as pb
 
         resource = self._plugins.resources.get(name)
         if resource is None or resource.plugin is None:
+            if resource is not None and resource.devices and not held.get("preStart", resource.needs_pre_start):
+                return
             raise DeviceProblem(f"the device plugin for {name} is not registered")
         try:
             if resource.needs_pre_start:
-                await resource.call("PreStartContainer", pb.DeviceIds(ids=ids), pb.Empty)
+                await resource.call("PreStartContainer", pb.DeviceIds(ids=held["ids"]), pb.Empty)
         except CallFailed as error:
             raise DeviceProblem(f"PreStartContainer failed for {name}: {error}") from None
 

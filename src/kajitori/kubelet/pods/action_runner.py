@@ -59,6 +59,7 @@ from kajitori.kubelet.volumes.pod_volumes import MountedVolume, PodVolumes, Volu
 from kajitori.kubelet.volumes.problems import AttachLimitExceeded, VolumePending, VolumeProblem
 
 logger = logging.getLogger(__name__)
+SLOW_ALLOCATION_S = 30.0
 
 
 class ActionFailed(Exception):
@@ -97,6 +98,8 @@ class PodActions:
             ),
         )
         self.starter = ContainerStarter(context, state, self._volumes)
+        self.allocating: asyncio.Task[None] | None = None
+        """The task that waits for device plugins, which may be cancelled meanwhile."""
 
     @property
     def volumes(self) -> Mapping[str, MountedVolume]:
@@ -209,10 +212,22 @@ class PodActions:
             self._tell("Warning", "FailedCreatePodSandBox", f"Failed to create pod sandbox: {error}")
             raise ActionFailed from None
 
+    async def _allocate_devices(self) -> None:
+        message = f"still waiting for a device plugin after {SLOW_ALLOCATION_S:g} s: check the plugin's log"
+        notice = self._context.clock.call_later(
+            SLOW_ALLOCATION_S, lambda: self._tell("Warning", "FailedAllocateDevices", message)
+        )
+        self.allocating = asyncio.current_task()
+        try:
+            await self._context.devices.allocate(self._state.pod)
+        finally:
+            self.allocating = None
+            notice.cancel()
+
     async def _prepare_devices(self) -> None:
         devices, state = self._context.devices, self._state
         try:
-            await devices.allocate(state.pod)
+            await self._allocate_devices()
         except AllocationRejected as problem:
             self._tell("Warning", "UnexpectedAdmissionError", str(problem))
             state.end = PodEnd("UnexpectedAdmissionError", f"Pod was rejected: {problem}")

@@ -400,10 +400,10 @@ class PodWorker:
         self._tasks[key] = task
 
     def _abandon_starts(self) -> None:
-        """Cancel the start of containers: a pod that leaves does not wait for an image. If such a start has already
-        made a container, the runtime lists it."""
+        """Cancel the start of containers: a pod that leaves does not wait for an image or a device plugin. If such a
+        start has already made a container, the runtime lists it."""
         for key, task in self._tasks.items():
-            if key.startswith("container ") and not task.cancelling():
+            if (key.startswith("container ") or task is self._actions.allocating) and not task.cancelling():
                 task.cancel()
 
     async def _refresh_volumes(self) -> None:
