@@ -2,9 +2,10 @@
 
 import asyncio
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from pathlib import Path
 
+from kajitori.api.local_path import is_local_path, is_sized
 from kajitori.api.meta import Object, namespace_of
 from kajitori.api.pod_claims import CLAIMS, claim_name
 from kajitori.api.times import timestamp
@@ -38,8 +39,9 @@ class VolumeStats:
         reported = await asyncio.gather(*(self._reported(pods[uid][1]) for uid in due))
         for uid, from_plugins in zip(due, reported, strict=True):
             (pod, volumes), now_s = pods[uid], self._clock.monotonic()
-            paths = {name: v.path for name, v in volumes.items() if not v.plugin.reports_stats and not v.use.is_block}
-            found = await asyncio.to_thread(measured, pod, paths, self._clock.now())
+            paths = {name: each.path for name, each in volumes.items() if _is_measured_here(each)}
+            directories = {name for name, each in volumes.items() if _is_plain_directory(each.use.persistent)}
+            found = await asyncio.to_thread(measured, pod, paths, self._clock.now(), directories)
             took_s = self._clock.monotonic() - now_s
             known[uid] = _Measured(now_s + max(HOLDS_MIN_S, REST * took_s), [*found, *from_plugins])
         return {uid: known[uid].volumes for uid in pods}
@@ -54,6 +56,17 @@ class VolumeStats:
         ]
 
 
+def _is_measured_here(volume: MountedVolume) -> bool:
+    """A PersistentVolume that is some directory of the host has no statistics, as upstream."""
+    persistent = volume.use.persistent
+    is_of_host = persistent is not None and "hostPath" in persistent["spec"] and not is_local_path(persistent)
+    return not (volume.plugin.reports_stats or volume.use.is_block or is_of_host)
+
+
+def _is_plain_directory(persistent: Object | None) -> bool:
+    return persistent is not None and is_local_path(persistent) and not is_sized(persistent)
+
+
 def _reference(pod: Object, volume: Object) -> Object:
     """The fields that identify a volume in the summary."""
     if not any(kind in volume for kind in CLAIMS):
@@ -61,8 +74,9 @@ def _reference(pod: Object, volume: Object) -> Object:
     return {"name": volume["name"], "pvcRef": {"name": claim_name(pod, volume), "namespace": namespace_of(pod)}}
 
 
-def measured(pod: Object, paths: Mapping[str, Path], now_s: float) -> list[Object]:
-    """For a claim's volume this is the usage of its disk; for others, the files in them are counted."""
+def measured(pod: Object, paths: Mapping[str, Path], now_s: float, directories: Container[str] = ()) -> list[Object]:
+    """A claim's usage is that of its file system, unless it is among the `directories`, which share theirs. In those
+    and in other volumes, the files are counted."""
     found = []
     for volume in pod["spec"].get("volumes") or ():
         path = paths.get(volume["name"])
@@ -73,7 +87,7 @@ def measured(pod: Object, paths: Mapping[str, Path], now_s: float) -> list[Objec
         except OSError:
             continue
         reference = _reference(pod, volume)
-        if "pvcRef" not in reference:
+        if "pvcRef" not in reference or volume["name"] in directories:
             disk["usedBytes"], disk["inodesUsed"] = usage_of(path)
         found.append({**reference, **disk})
     return found
