@@ -145,7 +145,7 @@ def _end_supervisor(pid: int, limit_s: float) -> None:
 def _stop_nodes(layout: Layout, record: ClusterRecord, nodes: list[str], *, purge: bool) -> str:
     """Stop all nodes, even if one fails. Returns the errors in one line, empty when all are stopped."""
     # Imported here, because a control plane without nodes needs nothing of this.
-    from kajitori.app.nodes.leftovers import HostNode, nodes_on_host
+    from kajitori.app.nodes.host_nodes import HostNode, nodes_on_host
     from kajitori.app.nodes.teardown import node_is_running, stop_nodes
 
     own = {HostNode(layout.root, name) for name in nodes}

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Collection
 
 from kajitori.api.machines import OF_FIRST_MACHINE
 from kajitori.app.nodes.configurations import envoy, kubelet_config, pod_network_config
-from kajitori.app.nodes.leftovers import HostNode
+from kajitori.app.nodes.host_nodes import HostNode
 from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, node_number
