@@ -7,6 +7,8 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from kajitori.kit.linux import memfd_create
+
 WAIT_S = 0.5
 _FIRST_PAUSE_S, _LONGEST_PAUSE_S = 1e-5, 1e-3
 _NUMBER_BYTES = 8
@@ -23,7 +25,7 @@ class SharedNumbers:
     @classmethod
     def create(cls, count: int) -> "SharedNumbers":
         """All numbers begin at 0."""
-        descriptor = os.memfd_create("kajitori")
+        descriptor = memfd_create("kajitori")
         os.ftruncate(descriptor, count * _NUMBER_BYTES)
         return cls(descriptor)
 

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from kajitori.kit.linux import pidfd_open
 from kajitori.kubelet.runtime.elf import pause_program
 from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS, pause_archive, sandbox_image
 
@@ -46,7 +47,7 @@ def test_exits_cleanly_when_told_to_stop(pause, number):
 
 def test_stays_until_told(pause):
     wait_until_it_waits(pause.pid)
-    descriptor = os.pidfd_open(pause.pid)
+    descriptor = pidfd_open(pause.pid)
     try:
         assert select.select([descriptor], [], [], 0.05)[0] == []
     finally:

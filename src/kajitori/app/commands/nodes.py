@@ -33,7 +33,7 @@ from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock, within
-from kajitori.kubelet.runtime.containerd import process_exit
+from kajitori.kit.linux import process_exit
 from kajitori.network.errors import NetworkError
 from kajitori.network.podnet.host import prepare_host
 from kajitori.sim.node import NAME_PREFIX

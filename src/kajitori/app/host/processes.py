@@ -16,6 +16,7 @@ from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.files import replace_file
 from kajitori.kit.immutable import immutable
 from kajitori.kit.interpreter import module_command
+from kajitori.kit.linux import pidfd_open, pidfd_send_signal
 
 NOTIFY = "KAJITORI_NOTIFY_FD"
 """The variable that names the descriptor on which a process reports to the one that started it."""
@@ -152,7 +153,7 @@ async def end_process(pid: int, limit_s: float, *, kill: bool = True) -> bool:
 async def _signalled(pid: int, limit_s: float, numbers: Iterable[int]) -> bool:
     """Send the signals one after the other, until the process has ended; the signal 0 does nothing to it."""
     try:
-        descriptor = os.pidfd_open(pid)
+        descriptor = pidfd_open(pid)
     except ProcessLookupError:
         return True
     loop, gone = asyncio.get_running_loop(), asyncio.Event()
@@ -160,7 +161,7 @@ async def _signalled(pid: int, limit_s: float, numbers: Iterable[int]) -> bool:
     try:
         for number in numbers:
             with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(descriptor, number)
+                pidfd_send_signal(descriptor, number)
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(gone.wait(), limit_s)
                 return True

@@ -31,6 +31,7 @@ from kajitori.app.supervisor.renewal_schedule import CertificateUpkeep, renew_in
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.immutable import immutable
+from kajitori.kit.linux import pidfd_open
 
 NOTE_AGAIN_S = 5.0
 BETWEEN_PARTS_S = 10.0
@@ -242,7 +243,7 @@ class Supervisor:
             self._note_state(part, PartState(process.pid, time.time(), restarts))
             loop.add_reader(reader, self._on_notice, part, reader)
         exited: asyncio.Future[int] = loop.create_future()
-        descriptor = os.pidfd_open(process.pid)
+        descriptor = pidfd_open(process.pid)
         loop.add_reader(descriptor, self._on_exit, part, process, exited)
         try:
             if not await _ended_before(leaving, exited):

@@ -12,13 +12,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.linux import process_exit
 from kajitori.kit.mounts import current_mounts_under, remove_tree, unmount
 from kajitori.kit.process_identity import read_running
 from kajitori.kubelet.cgroups.files import cgroup_directories, remove_cgroup
 from kajitori.kubelet.cgroups.systemd import stop_slice
 from kajitori.kubelet.node.leftovers import remove_task_files, task_ids
 from kajitori.kubelet.runtime.cgroup_names import slice_of
-from kajitori.kubelet.runtime.containerd import Containerd, process_exit
+from kajitori.kubelet.runtime.containerd import Containerd
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure
 

@@ -14,6 +14,7 @@ from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.distribution import install_command
 from kajitori.kit.files import replace_file
+from kajitori.kit.linux import process_exit
 from kajitori.kit.process_identity import ProcessIdentity, identify, read_running, write_identity
 from kajitori.kubelet.command import run
 from kajitori.kubelet.runtime.containerd_config import (
@@ -39,27 +40,6 @@ LONG_ENOUGH_S = 60.0
 
 class ContainerdError(Exception):
     """containerd cannot be started; the message says why and what to do."""
-
-
-async def process_exit(pid: int) -> None:
-    """Return when the process is gone; it need not be a child of this one."""
-    try:
-        descriptor = os.pidfd_open(pid)
-    except ProcessLookupError:
-        return
-    loop = asyncio.get_running_loop()
-    gone: asyncio.Future[None] = loop.create_future()
-
-    def ended() -> None:
-        if not gone.done():
-            gone.set_result(None)
-
-    loop.add_reader(descriptor, ended)
-    try:
-        await gone
-    finally:
-        loop.remove_reader(descriptor)
-        os.close(descriptor)
 
 
 class Containerd:

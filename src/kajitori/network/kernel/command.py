@@ -10,6 +10,7 @@ from collections import deque
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
+from kajitori.kit.linux import memfd_create
 from kajitori.network.errors import CommandFailed, CommandMissing
 
 _PACKAGES = {
@@ -54,7 +55,7 @@ async def run(*argv: str, stdin: str = "") -> str:
 @contextmanager
 def _as_file(text: str) -> Iterator[int]:
     """A descriptor to read the text from. It is a file in memory, because a pipe breaks when its reader ends early."""
-    descriptor = os.memfd_create("stdin") if text else os.open(os.devnull, os.O_RDONLY)
+    descriptor = memfd_create("stdin") if text else os.open(os.devnull, os.O_RDONLY)
     try:
         if text:
             with open(descriptor, "wb", closefd=False) as file:

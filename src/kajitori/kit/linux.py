@@ -1,0 +1,53 @@
+"""Linux system calls that Python offers only if it was built with a recent glibc. conda's and uv's builds are not.
+
+All functions raise OSError, like those of `os`.
+"""
+
+import asyncio
+import ctypes
+import os
+
+_PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434
+"""The same on x86, Arm, POWER, RISC-V and s390. glibc has functions for them only from 2.36."""
+_MFD_CLOEXEC = 1
+_libc = ctypes.CDLL(None, use_errno=True)
+
+
+def _checked(result: int) -> int:
+    if result < 0:
+        number = ctypes.get_errno()
+        raise OSError(number, os.strerror(number))
+    return result
+
+
+def _syscall(*numbers: int) -> int:
+    return _checked(_libc.syscall(*map(ctypes.c_long, numbers)))
+
+
+def pidfd_open(pid: int) -> int:
+    """A descriptor that becomes readable when the process exits (pidfd_open(2))."""
+    return _syscall(_PIDFD_OPEN, pid, 0)
+
+
+def pidfd_send_signal(descriptor: int, signal: int) -> None:
+    _syscall(_PIDFD_SEND_SIGNAL, descriptor, signal, 0, 0)
+
+
+def memfd_create(name: str) -> int:
+    """The descriptor of a new file in memory (memfd_create(2))."""
+    return _checked(_libc.memfd_create(name.encode(), _MFD_CLOEXEC))
+
+
+async def process_exit(pid: int) -> None:
+    """Return when the process is gone; it need not be a child of this one."""
+    try:
+        descriptor = pidfd_open(pid)
+    except ProcessLookupError:
+        return
+    loop, gone = asyncio.get_running_loop(), asyncio.Event()
+    loop.add_reader(descriptor, gone.set)
+    try:
+        await gone.wait()
+    finally:
+        loop.remove_reader(descriptor)
+        os.close(descriptor)
