@@ -27,7 +27,7 @@ from kajitori.client.cache import Cache
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.kit.clock import SystemClock
-from kajitori.network.envoy.process.envoy import find_envoy
+from kajitori.network.envoy.process.program import find_envoy
 from kajitori.network.ingress.controller import IngressConfig, IngressController
 from kajitori.testing.pool import Cluster, ClusterPool
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.network.envoy.process.envoy import find_envoy
+from kajitori.network.envoy.process.program import find_envoy
 from kajitori.network.envoy.process.validation import refusal, static_bootstrap
 from kajitori.network.envoy.resources.certificates import certificate_resource, self_signed
 from kajitori.network.envoy.resources.listeners import FALLBACK_CERTIFICATE, ListenConfig

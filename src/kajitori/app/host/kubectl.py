@@ -11,9 +11,16 @@ from pathlib import Path
 from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 
+KUBECTL_VARIABLE = "KAJITORI_KUBECTL"
+
 
 def kubectl_path() -> Path:
-    """The kubectl that pip installed beside this interpreter, otherwise the one on PATH."""
+    """The kubectl that the variable names, else the one that pip installed beside this interpreter, else one on PATH.
+    Raises CommandError."""
+    if chosen := os.environ.get(KUBECTL_VARIABLE):
+        if found := shutil.which(chosen):
+            return Path(found).absolute()
+        raise CommandError(f"{KUBECTL_VARIABLE}={chosen} is not an executable file: correct the variable, or unset it")
     bundled = Path(sysconfig.get_path("scripts")) / "kubectl"
     if bundled.exists():
         return bundled

@@ -24,7 +24,7 @@ WITHIN_SERVICE = "KAJITORI_SERVICE"
 """The unit sets this variable for its own command, which therefore starts the cluster itself."""
 USUAL = Path("/var/lib/kajitori")
 _PROXIES = ("http_proxy", "https_proxy", "no_proxy")
-_INHERITED = ("PATH", "SSL_CERT_FILE", "SSL_CERT_DIR", *_PROXIES, *map(str.upper, _PROXIES))
+_INHERITED = ("PATH", "SSL_CERT_FILE", "SSL_CERT_DIR", "KAJITORI_ENVOY", *_PROXIES, *map(str.upper, _PROXIES))
 """The variables of `up --service` that the service gets: systemd passes on none by itself."""
 
 _TEXT = """\
