@@ -58,9 +58,8 @@ def _round(options: argparse.Namespace) -> bool:
     print(f"copying the source into the guest ({'KVM' if has_kvm() else 'software emulation'})", flush=True)
     write_images(base / "tree/usr/bin/busybox", directory / "images")
     workloads, source = Path(__file__).with_name("workloads.yaml"), directory / "source.img"
-    disks.source_disk(
-        base, source, {"images": directory / "images", "containerd-2": containerd_2, workloads.name: workloads}
-    )
+    files = {path.name: path for path in (workloads, disks.REPOSITORY / "harness" / "registry.py")}
+    disks.source_disk(base, source, {"images": directory / "images", "containerd-2": containerd_2, **files})
     units = [f"{name}.service" for name in ("docker", "firewalld") if getattr(options, name)]
     guest = Guest(base, directory, source, units)
     try:

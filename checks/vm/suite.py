@@ -3,6 +3,7 @@
 import contextlib
 import difflib
 import json
+import re
 import shlex
 import time
 from collections.abc import Callable
@@ -15,6 +16,9 @@ from kajitori.app.nodes.power_off import GRACE_S
 _INSTALL_CONTAINERD_2 = "ln -sf /mnt/source/containerd-2/* /opt/kajitori/bin"
 """This directory is first in the PATH of Kajitori, but not in that of Docker, which keeps Debian's containerd."""
 _ARCHIVE = "/mnt/source/images/busybox.tar"
+_REGISTRY = "registry.example.com:5000"
+_KEPT_BY_DOWN = re.compile(r"^/var/(lib/kajitori|log/pods|log/containers)|kajitori\.service( +loaded +inactive|$)")
+"""Files, and the stopped service."""
 _FETCH = "kubectl exec saver -- /busybox sh -c 'timeout 10 wget -qO- http://web 2>/dev/null || echo blocked'"
 _CONTAINERS = "pgrep -f '^(/busybox|httpd|/pause)'"
 _HOST_STATE = """\
@@ -61,12 +65,15 @@ class Suite:
             "NetworkPolicy": self._network_policy,
             "CPU and memory limits, AppArmor": self._limits,
             "open-file limits": self._open_files,
+            "a second node pulls through systemd-resolved and from the host's loopback": self._pulls,
             "the cluster outlives the login scope": self._end_of_login,
             **(handover if self._service_takes_over else {}),
             "power-off stops containers without the 90 s wait": self._power_off,
             "pods return after a reboot, on containerd 2": self._reboot,
             "image load from a pipe, on containerd 2": lambda: self._load(f"<(cat {_ARCHIVE})"),
             "user namespaces": self._user_namespaces,
+            "down restores sysctls and leaves nothing active": self._down,
+            "pods return after down and up": self._up_again,
             "down --purge restores sysctls and leaves nothing": self._purge,
             "a cluster inside a privileged Docker container": self._in_container,
         }
@@ -137,6 +144,26 @@ class Suite:
         limits = f"for pid in {processes}; do prlimit -p $pid --nofile --noheadings -o SOFT; done | sort -u"
         _expect(self._run(limits), "1048576")
 
+    def _pulls(self) -> None:
+        """Only systemd-resolved knows the DNS server that resolves the registry's name."""
+        servers = f"{_ARCHIVE} 10.0.2.15:5300 10.0.2.15 10.0.2.15:5000 127.0.0.1:5001"
+        self._run(
+            "grep -x 'nameserver 127.0.0.53' /etc/resolv.conf\n"
+            f"systemd-run --unit registry /opt/kajitori/bin/python /mnt/source/registry.py {servers}\n"
+            "link=$(ip route show default | cut -d' ' -f5)\n"
+            "resolvectl dns $link 10.0.2.15:5300; resolvectl domain $link '~example.com'\n"
+            f"mkdir -p /etc/containerd/certs.d/{_REGISTRY}\n"
+            f"echo '[host.\"http://{_REGISTRY}\"]' > /etc/containerd/certs.d/{_REGISTRY}/hosts.toml"
+        )
+        self._until(f"curl -fsS -m 10 http://{_REGISTRY}/v2/busybox/manifests/1")
+        self._run("kajitori node add || true")  # in emulation, the command may give up before the node is ready
+        self._until("kubectl wait --for=condition=Ready node/node-2")
+        for name, registry in {"by-name": _REGISTRY, "loopback": "localhost:5001"}.items():
+            container = {"name": "main", "image": f"{registry}/busybox:latest", "command": ["/busybox", "true"]}
+            self._run(_apply("Pod", name, {"nodeName": "node-2", "restartPolicy": "Never", "containers": [container]}))
+            self._run(f"kubectl wait --for=jsonpath={{.status.phase}}=Succeeded pod/{name} --timeout=300s")
+        self._run("kajitori node remove --force node-2; systemctl stop registry")
+
     def _end_of_login(self) -> None:
         containers, session = self._run(_CONTAINERS), self._run("echo $XDG_SESSION_ID")
         with contextlib.suppress(VmError):  # this ends the connection too
@@ -178,10 +205,21 @@ class Suite:
         inside, outside, size, namespace = self._run("kubectl logs mapped").split()
         _expect(f"{inside} {outside != '0'} {size} {namespace}", "0 True 65536 default")
 
+    def _down(self) -> None:
+        self._run("kajitori down")
+        self._expect_host_as_before(but=_KEPT_BY_DOWN)
+
+    def _up_again(self) -> None:
+        self._start("kajitori")
+        self._ingress()
+
     def _purge(self) -> None:
         self._run("kajitori down --purge")
-        after = self._run(_HOST_STATE)
-        if changes := list(difflib.unified_diff(self._before.splitlines(), after.splitlines(), n=0, lineterm="")):
+        self._expect_host_as_before()
+
+    def _expect_host_as_before(self, but: re.Pattern[str] | None = None) -> None:
+        after = [line for line in self._run(_HOST_STATE).splitlines() if not (but and but.search(line))]
+        if changes := list(difflib.unified_diff(self._before.splitlines(), after, n=0, lineterm="")):
             raise VmError("\n".join(["the host differs from before `up`:", *changes[2:]]))
 
     def _in_container(self) -> None:

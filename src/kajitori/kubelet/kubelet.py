@@ -49,7 +49,7 @@ from kajitori.kubelet.pods.status import NodeAddress
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.containerd import Containerd
 from kajitori.kubelet.runtime.containerd_config import read_host_traits
-from kajitori.kubelet.runtime.interface import ContainerRecord, Runtime
+from kajitori.kubelet.runtime.interface import AroundPull, ContainerRecord, Runtime
 from kajitori.kubelet.volumes.content import Contents
 from kajitori.kubelet.volumes.image import CtrImageMounter
 
@@ -73,6 +73,7 @@ class Kubelet:
         furnish: Callable[[], Awaitable[None]] | None = None,
         guard: Guard | None = None,
         copy_image: Copy | None = None,
+        around_pull: AroundPull | None = None,
         volumes_changed: Callable[[], None] = lambda: None,
     ) -> None:
         """`cache` must be run by the caller, who may share it with other parts of the node.
@@ -92,7 +93,7 @@ class Kubelet:
             Containerd(replace(config.containerd, cdi_dir=config.cdi_dir), clock) if runtime is None else None
         )
         self.figures = AgentFigures()
-        self._runtime = runtime or _cri_runtime(config, self.figures)
+        self._runtime = runtime or _cri_runtime(config, self.figures, around_pull)
         self._pods = cache.informer(POD, field_selector=f"spec.nodeName={config.node_name}")
         self._services = cache.informer(SERVICE)
         self._nodes = cache.informer(NODE, field_selector=f"metadata.name={config.node_name}")
@@ -436,8 +437,8 @@ class Kubelet:
             yield {**worker.state.pod, "status": worker.state.reported or worker.state.pod.get("status") or {}}
 
 
-def _cri_runtime(config: KubeletConfig, figures: AgentFigures) -> Runtime:
+def _cri_runtime(config: KubeletConfig, figures: AgentFigures, around_pull: AroundPull | None) -> Runtime:
     from kajitori.kubelet.runtime.cri_runtime import CriRuntime
 
-    runtime: Runtime = CriRuntime(str(config.containerd.socket), figures)
+    runtime: Runtime = CriRuntime(str(config.containerd.socket), figures, around_pull)
     return runtime

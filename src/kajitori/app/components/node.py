@@ -15,6 +15,7 @@ from kajitori.app.components.network_condition import NetworkCondition
 from kajitori.app.host.readiness import notify_ready
 from kajitori.app.image.distribution import take_over_images
 from kajitori.app.nodes.configurations import gateway_config, ingress_config, kubelet_config, pod_network_config
+from kajitori.app.nodes.host_servers import host_loopback
 from kajitori.app.nodes.name_conflict import refuse_namesake
 from kajitori.app.nodes.proxy_ports import serve_figures, serve_health
 from kajitori.app.nodes.removal_request import Dismissed, leave, watch_for_dismissal
@@ -144,6 +145,7 @@ class _Node:
             furnish=self._take_over_images,
             guard=self._policies.admit,
             copy_image=elsewhere.copy,
+            around_pull=host_loopback(config.containerd, self._clock).during if self._number > 1 else None,
             volumes_changed=partial(update_format, self._layout),
         )
         self._waited.append(_node_ready(cache, self._name, self._clock.now()))

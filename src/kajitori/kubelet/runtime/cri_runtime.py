@@ -24,6 +24,7 @@ from kajitori.kubelet.runtime.cri_messages import (
     sandbox_record,
 )
 from kajitori.kubelet.runtime.interface import (
+    AroundPull,
     ContainerConfig,
     ContainerRecord,
     ContainerUsage,
@@ -94,9 +95,12 @@ def _given(method: str, answer: str) -> str:
 class CriRuntime:
     """Close it with `close`; one channel serves every call."""
 
-    def __init__(self, socket_path: str, figures: AgentFigures | None = None) -> None:
+    def __init__(
+        self, socket_path: str, figures: AgentFigures | None = None, around_pull: AroundPull | None = None
+    ) -> None:
         """`figures` count the calls and their failures."""
         self._figures = figures or AgentFigures()
+        self._around_pull = around_pull
         self._channel = Channel(socket_path)
 
     async def close(self) -> None:
@@ -237,6 +241,11 @@ class CriRuntime:
         return [image_record(item) for item in (await self._call("ListImages", pb.ListImagesRequest())).images]
 
     async def pull_image(self, name: str, credential: Credential | None = None) -> str:
+        if self._around_pull is None:
+            return await self._pull(name, credential)
+        return await self._around_pull(lambda: self._pull(name, credential))
+
+    async def _pull(self, name: str, credential: Credential | None) -> str:
         auth = pb.AuthConfig(username=credential.username, password=credential.password) if credential else None
         request = pb.PullImageRequest(image=pb.ImageSpec(image=name), auth=auth)
         try:

@@ -5,6 +5,7 @@ Kata, NVIDIA), mirrors, private authorities and logins of registries are taken f
 /etc/containerd/config.toml with its imports, and /etc/containerd/certs.d.
 """
 
+import contextlib
 import json
 import logging
 from collections.abc import Iterator, Mapping
@@ -13,6 +14,7 @@ from dataclasses import field
 from glob import iglob
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 from kajitori.kit.immutable import immutable
 
@@ -51,6 +53,23 @@ def read_host_containerd(path: Path, own_runtime: str, *, systemd_cgroups: bool 
 def uses_systemd_cgroups(path: Path) -> bool:
     """Whether the host's own containerd leaves cgroups to systemd."""
     return any((runtime.get("options") or {}).get(BY_SYSTEMD) is True for runtime in _read(path).runtimes.values())
+
+
+def mirror_endpoints(path: Path) -> set[tuple[str, int]]:
+    """The host names and ports of all registry mirrors."""
+    registry = _registry(_read(path).registry)
+    urls = [url for mirror in (registry.get("mirrors") or {}).values() for url in mirror.get("endpoint") or ()]
+    for directory in filter(None, str(registry.get("config_path", "")).split(":")):
+        for file in Path(directory).glob("*/hosts.toml"):
+            for _, document in _documents(file, set()):
+                urls += document.get("host") or ()
+    found = set()
+    for url in map(str, urls):
+        with contextlib.suppress(ValueError):
+            parts = urlsplit(url if "://" in url else f"//{url}")
+            ports = (parts.port,) if parts.port else (80, 443)
+            found |= {(parts.hostname, port) for port in ports if parts.hostname}
+    return found
 
 
 def _read(path: Path) -> HostContainerd:

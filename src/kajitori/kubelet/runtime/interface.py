@@ -5,7 +5,7 @@ Errors: RuntimeFailure (the runtime refused; its message), and its subclasses Ru
 later), RuntimeNotFound (no such sandbox, container or image) and RuntimeDeadline (too slow).
 """
 
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from dataclasses import field
 from enum import Enum, StrEnum
 from pathlib import Path
@@ -13,6 +13,9 @@ from typing import Protocol
 
 from kajitori.kit.immutable import immutable
 from kajitori.kubelet.runtime.credentials import Credential
+
+AroundPull = Callable[[Callable[[], Awaitable[str]]], Awaitable[str]]
+"""Runs an image pull, perhaps several times, with the network access that it needs."""
 
 
 class RuntimeFailure(Exception):

@@ -22,16 +22,20 @@ def enter_netns(name: str) -> None:
         return
     if threading.active_count() > 1:
         raise NetworkError(f"cannot enter network namespace {name}: threads are already running; enter it first")
-    path = NETNS_DIRECTORY / name
     try:
-        descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+        join_netns(NETNS_DIRECTORY / name)
     except FileNotFoundError:
         raise NetworkError(f"network namespace {name} does not exist; `kajitori up` creates it") from None
+
+
+def join_netns(path: Path) -> None:
+    """Move the calling thread into the network namespace of a file. Raises NetworkError or OSError."""
+    descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     try:
         libc = ctypes.CDLL(None, use_errno=True)
         if libc.setns(descriptor, _CLONE_NEWNET):
             reason = os.strerror(ctypes.get_errno())
-            raise NetworkError(f"cannot enter network namespace {name}: {reason}; run as root")
+            raise NetworkError(f"cannot enter network namespace {path.name}: {reason}; run as root")
     finally:
         os.close(descriptor)
 
