@@ -98,7 +98,7 @@ def _is_mounted(image: Path) -> bool:
 
 def _containers_run(layout: Layout) -> bool:
     """Containers outlive a supervisor that was killed."""
-    from kajitori.app.nodes.leftovers import HostNode
+    from kajitori.app.nodes.host_nodes import HostNode
     from kajitori.app.nodes.teardown import node_is_running
 
     return any(node_is_running(HostNode(layout.root, node)) for node in layout.node_folders())
