@@ -30,7 +30,8 @@ __tracebackhide__ = True
 CHAOS_RULES: Sequence[Mapping[str, Any]] = (
     {"on": "", "share": 0.02, "answer": 503},
     {"on": "", "share": 0.02, "answer": 429},
-    {"on": "^(PUT|PATCH) ", "share": 0.02, "answer": 409},
+    # Most patches have no precondition and cannot conflict. kopf would wait forever for the change that caused it.
+    {"on": "^PUT ", "share": 0.02, "answer": 409},
     {"on": "^(POST|PUT|PATCH|DELETE) ", "share": 0.02, "cut": "after"},
     {"on": "^WATCH ", "share": 0.1, "answer": 410},
     {"on": "^WATCH ", "share": 0.5, "late_s": 1.0},
