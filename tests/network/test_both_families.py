@@ -157,7 +157,8 @@ def test_a_machine_that_forwards_still_hears_its_own_router() -> None:
 
 
 def test_a_host_port_at_one_address_is_missed_only_in_its_family() -> None:
-    pod = PodResult("abc", "eth0", "/run/netns/a", "veth1", ({"hostPort": 80, "hostIP": "192.0.2.1"},), {}, Path("x"))
+    ports = ({"hostPort": 80, "hostIP": "192.0.2.1"},)
+    pod = PodResult("abc", "eth0", "/run/netns/a", "veth1", ports, {}, Path("x"), Path("ipam"), ())
     assert without_ports([pod], "", IPV4) == [pod]
     assert without_ports([pod], "", IPV6) == []
 

@@ -276,7 +276,7 @@ def test_a_slow_server_does_not_make_renewals_rarer(monkeypatch) -> None:
 
             async def slow(resource, name, *arguments, **options):
                 await plane.virtual.sleep(2)
-                renewed.append(name)
+                renewed.extend([name] if resource.kind == "Lease" else [])
                 return await patch(resource, name, *arguments, **options)
 
             monkeypatch.setattr(plane.client, "patch", slow)

@@ -33,8 +33,9 @@ def test_the_owner_is_answered_as_a_client_of_this_machine(tmp_path):
         writer.write(b"GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
         answer = await reader.read()
         writer.close()
+        mode = path.stat().st_mode  # from Python 3.13 on, closing the server deletes the file
         await server.drain(1)
-        return path.stat().st_mode, answer
+        return mode, answer
 
     mode, answer = uvloop.run(main())
     assert stat.S_IMODE(mode) == 0o600
