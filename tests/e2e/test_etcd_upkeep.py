@@ -6,6 +6,7 @@ import shutil
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -62,6 +63,14 @@ class Server:
             wait.go_on(status)
             await asyncio.sleep(0.1)
 
+    async def alarm(self) -> None:
+        """etcd may raise its alarm after it has rejected a write."""
+        wait = Wait("the NOSPACE alarm", 30)
+        while "NOSPACE" not in (await self.status()).fault:
+            wait.go_on()
+            await asyncio.sleep(0.02)
+        wait.done()
+
     async def overwrite(self, times: int) -> None:
         for _ in range(times):
             await self.store.commit(Put("/registry/configmaps/default/large", VALUE))
@@ -104,10 +113,38 @@ def test_a_full_database_takes_writes_again(tmp_path: Path, monkeypatch: pytest.
         async with server(tmp_path, f"--quota-backend-bytes={QUOTA_BYTES}") as found:
             with pytest.raises(StorageError, match="full"):
                 await found.overwrite(2 * QUOTA_BYTES // len(VALUE))
-            assert "NOSPACE" in (await found.status()).fault
+            await found.alarm()
             await found.upkeep.look()
             await found.overwrite(1)
             assert not (await found.status()).fault
+
+    in_own_namespaces(main)
+
+
+def test_a_write_that_etcd_applies_with_an_error_is_reported_as_applied(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """etcd does this to the write that first exceeds its quota, depending on when it measures its file."""
+
+    async def main() -> None:
+        async with server(tmp_path) as found:
+            store, send = found.store, found.store.calls.send
+
+            async def applied_but_full(method: str, *arguments: Any) -> Any:
+                response = await send(method, *arguments)
+                if method != "KV/Txn":
+                    return response
+                monkeypatch.setattr(store.calls, "send", send)
+                await store.commit(Put("/later", b"x"))
+                raise Full("full")
+
+            monkeypatch.setattr(store.calls, "send", applied_but_full)
+            revision = await store.commit(Put("/a", b"x"))
+            record = await store.read("/a")
+            assert record is not None
+            assert record.modified == revision
+            monkeypatch.setattr(store.calls, "send", applied_but_full)
+            assert await store.commit(Delete("/a"), revision) == revision + 2
 
     in_own_namespaces(main)
 
@@ -119,9 +156,8 @@ def test_objects_can_be_deleted_from_a_full_database(tmp_path: Path) -> None:
             with pytest.raises(Full):
                 for number in range(QUOTA_BYTES // len(VALUE)):
                     written[f"/{number}"] = await store.commit(Put(f"/{number}", VALUE))
-            await found.upkeep.look()
-            with pytest.raises(Full):
-                await found.overwrite(8)
+            assert await store.read(f"/{len(written)}") is None, "the rejected write was not applied"
+            await found.alarm()
             before = await store.revision()
             with pytest.raises(Conflict):
                 await store.commit(Delete("/0"), written["/1"])

@@ -23,7 +23,8 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.latest import Latest
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_calls import SOON_S, Calls, Left
-from kajitori.storage.etcd_channel import EtcdAddress
+from kajitori.storage.etcd_channel import CALL_TIMEOUT_S, EtcdAddress
+from kajitori.storage.etcd_cluster import DEFRAGMENT_LIMIT_S
 from kajitori.storage.etcd_writes import Writes, note_in
 from kajitori.storage.interface import (
     ABSENT,
@@ -157,12 +158,15 @@ class EtcdStorage:
     def known_revision(self) -> None:
         """Always None: other servers write too."""
 
-    async def compact(self, before: Revision) -> None:
+    async def compact(self, before: Revision, *, physical: bool = False) -> None:
+        """`physical` waits until etcd has removed the revisions from its file, which it does in the background."""
         theirs = before - await self.offset()
         if theirs < FIRST:
             return
         try:
-            await self.calls.ask("KV/Compact", pb.CompactionRequest(revision=theirs), pb.CompactionResponse.FromString)
+            request = pb.CompactionRequest(revision=theirs, physical=physical)
+            timeout_s = DEFRAGMENT_LIMIT_S if physical else CALL_TIMEOUT_S
+            await self.calls.ask("KV/Compact", request, pb.CompactionResponse.FromString, timeout_s)
         except Compacted:
             return
 

@@ -26,7 +26,7 @@ import grpc.aio
 from kajitori.kit.clock import Clock, within
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_calls import SOON_S, Calls, Left
-from kajitori.storage.interface import ABSENT, Full, Revision, Unanswered, Unavailable
+from kajitori.storage.interface import ABSENT, Full, Revision, StorageError, Unanswered, Unavailable
 
 WRITE_LIMIT_S = 15.0
 """After this time a write without a known outcome is given up."""
@@ -90,6 +90,8 @@ class Writes:
                 patience_s *= 2
                 continue
             except Full:
+                if await self._was_applied(attempt, until_s):
+                    return attempt.found, None
                 if condition is None or not change.HasField("request_delete_range"):
                     raise
                 return await self._delete_when_full(condition, change, key)
@@ -107,6 +109,26 @@ class Writes:
             if raised == attempt.fence:
                 return ABSENT, there[0] if there else None
             self._fence = max(self._fence, raised)
+
+    async def _was_applied(self, attempt: _Attempt, until_s: float) -> bool:
+        """etcd applies the transaction that first exceeds its quota, and still reports an error. Raises Unanswered."""
+        try:
+            await within(self.clock, until_s - self.clock.monotonic(), self._find_mark(attempt))
+        except (TimeoutError, StorageError) as error:
+            raise Unanswered(_FULL_NOT_KNOWN) from error
+        return attempt.found != ABSENT
+
+    async def _find_mark(self, attempt: _Attempt) -> None:
+        last = await self.calls.range(pb.RangeRequest(key=self._mark_key))
+        revision, since = last.header.revision, attempt.since
+        while not last.kvs and revision > since + 1:  # a deletion has removed the mark
+            revision -= 1
+            last = await self.calls.range(pb.RangeRequest(key=self._mark_key, revision=revision))
+        for newest in last.kvs:
+            if newest.value == attempt.mark:
+                attempt.found = newest.mod_revision
+            while not attempt.found and since < newest.mod_revision:
+                since = await self._look_for({attempt.mark: attempt}, since, newest.mod_revision)
 
     async def _delete_when_full(
         self, condition: pb.Compare, change: pb.RequestOp, key: bytes
@@ -189,4 +211,5 @@ def note_in(mark: bytes) -> bytes:
 
 
 _NOT_KNOWN = "timed out, and the write may or may not have been applied: check that etcd has a quorum and is reachable"
+_FULL_NOT_KNOWN = "etcd's database is full, and the write may or may not have been applied: delete objects"
 _NOT_WRITTEN = "timed out, and the write was not applied: check that etcd has a quorum and is reachable"

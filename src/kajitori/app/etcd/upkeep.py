@@ -2,7 +2,6 @@
 much of its file is free."""
 
 import logging
-import math
 
 import grpc.aio
 
@@ -23,7 +22,7 @@ TURN_S = 600.0
 UNBORN_MAX_S = 600.0
 """The time that a machine which joins has for the first start of its member."""
 KEPT_WHEN_FULL = 1_000
-"""The number of old revisions that stay readable when the database is full."""
+"""The number of old revisions that stay readable when the database is full, unless they take too much of it."""
 
 
 class Upkeep:
@@ -33,8 +32,6 @@ class Upkeep:
         self._cluster = EtcdCluster(store.calls)
         self._clock = clock
         self._written: tuple[str, ...] = ()
-        self._full_s = -math.inf
-        """When the database was last found full."""
         self._unborn_since_s: dict[int, float] = {}
         """When each member that has not started was first seen, by its id."""
 
@@ -60,7 +57,7 @@ class Upkeep:
         await self._forget_unborn(members)
         status = await self._cluster.status(own)
         if "NOSPACE" in status.fault:
-            await self._make_room(own)
+            await self._make_room(own, status)
         elif _is_roomy(status) and _has_turn(own, members, self._clock.now()):
             await self._shrink(own, status)
         return False
@@ -110,12 +107,13 @@ class Upkeep:
             _free(status) >> 20,
         )
 
-    async def _make_room(self, own: Member) -> None:
-        # If the last attempt was not enough, objects that were deleted since then must not stay as old revisions.
-        now_s = self._clock.monotonic()
-        kept, self._full_s = 0 if now_s - self._full_s < TURN_S else KEPT_WHEN_FULL, now_s
-        await self._store.compact(await self._store.revision() - kept)
-        await self._cluster.defragment(own)
+    async def _make_room(self, own: Member, full: MemberStatus) -> None:
+        """Keeps the recent revisions only if that frees enough: deleted objects stay in the file as old revisions."""
+        for kept in (KEPT_WHEN_FULL, 0):
+            await self._store.compact(await self._store.revision() - kept, physical=True)
+            await self._cluster.defragment(own)
+            if (await self._cluster.status(own)).size_bytes < full.size_bytes // 2:
+                break
         await self._cluster.disarm()
         log.warning(
             "etcd's database reached its quota, and old revisions were compacted: delete objects to prevent a "
