@@ -7,7 +7,6 @@ import apsw
 import pytest
 
 from kajitori.api import core
-from kajitori.api.errors import ServiceUnavailable
 from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.journal.file import JournalFile
 from kajitori.app.components.encrypted_store import encrypted_storage
@@ -100,7 +99,7 @@ async def test_a_damaged_journal_begins_again(config):
 
 
 @asynchronous
-async def test_a_full_disk_fails_no_write_and_leaves_a_gap(config, monkeypatch):
+async def test_a_full_disk_fails_no_write_or_query_and_leaves_a_gap(config, monkeypatch):
     def full(*_):
         raise apsw.FullError("disk is full")
 
@@ -109,11 +108,13 @@ async def test_a_full_disk_fails_no_write_and_leaves_a_gap(config, monkeypatch):
         with monkeypatch.context() as patched:
             patched.setattr(JournalFile, "_expire", full)
             lost = revision_of(await set_data(alice, "a", k="third"))
-            for _ in range(2):
-                with pytest.raises(ServiceUnavailable, match="disk is full"):
-                    await changes(alice)
-        gaps = (await changes(alice))["gaps"]
-    assert [(gap["reason"], gap["fromRevision"], gap["toRevision"]) for gap in gaps] == [("dropped", lost, lost)]
+            results = [await changes(alice), await changes(alice)]
+        results.append(await changes(alice))
+    for found in results:
+        assert found["items"] == results[-1]["items"] != []
+        assert [(gap["reason"], gap["fromRevision"], gap["toRevision"]) for gap in found["gaps"]] == [
+            ("dropped", lost, lost)
+        ]
 
 
 async def encrypted(storage, folder, *keys):

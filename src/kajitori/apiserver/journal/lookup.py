@@ -95,6 +95,12 @@ def gaps(file: JournalFile, scope: Scope, after: int, before: int) -> tuple[list
         return found, connection.execute("SELECT value FROM meta WHERE name = 'since_s'").get or 0.0
 
 
+def position(file: JournalFile) -> int:
+    """The revision up to which the file has entries or gaps."""
+    with file.transaction() as connection:
+        return int(connection.execute("SELECT value FROM meta WHERE name = 'position'").get or 0)
+
+
 def _concerns(gap: Gap, scope: Scope) -> bool:
     is_named = not scope.name or gap.name in ("", scope.name)
     return is_named and scope.namespace in (None, gap.namespace) and gap.last > scope.floors.get(gap.kind, NEWEST)

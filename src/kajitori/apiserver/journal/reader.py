@@ -135,6 +135,9 @@ class JournalReader:
 
     async def _gaps(self, scope: Scope, after: int, before: int, newest: int) -> tuple[list[Object], float]:
         gaps, since_s = await self._journal.call(lookup.gaps, self._journal.file, scope, after, before)
+        if (last := self._journal.unwritten_until) > after:
+            first = await self._journal.call(lookup.position, self._journal.file) + 1
+            gaps += [Gap("dropped", first, last, self._journal.now_s())] if first <= min(last, before - 1) else []
         if (floor := max(scope.floors.values(), default=0)) > max(after, 0):
             gaps.append(Gap("hidden", 1, floor, 0.0))
         if len(scope.floors) == 1:

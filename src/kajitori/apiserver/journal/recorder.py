@@ -52,6 +52,8 @@ class Journal:
         self.file = JournalFile(config)
         self.notes = Notes(clock)
         self.cipher: Cipher | None = None
+        self.unwritten_until = 0
+        """While the file cannot be written: the last revision that is missing from it."""
         self._config = config
         self._storage = storage
         self._cache = cache
@@ -144,7 +146,8 @@ class Journal:
                 return
 
     async def flush(self) -> int:
-        """Makes all events that the cache has had readable, and returns their revision. Raises Unavailable."""
+        """Makes all events that the cache has had readable, and returns their revision. If they cannot be written,
+        `unwritten_until` says so, and earlier ones stay readable. Raises Unavailable."""
         if self._stopping:
             raise Unavailable("the API server is shutting down")
         if (
@@ -154,8 +157,12 @@ class Journal:
             and not self._gaps
         ):
             return self._position
-        # A client that disconnects must not interrupt this.
-        return await asyncio.shield(self._flush())
+        try:
+            return await asyncio.shield(self._flush())  # a client that disconnects must not interrupt this
+        except Unavailable:
+            if not self.unwritten_until:
+                raise
+            return self.unwritten_until
 
     async def _flush(self) -> int:
         async with self._writing:
@@ -163,7 +170,12 @@ class Journal:
             self._gaps, self._flushed = [], self._position
             if not self._resumed:
                 await self._resume(span[0])
-            await self._append(blocks, gaps, span)
+            try:
+                await self._append(blocks, gaps, span)
+            except Unavailable:
+                self.unwritten_until = span[1]
+                raise
+            self.unwritten_until = 0
             return span[1]
 
     async def _append(self, blocks: list[Block], gaps: list[Gap], span: tuple[int, int]) -> None:
