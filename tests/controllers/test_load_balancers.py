@@ -9,8 +9,9 @@ from kajitori.api.core import CONFIG_MAP, NODE, SERVICE
 from kajitori.api.discovery import ENDPOINT_SLICE
 from kajitori.api.machines import CONTROL_PLANE_LABEL
 from kajitori.api.meta import condition_of
+from kajitori.api.services import load_balancer_addresses
 from kajitori.configuration.support import markdown
-from kajitori.controllers.load_balancers import SERVED, LoadBalancerController, addresses_of, machines
+from kajitori.controllers.load_balancers import SERVED, LoadBalancerController, machines
 from kajitori.controllers.service_fields import FIELDS
 from kajitori.controllers.settings import Settings
 
@@ -32,7 +33,7 @@ def put_service(loops: Any, name: str, port: int = 8080, created: int = 0, **spe
 
 
 def given(loops: Any, name: str) -> list[str]:
-    return addresses_of(loops.api.one(SERVICE, name))
+    return load_balancer_addresses(loops.api.one(SERVICE, name))
 
 
 def why(loops: Any, name: str) -> str:
@@ -95,7 +96,8 @@ def test_a_machine_keeps_its_own_ports(loops: Any, port: int, owner: str) -> Non
         loops.api.put(NODE, node("node-1", FIRST))
         put_service(loops, "web", port=port)
         await loops.settle()
-        assert why(loops, "web") == f"port {port}/TCP of {FIRST} belongs to {owner}; choose another port"
+        assert why(loops, "web").startswith(f"port {port}/TCP of {FIRST} belongs to {owner}; choose another port")
+        assert ("--disable ingress" in why(loops, "web")) == (port == 80)
         loops.api.put(NODE, node("other", SECOND))
         await loops.settle()
         assert given(loops, "web") == ([SECOND] if port == 80 else []), "the Ingress is on one machine only"

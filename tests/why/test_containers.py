@@ -51,3 +51,27 @@ def test_the_cause_comes_from_the_status_and_the_events(status, event, category,
 def test_a_pod_that_the_kubelet_evicted():
     document = pod("p") | {"status": {"phase": "Failed", "reason": "Evicted", "message": "low on memory"}}
     assert [(each.category, each.message) for each in runtime_causes(document, [])] == [("node", "low on memory")]
+
+
+def with_status(**status):
+    return pod("p") | {"status": {"phase": "Running", "containerStatuses": [{"name": "app", **status}]}}
+
+
+@pytest.mark.parametrize("code", [0, 1, 126, 127])
+def test_every_exit_points_to_the_log(code):
+    (cause,) = runtime_causes(with_status(**crashed(exitCode=code)), [])
+    assert cause.fix.startswith("read its log: `kubectl logs -n default p -c app --previous`")
+    assert ("shared library" in cause.message) == (code == 127)
+
+
+@pytest.mark.parametrize(
+    ("images", "beginning"),
+    [
+        (["localhost/app:1", "localhost/app:2", "localhost/other:1"], "the node has localhost/app:1: use that name"),
+        (["docker.io/library/app:2"], "the node has docker.io/library/app:2: use that name"),
+        (["docker.io/library/app:1", "localhost/other:1"], "load the image"),
+    ],
+)
+def test_a_missing_image_names_similar_ones_on_the_node(images, beginning):
+    (cause,) = runtime_causes(with_status(state={"waiting": {"reason": "ErrImageNeverPull"}}), [], images)
+    assert cause.fix.startswith(beginning)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api import core
+from kajitori.api import core, networking
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.definitions import definitions
 from kajitori.why.explanation import WhyError
@@ -78,7 +78,8 @@ async def test_an_ingress_leads_to_pods_or_to_the_broken_link(cluster):
         [nginx | {"spec": {"controller": "k8s.io/ingress-nginx"}}, deny | {"spec": {"podSelector": {}}}]
     )
     assert (
-        await outline(cluster.client, "http://classless.test/web") == f"{start}Ready NetworkPolicy:Isolated? Pod:Ready"
+        await outline(cluster.client, "http://classless.test/web")
+        == f"Ingress:NoAddress? {start}Ready NetworkPolicy:Isolated? Pod:Ready"
     )
 
     await cluster.apply(grant("ann", ["list"], "ingresses", "default"))
@@ -133,3 +134,17 @@ async def test_an_http_route_leads_to_pods_or_to_the_broken_link(cluster):
     }.items():
         assert await outline(cluster.client, url) == f"Gateway:Listening HTTPRoute:{expected}", url
     assert await outline(cluster.client, "http://shop.test:81/web") == "Ingress:NoRule!"
+
+
+@in_cluster
+async def test_the_ingress_of_another_controller_is_unknown_until_it_has_an_address(cluster):
+    other = {"apiVersion": "networking.k8s.io/v1", "kind": "IngressClass", "metadata": {"name": "traefik"}}
+    other["spec"] = {"controller": "traefik.io/ingress-controller"}
+    shop = ingress("shop", {"web": ("web", 80)}, ingressClassName="traefik")
+    await cluster.apply([server("web"), service("web", "http"), other, shop])
+    await cluster.advance(2)
+    rest = "Ingress:Matched Service:Port EndpointSlice:Ready Pod:Ready"
+    assert await outline(cluster.client, "http://shop.test/web") == f"Ingress:NoAddress? {rest}"
+    status = {"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}}
+    await cluster.client.patch(networking.INGRESS, "shop", status, "default", subresource="status")
+    assert await outline(cluster.client, "http://shop.test/web") == rest

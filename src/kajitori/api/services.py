@@ -93,3 +93,12 @@ def _keep_ports(new: Object, old: Object) -> None:
                 port["nodePort"] = kept
     if wants_health_port(new) and wants_health_port(old) and not new.get("healthCheckNodePort"):
         new["healthCheckNodePort"] = old.get("healthCheckNodePort") or 0
+
+
+LOAD_BALANCER_CONDITION = "kajitori.io/LoadBalancer"
+"""Lists the addresses that the built-in controller assigned to a Service, or says why it assigned none."""
+
+
+def load_balancer_addresses(service: Object) -> list[str]:
+    ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
+    return [entry.get("ip") or entry.get("hostname") or "" for entry in ingress]

@@ -25,6 +25,7 @@ from kajitori.api.meta import (
     namespace_of,
     set_condition,
 )
+from kajitori.api.services import LOAD_BALANCER_CONDITION, load_balancer_addresses
 from kajitori.api.times import timestamp
 from kajitori.configuration.support import Support
 from kajitori.controllers.context import Context
@@ -32,12 +33,13 @@ from kajitori.controllers.controller import Controller, Source, mapped, own
 from kajitori.controllers.endpoints.slices import SERVICE_NAME_LABEL
 from kajitori.controllers.service_fields import annotations_in, is_internal
 
-SERVED = "kajitori.io/LoadBalancer"
+SERVED = LOAD_BALANCER_CONDITION
 """The condition of Services that this loop cares for. Its message lists the addresses that it gave."""
 EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers"
 MACHINES_OWN = {("TCP", 22): "the machine's SSH", ("TCP", 10250): "the kubelet"}
 """Ports that no Service may take from a machine."""
 _INGRESS = "the Ingress"
+_WITHOUT_INGRESS = ", or turn off the built-in Ingress controller with `kajitori up --disable ingress`"
 _BY_SERVICE = "service of any slice"
 _BY_PORT = "ports of a load balancer"
 _EVERY, _WAITING = "every", "waiting"
@@ -97,15 +99,10 @@ def ports_of(service: Object) -> list[Port]:
     return [(port.get("protocol") or "TCP", port["port"]) for port in service["spec"].get("ports") or ()]
 
 
-def addresses_of(service: Object) -> list[str]:
-    ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
-    return [entry.get("ip") or entry.get("hostname") or "" for entry in ingress]
-
-
 def was_served(service: Object) -> bool:
     """Whether the addresses in the status are those that this loop gave."""
     condition = condition_of(service, SERVED)
-    return condition is not None and _listed(addresses_of(service)) == (
+    return condition is not None and _listed(load_balancer_addresses(service)) == (
         condition["message"] if condition["status"] == "True" else ""
     )
 
@@ -181,7 +178,7 @@ class LoadBalancerController(Controller):
             if condition_of(service, SERVED):
                 await self._write(service, {}, None)
             return None
-        if addresses_of(service) and not was_served(service):
+        if load_balancer_addresses(service) and not was_served(service):
             # Somebody else gave it an address.
             await self._write(service, service["status"]["loadBalancer"], None)
             return None
@@ -230,7 +227,7 @@ class LoadBalancerController(Controller):
             if not candidates:
                 return [], [("NoPrivateAddress", "the Service requests a private address, and no machine has one")]
         if _is_local(service):
-            candidates = _near_pods(candidates, set(self._nodes_with_pods(service)), addresses_of(service))
+            candidates = _near_pods(candidates, set(self._nodes_with_pods(service)), load_balancer_addresses(service))
         for machine in candidates:
             if taken := next(self._taken(service, machine), ""):
                 problems.append(("PortTaken", taken))
@@ -243,15 +240,16 @@ class LoadBalancerController(Controller):
         own = self._home_ports
         if not machine.is_server and machine.nodes.isdisjoint(self._home):
             own = {port: whose for port, whose in own.items() if machine.serves_ingress and whose.startswith(_INGRESS)}
-        holds = machine.address in addresses_of(service)
+        holds = machine.address in load_balancer_addresses(service)
         for protocol, number in ports_of(service):
             what = f"port {number}/{protocol} of {machine.address}"
             if owner := own.get((protocol, number)) or MACHINES_OWN.get((protocol, number)):
-                yield f"{what} belongs to {owner}; choose another port"
+                other_way = _WITHOUT_INGRESS if owner.startswith(_INGRESS) else ""
+                yield f"{what} belongs to {owner}; choose another port{other_way}"
             if machine.serves_ingress and not holds and self._is_opened(protocol, number):
                 yield f"{what} belongs to {_INGRESS} by ConfigMap {STREAM_PORTS[protocol]}; choose another port"
             for other in self.services.by_index(_BY_PORT, f"{protocol} {number}"):
-                if key_of(other) == key_of(service) or machine.address not in addresses_of(other):
+                if key_of(other) == key_of(service) or machine.address not in load_balancer_addresses(other):
                     continue
                 if not holds or _age(other) < _age(service):
                     yield f"{what} belongs to Service {key_of(other)}; choose another port"

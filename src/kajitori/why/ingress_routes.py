@@ -67,13 +67,18 @@ async def through_ingress(reader: Reader, request: HttpRequest, ingresses: Seque
         fix = f"set spec.ingressClassName to one of: {', '.join(sorted(known))}" if known else "install a controller"
         hop = Hop("Ingress", *rule.owner, "broken", "NoIngressClass", f"{problem}, so no controller serves it", fix)
         return Entrance([hop], is_specific=bool(rule.host))
+    hops = []
+    if other and not has_address:
+        problem = f"it has no address, so the controller of its class {other} may not serve it"
+        fix = "check that controller, and its Service with `kajitori why service/NAME -n NAMESPACE`"
+        hops.append(Hop("Ingress", *rule.owner, "unknown", "NoAddress", problem, fix))
     if other is not None:
         reader.note(f"another controller serves Ingress {rule.owner}; its paths were matched as in ingress-nginx")
     hop = _hop(request, rule, is_ours=other is None)
     for note in _conditions(request, rule):
         reader.note(note)
     backends = [rule.backend] if rule.backend and hop.reason == "Matched" else []
-    return Entrance([hop], backends, bool(rule.host))
+    return Entrance([*hops, hop], backends, bool(rule.host))
 
 
 def _routing_only(ingress: Object) -> Object:

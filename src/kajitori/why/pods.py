@@ -1,24 +1,39 @@
 """Explains one pod."""
 
-from kajitori.api import core
+from dataclasses import replace
+
+from kajitori.api import apps, core
 from kajitori.api.errors import NotFound, ServiceUnavailable, StatusError
-from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of, namespace_of
+from kajitori.api.meta import (
+    Object,
+    condition_is,
+    condition_of,
+    controller_of,
+    is_deleting,
+    labels_of,
+    name_of,
+    namespace_of,
+)
 from kajitori.api.pod_groups import pod_group_of
 from kajitori.api.pods import is_ready, is_terminal, node_name, phase
 from kajitori.client.interface import Client
 from kajitori.why.claims import claim_causes, device_claim_causes
-from kajitori.why.containers import runtime_causes
+from kajitori.why.containers import restart_causes, restarted, runtime_causes
 from kajitori.why.explanation import Cause, Explanation
 from kajitori.why.reader import Reader, without_scheduler
 
+REVISION_LABEL = "controller-revision-hash"
 
-async def explain_pod(client: Client, pod: Object) -> Explanation:
+
+async def explain_pod(client: Client, pod: Object, now_s: float) -> Explanation:
     found = Explanation("Pod", namespace_of(pod), name_of(pod), node=node_name(pod))
     reader = Reader(client, found.notes)
     if found.node or is_terminal(pod):
-        await _assigned(pod, reader, found)
+        await _assigned(pod, reader, found, now_s)
     else:
         await _pending(pod, reader, found)
+    if not is_healthy(pod) and not is_deleting(pod) and (outdated := await _outdated(pod, reader)):
+        found.causes = [outdated, *(replace(cause, fix="") for cause in found.causes)]
     if is_deleting(pod):
         found.ok, found.summary = False, "is terminating"
         if finalizers := ", ".join(pod["metadata"].get("finalizers") or ()):
@@ -31,17 +46,44 @@ def is_healthy(pod: Object) -> bool:
     return phase(pod) == "Succeeded" or (phase(pod) == "Running" and is_ready(pod))
 
 
-async def _assigned(pod: Object, reader: Reader, found: Explanation) -> None:
+async def _outdated(pod: Object, reader: Reader) -> Cause | None:
+    """A StatefulSet does not replace a pod that is not ready, even if its template has been corrected."""
+    owner, name, namespace = controller_of(pod) or {}, name_of(pod), namespace_of(pod)
+    if (owner.get("apiVersion"), owner.get("kind")) != ("apps/v1", "StatefulSet"):
+        return None
+    try:
+        statefulset = await reader.get(apps.STATEFUL_SET, owner["name"], namespace) or {}
+    except NotFound:
+        return None
+    revision, ordinal = (statefulset.get("status") or {}).get("updateRevision"), name.rpartition("-")[2]
+    if not revision or labels_of(pod).get(REVISION_LABEL) == revision or not ordinal.isdecimal():
+        return None
+    if int(ordinal) - (statefulset["spec"].get("ordinals") or {}).get("start", 0) < partition_of(statefulset):
+        return None
+    message = f"the pod has an old revision of the template of StatefulSet {owner['name']}, and is not ready"
+    fix = f"delete it, so that it is recreated from the current template: `kubectl delete pod -n {namespace} {name}`"
+    return Cause("workload", "OutdatedRevision", message, fix)
+
+
+def partition_of(statefulset: Object) -> int:
+    """The number of pods that keep their revision in a rolling update."""
+    strategy = statefulset["spec"].get("updateStrategy") or {}
+    return int((strategy.get("rollingUpdate") or {}).get("partition") or 0)
+
+
+async def _assigned(pod: Object, reader: Reader, found: Explanation, now_s: float) -> None:
     found.ok, where = is_healthy(pod), f" on {found.node}" if found.node else ""
     found.summary = {
         "Succeeded": f"completed{where}",
         "Failed": f"failed{where}",
         "Running": f"is running{where}" + ("" if found.ok else ", but is not ready"),
     }.get(phase(pod), f"is scheduled{where}, but has not started")
+    if found.ok and restarted(pod, now_s):
+        found.ok, found.summary = False, f"{found.summary} and ready, but has restarted recently"
     if not found.ok:
-        if not is_terminal(pod):
-            found.causes += await _node_causes(found.node, reader)
-        found.causes += runtime_causes(pod, await reader.events(pod))
+        causes, images = await _of_node(found.node, reader) if not is_terminal(pod) else ([], [])
+        events = await reader.events(pod)
+        found.causes += causes + restart_causes(pod, events, now_s) + runtime_causes(pod, events, images)
         if phase(pod) == "Pending":
             found.causes += await claim_causes(pod, reader)
     try:
@@ -55,16 +97,19 @@ async def _assigned(pod: Object, reader: Reader, found: Explanation) -> None:
         reader.note("no scores: the pod was assigned without this scheduler process, or its record has expired")
 
 
-async def _node_causes(name: str, reader: Reader) -> list[Cause]:
+async def _of_node(name: str, reader: Reader) -> tuple[list[Cause], list[str]]:
+    """The causes in a node, and the names of its images."""
     try:
         node = await reader.get(core.NODE, name)
     except NotFound:
-        return [Cause("node", "NodeNotFound", f"node {name} does not exist", "recreate the pod, or add the node")]
+        return [Cause("node", "NodeNotFound", f"node {name} does not exist", "recreate the pod, or add the node")], []
+    listed = ((node or {}).get("status") or {}).get("images") or ()
+    images = [each for image in listed for each in image.get("names") or ()]
     if node is None or condition_is(node, "Ready"):
-        return []
+        return [], images
     message = (condition_of(node, "Ready") or {}).get("message") or "it has reported no status"
     fix = f"check the node and its kubelet: `kubectl describe node {name}`"
-    return [Cause("node", "NodeNotReady", f"node {name} is not ready: {message}", fix)]
+    return [Cause("node", "NodeNotReady", f"node {name} is not ready: {message}", fix)], images
 
 
 async def _pending(pod: Object, reader: Reader, found: Explanation) -> None:

@@ -59,8 +59,8 @@ def why(
 ) -> None:
     """Explain why a pod is pending or not running, or whether a manifest would fit.
 
-    KIND is pod, deployment, replicaset, statefulset, daemonset, job, cronjob or replicationcontroller. A name without
-    a kind is that of a pod. With a URL or --to, explain where traffic goes and what blocks it.
+    KIND is pod, deployment, replicaset, statefulset, daemonset, job, cronjob, replicationcontroller or service. A name
+    without a kind is that of a pod. With a URL or --to, explain where traffic goes and what blocks it.
     """
     from kajitori.why.text import render
 
