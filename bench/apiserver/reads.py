@@ -53,6 +53,7 @@ class _Server:
     def __init__(self, server: ApiServer) -> None:
         self.application: Application = server._pipeline
         self.clock, self.limits, self.heads = server.clock, Limits(), RepeatedHeads(1)
+        self.budget = server.backend.budget
         self.date, self.shared_chunk = encoding.DateHeader(server.clock.now), SharedChunk()
 
     def opened(self, connection: HttpConnection) -> bool:
@@ -80,7 +81,7 @@ def one_by_one(server: ApiServer, data: bytes, token: str, count: int, stages: S
     for _ in range(count):
         incoming = stages("the head, compared", known.match, data)
         assert incoming is not None
-        request = stages("the request", connection._request, incoming)
+        request = stages("the request", incoming.request, None, connection)
         info = stages("what is asked for", request_info, request.method, request.path, request.query)
         user = stages("who asks", extension.authenticator.known, credentials)
         assert user is not None

@@ -11,7 +11,7 @@ The server raises these classes, and the client raises them for an error respons
 from collections.abc import Iterable
 from typing import Any, ClassVar
 
-from kajitori.api.field_errors import FieldError
+from kajitori.api.field_errors import ERRORS_MAX, FieldError
 from kajitori.api.meta import Object
 
 
@@ -180,9 +180,8 @@ class Conflict(StatusError):
         return cls.of(group, plural, name, why)
 
 
-_TOLD_MAX, _TOLD_LENGTH_MAX = 1000, 1024 * 1024
-"""How many errors, and how many characters of them, one answer can have. Each may show a value as large as a
-request."""
+_TOLD_LENGTH_MAX = 1024 * 1024
+"""How many characters of errors one response can have. Each may show a value as large as a request."""
 
 
 def _bearable(errors: Iterable[FieldError]) -> list[FieldError]:
@@ -190,7 +189,7 @@ def _bearable(errors: Iterable[FieldError]) -> list[FieldError]:
     found: list[FieldError] = []
     length = 0
     for error in errors:
-        if found and (length > _TOLD_LENGTH_MAX or len(found) >= _TOLD_MAX):
+        if found and (length > _TOLD_LENGTH_MAX or len(found) >= ERRORS_MAX):
             break
         found.append(error)
         length += len(str(error))

@@ -1,8 +1,9 @@
 """A field validation error: its path, reason and value, with the wording of upstream's field.Error."""
 
 import re
+from collections.abc import Iterable
 from dataclasses import replace
-from typing import Any
+from typing import Any, TypeVar
 
 import orjson
 
@@ -93,6 +94,27 @@ _IN_HTML = {mark: f"\\u{ord(mark):04x}" for mark in "<>&\u2028\u2029"}
 
 
 _STEP = re.compile(r"[^.\[\]]+")
+
+
+ERRORS_MAX = 1000
+"""The most errors that one response shows."""
+
+
+_PATHS_LENGTH_MAX = 1 << 20
+Error = TypeVar("Error", FieldError, str)
+
+
+def first_errors(errors: Iterable[Error]) -> list[Error]:
+    """Stops a validation once a response is full: one request can have millions of errors, and each can repeat a key of
+    a megabyte in its path."""
+    found: list[Error] = []
+    length = 0
+    for error in errors:
+        found.append(error)
+        length += len(error if isinstance(error, str) else error.field)
+        if len(found) >= ERRORS_MAX or length > _PATHS_LENGTH_MAX:
+            break
+    return found
 
 
 def as_sent(errors: list[FieldError], document: Any) -> list[FieldError]:

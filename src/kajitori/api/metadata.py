@@ -1,6 +1,6 @@
 """Validates labels, annotations, owners and finalizers, of every object and of objects inside custom resources."""
 
-from kajitori.api.field_errors import FieldError, invalid, too_long
+from kajitori.api.field_errors import ERRORS_MAX, FieldError, invalid, too_long
 from kajitori.api.formats import LABEL, LABEL_RULE
 from kajitori.api.meta import Object
 from kajitori.api.selectors import label_key_errors, label_value_errors
@@ -15,6 +15,8 @@ FIELD_MANAGER_BYTES_MAX = 128
 def validate_labels(labels: Object, path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     for key in sorted(labels):
+        if len(errors) >= ERRORS_MAX:
+            break
         errors += [invalid(path, key, e) for e in label_key_errors(key)]
         errors += [invalid(path, labels[key], e) for e in label_value_errors(labels[key])]
     return errors
@@ -23,6 +25,8 @@ def validate_labels(labels: Object, path: str) -> list[FieldError]:
 def validate_annotations(annotations: Object, path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     for key in sorted(annotations):
+        if len(errors) >= ERRORS_MAX:
+            break
         errors += [invalid(path, key, e) for e in label_key_errors(key.lower())]
     if sum(len(k.encode()) + len(v.encode()) for k, v in annotations.items()) > ANNOTATIONS_BYTES_MAX:
         errors.append(too_long(path, "", ANNOTATIONS_BYTES_MAX))
@@ -34,6 +38,8 @@ def validate_owners(owners: list[Object], path: str) -> list[FieldError]:
     controllers: list[str] = []
     at = path  # upstream's errors have no index
     for owner in owners:
+        if len(errors) >= ERRORS_MAX:
+            break
         if not owner.get("apiVersion"):
             errors.append(invalid(f"{at}.apiVersion", owner.get("apiVersion", ""), "version must not be empty"))
         if not owner.get("kind"):
@@ -60,6 +66,8 @@ def validate_finalizers(finalizers: list[str], path: str, well_known: bool) -> l
     """With `well_known`, a name without a domain must be one of the system's own."""
     errors: list[FieldError] = []
     for index, finalizer in enumerate(finalizers):
+        if len(errors) >= ERRORS_MAX:
+            break
         at = f"{path}[{index}]"
         errors += [invalid(path, finalizer, e) for e in label_key_errors(finalizer)]
         if well_known and "/" not in finalizer and finalizer not in _STANDARD_FINALIZERS:
@@ -81,6 +89,8 @@ def field_manager_errors(manager: str, path: str) -> list[FieldError]:
         return errors
     place = 0
     for character in manager:
+        if len(errors) >= ERRORS_MAX:
+            break
         if not character.isprintable():
             errors.append(invalid(path, manager, f"invalid character U+{ord(character):04X} (at position {place})"))
         place += len(character.encode(errors="replace"))

@@ -21,7 +21,7 @@ from kajitori.api.resource import Resource
 from kajitori.apiserver.authz.impersonation import asks_to_impersonate, impersonated
 from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.flow.control import FlowControl
-from kajitori.apiserver.flow.seated_stream import SeatedStream
+from kajitori.apiserver.flow.seated_stream import SEATED_FROM_BYTES, SeatedStream
 from kajitori.apiserver.flow.write_turns import WriteTurns
 from kajitori.apiserver.metrics.requests import Metrics
 from kajitori.apiserver.requests.info import LONG_SUBRESOURCES, RequestInfo, attributes_of, request_info
@@ -200,7 +200,7 @@ class Pipeline:
         except BaseException:
             self._flow.leave(flow, width, mutating, waited)
             raise
-        if response.document_bytes and response.stream is not None:
+        if response.document_bytes > SEATED_FROM_BYTES and response.stream is not None:
             response.stream = SeatedStream(self._flow, self._clock, flow, width, waited).over(response.stream)
         else:
             self._flow.leave(flow, width, mutating, waited)

@@ -36,12 +36,13 @@ from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.journal.forwarding import forwarded
 from kajitori.apiserver.journal.handlers import JournalHandlers
 from kajitori.apiserver.journal.recorder import Journal
+from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.apiserver.metrics.requests import Metrics
-from kajitori.apiserver.metrics.server import measure
+from kajitori.apiserver.metrics.server import measure, measure_budget
 from kajitori.apiserver.notices import with_notices
 from kajitori.apiserver.paths import PathTable
 from kajitori.apiserver.pipeline import Pipeline
-from kajitori.apiserver.requests.info import RequestInfo
+from kajitori.apiserver.requests.info import LONG_SUBRESOURCES, RequestInfo
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.requests.origin import Notes
 from kajitori.apiserver.requests.refusals import method_not_allowed, no_such_resource
@@ -51,6 +52,7 @@ from kajitori.apiserver.requests.types import Handler, HandlerKey, Request, Requ
 from kajitori.apiserver.rest.backend import Backend
 from kajitori.apiserver.rest.copies import Copies
 from kajitori.apiserver.rest.objects import ObjectStore
+from kajitori.apiserver.rest.working_memory import bytes_to_write, reserved
 from kajitori.apiserver.siblings import Siblings, is_leading
 from kajitori.apiserver.store.compaction import COMPACTION_S, Compactor
 from kajitori.apiserver.store.measured import MeasuredStorage
@@ -72,6 +74,7 @@ from kajitori.storage.interface import Storage, StorageError
 
 STORE_PATIENCE_S = 2.0
 """A store that has not answered by then counts as ill (upstream's limit of its etcd check)."""
+_WRITES = frozenset(("create", "update", "patch", "delete"))
 _METRICS = ("/metrics", "/metrics/slis")
 _PATHS = (
     "/api", "/apis", "/apis/", statusz.FLAGS, "/metrics", "/metrics/slis", "/openapi/v2", "/openapi/v3", "/openapi/v3/",
@@ -126,6 +129,7 @@ class ApiServer:
         self.cache = WatchCache(storage, clock, self.config.bookmark_s)
         measured = MeasuredStorage(storage, clock)
         self.backend = Backend(cast(Storage, measured), self.cache, registry, clock, rng or BlockRandom())
+        budget = self.backend.budget = MemoryBudget(clock, self.config.limits.memory_bytes)
         siblings = self.config.siblings
         self._is_first = is_leading(siblings)
         self.objects = ObjectStore(self.backend, has_siblings=siblings is not None)
@@ -152,7 +156,7 @@ class ApiServer:
             application = behind_barrier(application, self.cache, siblings, clock, self._store_answers)
             for path in _METRICS:
                 siblings.offer(path, partial(self._snapshot, path))
-        self._http = HttpServer(application, clock, self.config.limits)
+        self._http = HttpServer(application, clock, self.config.limits, budget)
         self._compactor = Compactor(storage, clock, self.config.compaction_s)
         self._tasks: list[asyncio.Task[None]] = []
         self._remote: Mapping[tuple[str, str], Handler] = {}
@@ -161,6 +165,7 @@ class ApiServer:
         self._paths = self._path_table(self.extension)
         self._synced = self._stopping = False
         measure(self.metrics, self._flow, self.cache, self._store_size, version_document(self.config.version))
+        measure_budget(self.metrics, budget)
         for family in measured.families():
             self.metrics.register(family)
         self.metrics.counter(
@@ -285,7 +290,17 @@ class ApiServer:
         """A request from inside the process, by a user who needs no authentication."""
         return await self._pipeline.answer(request, user)
 
-    async def _dispatch(self, info: RequestInfo, context: RequestContext) -> Response:
+    def _dispatch(self, info: RequestInfo, context: RequestContext) -> Awaitable[Response]:
+        is_write = info.verb in _WRITES and info.subresource not in LONG_SUBRESOURCES
+        if is_write and (size := bytes_to_write(self.backend, context)):
+            return self._route_large(info, context, size)
+        return self._route(info, context)
+
+    async def _route_large(self, info: RequestInfo, context: RequestContext, size: int) -> Response:
+        async with reserved(self.backend, context, size):
+            return await self._route(info, context)
+
+    async def _route(self, info: RequestInfo, context: RequestContext) -> Response:
         if not info.resource:
             return await self._non_resource(context)
         if info.verb == "watch" and context.method not in ("GET", "HEAD"):

@@ -14,7 +14,7 @@ from kajitori.apiserver.rest import creating, deleting, patching, reading, scali
 from kajitori.apiserver.rest.backend import Backend
 from kajitori.apiserver.rest.deletion_options import DeleteOptions, delete_options
 from kajitori.apiserver.rest.options import list_options
-from kajitori.apiserver.rest.rendering import bytes_to_render, list_response, object_response
+from kajitori.apiserver.rest.rendering import bytes_to_render, object_response
 from kajitori.apiserver.rest.scopes import scope_of
 
 Verb = Callable[[Backend, RequestContext], Awaitable[Response]]
@@ -56,7 +56,7 @@ async def _watch(backend: Backend, context: RequestContext) -> Response:
     response = await reading.watch(backend, context)
     if agreement is None or response.source is None:
         return response
-    return await websocket_messages.tell_events(context, agreement, response.source)
+    return await websocket_messages.tell_events(context, agreement, response)
 
 
 async def _update(backend: Backend, context: RequestContext) -> Response:
@@ -103,8 +103,7 @@ async def _delete_collection(backend: Backend, context: RequestContext) -> Respo
     options = _delete_options(context)
     bodies, metadata = await reading.shown_bodies(backend, resource, selection, chosen)
     await deleting.delete_collection(backend, context, bodies, options)
-    size, now_s = bytes_to_render(resource, bodies, accept), backend.clock.now()
-    return await backend.aside.run(size, list_response, resource, bodies, metadata, accept, now_s)
+    return await reading.respond_with_list(backend, context, bodies, metadata, accept, "")
 
 
 _VERBS: dict[str, Verb] = {

@@ -12,10 +12,10 @@ _SHOW_ALL = "kajitori.help_all"
 class SectionOption(click.Option):
     """An option that the help lists under a heading. `--help` omits upstream's flags if the command has --help-all."""
 
-    def __init__(self, *arguments: Any, section: str, is_upstream: bool = False, **named: Any) -> None:
+    def __init__(self, *arguments: Any, section: str, is_advanced: bool = False, **named: Any) -> None:
         super().__init__(*arguments, **named)
         self.section = section
-        self.is_upstream = is_upstream
+        self.is_advanced = is_advanced
 
 
 class Command(click.Command):
@@ -32,7 +32,7 @@ class Command(click.Command):
         for option in parameters:
             if not isinstance(option, click.Option) or (record := option.get_help_record(ctx)) is None:
                 continue
-            if not (is_short and getattr(option, "is_upstream", False)):
+            if not (is_short and getattr(option, "is_advanced", False)):
                 sections.setdefault(getattr(option, "section", "Options"), []).append((record[0], option.help or ""))
         for title, rows in sections.items():
             with formatter.section(title):
@@ -88,5 +88,5 @@ help_all_option = click.option(
     is_eager=True,
     expose_value=False,
     callback=_show_all,
-    help="Also list the flags of upstream's components.",
+    help="Also list advanced and upstream options.",
 )

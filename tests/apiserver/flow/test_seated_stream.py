@@ -7,11 +7,12 @@ import pytest
 
 from kajitori.api import core
 from kajitori.api.registry import Registry
+from kajitori.apiserver import pipeline
 from kajitori.apiserver.flow.seated_stream import HOLD_S, RETRY_S
 from kajitori.apiserver.requests.interfaces import ANONYMOUS
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.types import Request
-from kajitori.apiserver.rest import rendering
+from kajitori.apiserver.rest import list_stream, reading
 from kajitori.apiserver.server import ApiServer, ApiServerConfig
 from kajitori.kit.clock import VirtualClock
 from kajitori.storage.memory import MemoryStorage
@@ -20,8 +21,9 @@ from kajitori.storage.memory import MemoryStorage
 @pytest.fixture
 def play(monkeypatch):
     """`play(scenario)` runs `scenario(get, clock)`."""
-    monkeypatch.setattr(rendering, "STREAMED_FROM_BYTES", 10)
-    monkeypatch.setattr(rendering, "_PIECE_BYTES", 10)
+    monkeypatch.setattr(reading, "STREAMED_FROM_BYTES", 10)
+    monkeypatch.setattr(pipeline, "SEATED_FROM_BYTES", 10)
+    monkeypatch.setattr(list_stream, "_COPIED_BYTES", 10)
 
     async def main(scenario):
         clock = VirtualClock()

@@ -13,6 +13,7 @@ from kajitori.apiserver.http.head_cache import RepeatedHeads
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.protocol import HttpConnection
 from kajitori.apiserver.http.sink import SharedChunk
+from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.apiserver.requests.response import Response
 from kajitori.kit.clock import VirtualClock
 
@@ -64,6 +65,7 @@ class Server:
     def __init__(self):
         self.clock, self.limits = VirtualClock(), LIMITS
         self.date, self.shared_chunk = encoding.DateHeader(self.clock.now), SharedChunk()
+        self.budget = MemoryBudget(self.clock)
         self.heads = RepeatedHeads(4)
         self.requests = []
 
@@ -100,6 +102,7 @@ def fed(pieces, after_s=0.0):
             await asyncio.sleep(0)
         connection.connection_lost(None)
         await asyncio.sleep(0)
+        assert server.budget.used == 0
         return server, transport
 
     return asyncio.run(main())

@@ -56,7 +56,7 @@ def test_as_many_unknown_as_repeated_fields() -> None:
     body = b'{"data":{' + b",".join(b'"k%d":"1"' % (n % 1000) for n in range(MANY)) + b"},"
     body += b",".join(b'"u%d":1' % n for n in range(MANY)) + b"}"
     unknown = [f"u{n}" for n in range(MANY)]
-    assert len(strict_messages(unknown, duplicate_fields(body), body)) == MANY + 1000
+    assert len(strict_messages(unknown, duplicate_fields(body), body)) == 1000
 
 
 def test_errors_beyond_what_anybody_reads_are_not_told() -> None:

@@ -9,7 +9,7 @@ import pytest
 from kajitori.api import core, events
 from kajitori.api.core import CONFIG_MAP
 from kajitori.api.errors import BadRequest, Expired, StatusError
-from kajitori.apiserver.rest import reading, rendering
+from kajitori.apiserver.rest import list_stream, reading
 from kajitori.apiserver.rest.continuation import decode_token
 
 
@@ -416,15 +416,19 @@ def test_a_long_list_lets_a_write_through_and_does_not_show_it(in_cluster, monke
 
 
 @pytest.mark.parametrize("resource", [CONFIG_MAP, core.EVENT, events.EVENT])
-def test_a_very_large_list_is_streamed_with_the_same_bytes(in_cluster, monkeypatch, resource):
+@pytest.mark.parametrize("form", ["", "Table", "PartialObjectMetadataList"])
+def test_a_large_list_is_streamed_with_the_same_bytes(in_cluster, monkeypatch, resource, form):
+    headers = {"Accept": f"application/json;as={form};g=meta.k8s.io;v=v1"} if form else {}
+
     async def scenario(plane):
         await fill(plane, 5)
         about = {"involvedObject": {"kind": "Pod", "name": "p", "namespace": "default"}}
         await plane.client.create(core.EVENT, {"metadata": {"name": "e"}, **about}, "default")
-        whole = (await plane.client.raw("GET", resource.path(None)))[2]
-        monkeypatch.setattr(rendering, "STREAMED_FROM_BYTES", 10)
-        monkeypatch.setattr(rendering, "_PIECE_BYTES", 100)
+        whole = (await plane.client.raw("GET", resource.path(None), b"", headers))[2]
+        monkeypatch.setattr(reading, "STREAMED_FROM_BYTES", 10)
+        monkeypatch.setattr(list_stream, "_COPIED_BYTES", 500)
+        monkeypatch.setattr(list_stream, "_DECODED_BYTES", 500)
         monkeypatch.setattr(reading, "list_response", None)
-        assert (await plane.client.raw("GET", resource.path(None)))[2] == whole
+        assert (await plane.client.raw("GET", resource.path(None), b"", headers))[2] == whole
 
     in_cluster(scenario)

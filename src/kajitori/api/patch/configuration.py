@@ -10,6 +10,7 @@ from typing import Any
 import orjson
 
 from kajitori.api.errors import BadRequest, StatusError
+from kajitori.api.field_errors import first_errors
 from kajitori.api.meta import Object
 from kajitori.api.patch.field_sets import shown
 from kajitori.api.patch.refusals import go_map
@@ -73,7 +74,7 @@ def untyped(resource: Resource, obj: Object) -> list[str]:
     types."""
     if resource.schema is None:
         return []
-    return [problem for problem in undeclared(resource_node(resource), obj) if _REPEATED not in problem]
+    return first_errors(each for each in _undeclared(resource_node(resource), obj, "") if _REPEATED not in each)
 
 
 def check_live(resource: Resource, live: Object) -> None:
@@ -108,7 +109,7 @@ def _group_version(api_version: str) -> str:
 
 def undeclared(node: Node, config: Object) -> list[str]:
     """Errors for fields that have the wrong type or are not in the schema, and for list items with the same key."""
-    return list(_undeclared(node, config, ""))
+    return first_errors(_undeclared(node, config, ""))
 
 
 def _undeclared(node: Node, value: Any, path: str) -> Iterator[str]:

@@ -9,6 +9,7 @@ from typing import Any
 
 import orjson
 
+from kajitori.api.document_size import LIST_OBJECTS_MAX, too_many_list_objects
 from kajitori.api.errors import BadRequest
 from kajitori.api.meta import Object
 from kajitori.api.protobuf.numbers import Numbers, numbers_of
@@ -124,6 +125,8 @@ def _append(node: Node, value: Value, into: list[Any]) -> None:
         while at < len(value):
             number, at = varint(value, at)
             into.append(_value(element, number))
+    elif element.kind == STRUCT and len(into) >= LIST_OBJECTS_MAX:
+        raise too_many_list_objects()
     else:
         into.append(_value(element, value))
 

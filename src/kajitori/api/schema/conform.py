@@ -16,7 +16,7 @@ from kajitori.api.meta import Object
 from kajitori.api.remembering import keep
 from kajitori.api.resource import Resource
 from kajitori.api.schema import decode_errors, scalars, structural
-from kajitori.api.schema.decode_errors import Place, path_of
+from kajitori.api.schema.decode_errors import Place, add_path
 from kajitori.api.schema.embedded_objects import coerce
 from kajitori.api.schema.nodes import (
     ANY,
@@ -215,7 +215,7 @@ def _struct(node: Node, obj: Object, at: Place | None, unknown: list[str]) -> No
     for key, value in list(obj.items()):
         field = fields.get(key)
         if field is None:
-            unknown.append(path_of((at, key, definition)))
+            add_path(unknown, (at, key, definition))
             del obj[key]
             continue
         if value is None:

@@ -7,6 +7,7 @@ document is rejected.
 from typing import Any
 
 from kajitori.api.errors import BadRequest
+from kajitori.api.field_errors import ERRORS_MAX
 from kajitori.api.meta import Object
 from kajitori.api.schema.definitions import definitions, go_shapes, reference, type_of
 from kajitori.api.schema.nodes import (
@@ -42,14 +43,24 @@ _CONVERTIBLE = {("float64", INT32), ("float64", INT64), ("int64", STRING)}
 _OWN_DECODER = {TIME: "string", MICRO_TIME: "string", INT_OR_STRING: "int32"}
 
 
+_PATH_LENGTH_MAX = 2048
+
+
 def path_of(place: Place | None) -> str:
-    """The path of a place: `spec.containers[0].image`."""
+    """The path of a place: `spec.containers[0].image`. A very long one is shown by its end."""
     parts: list[str] = []
-    while place is not None:
-        parent, key, _ = place
-        parts.append(f"[{key}]" if isinstance(key, int) else f".{key}")
-        place = parent
-    return "".join(reversed(parts)).removeprefix(".")
+    length = 0
+    while place is not None and length < _PATH_LENGTH_MAX:
+        place, key, _ = place
+        parts.append(f"[{key}]" if isinstance(key, int) else f".{key[:_PATH_LENGTH_MAX]}")
+        length += len(parts[-1])
+    return ("" if place is None else "...") + "".join(reversed(parts)).removeprefix(".")
+
+
+def add_path(paths: list[str], place: Place) -> None:
+    """Adds the path, unless there are as many as a response shows."""
+    if len(paths) < ERRORS_MAX:
+        paths.append(path_of(place))
 
 
 class Undecodable(BadRequest):

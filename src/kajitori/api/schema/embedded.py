@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Any
 
-from kajitori.api.field_errors import FieldError, invalid, required
+from kajitori.api.field_errors import FieldError, first_errors, invalid, required
 from kajitori.api.formats import dns_1035_errors
 from kajitori.api.meta import Object
 from kajitori.api.metadata import embedded_metadata_errors
@@ -27,7 +27,7 @@ def embedded_errors(schema: Object, value: Any, path: str = "") -> list[FieldErr
     cannot be decoded is an error as well."""
     for error in walk(schema, value, path, partial(coerced, conform_definition, [])):
         return [error]
-    return list(walk(schema, value, path, _judged))
+    return first_errors(walk(schema, value, path, _judged))
 
 
 def _judged(obj: Object, path: str) -> Iterator[FieldError]:

@@ -8,6 +8,7 @@ from typing import Any
 import orjson
 
 from kajitori.api.errors import BadRequest
+from kajitori.api.field_errors import first_errors
 from kajitori.api.resource import Resource
 from kajitori.api.schema.decode_errors import Place, path_of, refuse
 
@@ -30,7 +31,7 @@ def duplicate_fields(body: bytes, parsed: Any = None) -> list[str]:
     except ValueError:
         return []  # YAML that was sent without a Content-Type
     repeated = (path for path, again in _keys(pairs, None) if again)
-    return list(dict.fromkeys(repeated))
+    return list(dict.fromkeys(first_errors(repeated)))
 
 
 _LOOSE_COLON = re.compile(rb'"[ \t\r\n]+:')
@@ -72,11 +73,11 @@ def strict_messages(unknown: Sequence[str], duplicates: Sequence[str], typed_bod
     """
     if unknown and duplicates and typed_body:
         not_known = set(unknown)
-        met = [
+        met = first_errors(
             _unknown(path) if path in not_known else _duplicate(path)
             for path, again in _keys(json.loads(typed_body, object_pairs_hook=_Pairs), None, not_known)
             if again or path in not_known
-        ]
+        )
         return list(dict.fromkeys(met))
     return [*map(_duplicate, duplicates), *map(_unknown, unknown)]
 
@@ -89,7 +90,7 @@ def patch_messages(body: bytes, document: Any) -> list[str]:
     duplicates = duplicate_fields(body, document)
     if not isinstance(document, list):
         return strict_messages([], duplicates)
-    unknown = [f"[{index}].{key}" for index, each in enumerate(document) for key in each if key not in _OPERATION]
+    unknown = first_errors(f"[{n}].{key}" for n, each in enumerate(document) for key in each if key not in _OPERATION)
     return [f"json patch {message}" for message in strict_messages(unknown, duplicates, body)]
 
 

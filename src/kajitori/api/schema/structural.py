@@ -4,15 +4,18 @@ A structural schema is the `openAPIV3Schema` of one version of a CustomResourceD
 extensions: preserve-unknown-fields, embedded-resource, int-or-string, list-type, list-map-keys, map-type.
 """
 
+import math
 from collections import OrderedDict
+from collections.abc import Callable
 from typing import Any
 
 import orjson
 
+from kajitori.api.errors import RequestEntityTooLarge
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.schema import nodes
-from kajitori.api.schema.decode_errors import Place, path_of
+from kajitori.api.schema.decode_errors import Place, add_path
 from kajitori.api.schema.nodes import ANY, LIST, MAP, STRUCT, Field, Node, node_of
 
 OBJECT_META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
@@ -67,7 +70,7 @@ def _prune_object(
             # `true` allows any key but specifies no fields for objects in it, so upstream empties them.
             _prune(values if isinstance(values, dict) else {}, obj[key], place, unknown, inside)
         elif not schema.get(_PRESERVE):
-            unknown.append(path_of(place))
+            add_path(unknown, place)
             del obj[key]
 
 
@@ -90,28 +93,42 @@ def drop_nulls(schema: Object, obj: Any) -> None:
             drop_nulls(schema["items"], item)
 
 
-def default(schema: Object, obj: Any) -> None:
-    """Fills in defaults, in place. A null that the schema does not allow is also replaced."""
+def default(schema: Object, obj: Any, bytes_max: float = math.inf) -> None:
+    """Fills in defaults, in place. A null that the schema does not allow is also replaced. Raises RequestEntityTooLarge
+    when the defaults exceed `bytes_max`: every item of a long list may get them."""
+    added = 0
+
+    def copy_of(value: Any) -> Any:
+        nonlocal added
+        added += len(encoded := orjson.dumps(value))
+        if added > bytes_max:
+            raise RequestEntityTooLarge(f"the schema's defaults add more than {bytes_max} bytes: use shorter lists")
+        return orjson.loads(encoded)
+
+    _default(schema, obj, copy_of)
+
+
+def _default(schema: Object, obj: Any, copy_of: Callable[[Any], Any]) -> None:
     if isinstance(obj, dict):
         properties: Object = schema.get("properties") or {}
         for key, child in properties.items():
             if "default" in child and obj.get(key) is None and not (key in obj and child.get("nullable")):
                 obj.pop(key, None)
-                obj[key] = orjson.loads(orjson.dumps(child["default"]))
+                obj[key] = copy_of(child["default"])
             if key in obj:
-                default(child, obj[key])
+                _default(child, obj[key], copy_of)
         values = schema.get("additionalProperties")
         if isinstance(values, dict):
             for key in [key for key in obj if key not in properties]:
                 if "default" in values and obj[key] is None and not values.get("nullable"):
-                    obj[key] = orjson.loads(orjson.dumps(values["default"]))
-                default(values, obj[key])
+                    obj[key] = copy_of(values["default"])
+                _default(values, obj[key], copy_of)
     elif isinstance(obj, list) and isinstance(schema.get("items"), dict):
         items = schema["items"]
         for index, item in enumerate(obj):
             if item is None and not items.get("nullable") and "default" in items:
-                obj[index] = orjson.loads(orjson.dumps(items["default"]))
-            default(items, obj[index])
+                obj[index] = copy_of(items["default"])
+            _default(items, obj[index], copy_of)
 
 
 def has_default(schema: Object) -> bool:

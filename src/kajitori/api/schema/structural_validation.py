@@ -11,6 +11,7 @@ import orjson
 from kajitori.api.field_errors import (
     FieldError,
     duplicate,
+    first_errors,
     invalid,
     required,
     too_long,
@@ -37,7 +38,7 @@ _NAMES: dict[type, str] = {
 def validate(schema: Object, obj: Any, path: str = "", *, lists: bool = True) -> list[FieldError]:
     """The violations of a schema, without duplicates, in the schema's order. `lists` includes repeated items in lists
     that are sets or maps."""
-    found = list(islice(_errors(schema, obj, path), ERRORS_MAX))
+    found = first_errors(islice(_errors(schema, obj, path), ERRORS_MAX))
     if len(found) > 1:
         found = list({str(error): error for error in found}.values())
     return found + repetitions(schema, obj, path) if lists else found
@@ -45,7 +46,7 @@ def validate(schema: Object, obj: Any, path: str = "", *, lists: bool = True) ->
 
 def repetitions(schema: Object, value: Any, path: str = "") -> list[FieldError]:
     """Errors for repeated items in lists that are sets or maps."""
-    return list(islice(_repetitions(schema, value, path), ERRORS_MAX))
+    return first_errors(islice(_repetitions(schema, value, path), ERRORS_MAX))
 
 
 def _repetitions(schema: Object, value: Any, path: str) -> Iterator[FieldError]:

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from kajitori.api import urls
-from kajitori.api.field_errors import FieldError, duplicate, invalid, required
+from kajitori.api.field_errors import FieldError, duplicate, first_errors, invalid, required
 from kajitori.api.formats import PORT_RANGE, dns_1035_errors, subdomain_errors
 from kajitori.api.meta import Object
 from kajitori.api.selectors import label_key_errors
@@ -23,7 +23,7 @@ _CONDITIONS_MAX = 64
 
 
 def validate_webhooks(configuration: Object) -> list[FieldError]:
-    return list(_webhooks(configuration))
+    return first_errors(_webhooks(configuration))
 
 
 def _webhooks(configuration: Object) -> Errors:

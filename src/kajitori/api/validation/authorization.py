@@ -1,7 +1,7 @@
 """Roles, bindings and access reviews."""
 
 from kajitori.api.defaults.cluster import RBAC_GROUP
-from kajitori.api.field_errors import FieldError, InOrder, forbidden, invalid, required
+from kajitori.api.field_errors import FieldError, InOrder, first_errors, forbidden, invalid, required
 from kajitori.api.formats import path_segment_errors, subdomain_errors
 from kajitori.api.meta import Object
 from kajitori.api.selectors import label_key_errors, label_value_errors
@@ -9,11 +9,11 @@ from kajitori.api.validation.checks import Errors, each, label_selector, must, u
 
 
 def validate_role(role: Object) -> list[FieldError]:
-    return list(_rules(role, namespaced=True))
+    return first_errors(_rules(role, namespaced=True))
 
 
 def validate_cluster_role(role: Object) -> list[FieldError]:
-    return [*_rules(role, namespaced=False), *_aggregation(role)]
+    return [*first_errors(_rules(role, namespaced=False)), *first_errors(_aggregation(role))]
 
 
 def _rules(role: Object, *, namespaced: bool) -> Errors:
@@ -43,18 +43,18 @@ def _aggregation(role: Object) -> Errors:
         detail = "at least one clusterRoleSelector required if aggregationRule is non-nil"
         yield required("aggregationRule.clusterRoleSelectors", detail)
     for selector, at in each(aggregation, "clusterRoleSelectors", "aggregationRule"):
-        errors = list(label_selector(at, selector))
+        errors = first_errors(label_selector(at, selector))
         yield from errors
         if errors:
             yield invalid(at, None, "invalid label selector.")
 
 
 def validate_role_binding(binding: Object) -> list[FieldError]:
-    return list(_binding(binding, ("Role", "ClusterRole"), namespaced=True))
+    return first_errors(_binding(binding, ("Role", "ClusterRole"), namespaced=True))
 
 
 def validate_cluster_role_binding(binding: Object) -> list[FieldError]:
-    return list(_binding(binding, ("ClusterRole",), namespaced=False))
+    return first_errors(_binding(binding, ("ClusterRole",), namespaced=False))
 
 
 def _binding(binding: Object, kinds: tuple[str, ...], *, namespaced: bool) -> Errors:
@@ -106,20 +106,25 @@ def _selector_requirement(path: str, requirement: Object, named: bool) -> Errors
 
 
 def validate_self_access_review(review: Object) -> list[FieldError]:
-    return [*_asked(review), *_selectors(review), *_bare(review)]
+    return [*first_errors(_asked(review)), *first_errors(_selectors(review)), *first_errors(_bare(review))]
 
 
 def validate_access_review(review: Object) -> list[FieldError]:
-    return [*_asked(review), *_subject_given(review), *_selectors(review), *_bare(review)]
+    return [
+        *first_errors(_asked(review)),
+        *first_errors(_subject_given(review)),
+        *first_errors(_selectors(review)),
+        *first_errors(_bare(review)),
+    ]
 
 
 def validate_local_access_review(review: Object) -> list[FieldError]:
     return [
-        *_asked(review),
-        *_subject_given(review),
-        *_selectors(review),
-        *_bare(review, "namespace", detail="must be empty except for namespace"),
-        *_in_its_namespace(review),
+        *first_errors(_asked(review)),
+        *first_errors(_subject_given(review)),
+        *first_errors(_selectors(review)),
+        *first_errors(_bare(review, "namespace", detail="must be empty except for namespace")),
+        *first_errors(_in_its_namespace(review)),
     ]
 
 

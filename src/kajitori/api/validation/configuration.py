@@ -4,7 +4,17 @@ import base64
 
 import orjson
 
-from kajitori.api.field_errors import FieldError, InOrder, Verbatim, duplicate, forbidden, invalid, required, too_long
+from kajitori.api.field_errors import (
+    FieldError,
+    InOrder,
+    Verbatim,
+    duplicate,
+    first_errors,
+    forbidden,
+    invalid,
+    required,
+    too_long,
+)
 from kajitori.api.formats import cidr_errors, config_key_errors
 from kajitori.api.meta import Object
 from kajitori.api.quantity import compare, parse
@@ -29,7 +39,7 @@ def _size(encoded: str) -> int:
 
 
 def validate_config_map(config_map: Object) -> list[FieldError]:
-    return list(_config_map(config_map.get("data") or {}, config_map.get("binaryData") or {}))
+    return first_errors(_config_map(config_map.get("data") or {}, config_map.get("binaryData") or {}))
 
 
 def _config_map(data: dict[str, str], binary: dict[str, str]) -> Errors:
@@ -45,7 +55,7 @@ def _config_map(data: dict[str, str], binary: dict[str, str]) -> Errors:
 
 
 def validate_config_map_update(new: Object, old: Object) -> list[FieldError]:
-    return list(_frozen(new, old, ("data", "binaryData")))
+    return first_errors(_frozen(new, old, ("data", "binaryData")))
 
 
 def _frozen(new: Object, old: Object, fields: tuple[str, ...]) -> Errors:
@@ -59,7 +69,7 @@ def _frozen(new: Object, old: Object, fields: tuple[str, ...]) -> Errors:
 
 
 def validate_secret(secret: Object) -> list[FieldError]:
-    return list(_secret(secret, secret.get("data") or {}))
+    return first_errors(_secret(secret, secret.get("data") or {}))
 
 
 # type -> required keys
@@ -108,7 +118,7 @@ def _docker_configuration(key: str, data: dict[str, str]) -> Errors:
 
 def validate_secret_update(new: Object, old: Object) -> list[FieldError]:
     errors = list(same_as_before("type", new.get("type"), old.get("type")))
-    return errors + list(_frozen(new, old, ("data",)))
+    return errors + first_errors(_frozen(new, old, ("data",)))
 
 
 STANDARD_FINALIZERS = ("kubernetes", "orphan", "foregroundDeletion")
@@ -116,17 +126,19 @@ STANDARD_FINALIZERS = ("kubernetes", "orphan", "foregroundDeletion")
 
 def validate_namespace(namespace: Object) -> list[FieldError]:
     """Checks spec.finalizers, which protect the namespace's contents. metadata.finalizers protect the object itself."""
-    errors: list[FieldError] = []
-    for name in (namespace.get("spec") or {}).get("finalizers") or ():
-        errors += must("spec.finalizers", name, label_key_errors(name))
+    return first_errors(_finalizers((namespace.get("spec") or {}).get("finalizers") or []))
+
+
+def _finalizers(names: list[str]) -> Errors:
+    for name in names:
+        yield from must("spec.finalizers", name, label_key_errors(name))
         if "/" not in name and name not in STANDARD_FINALIZERS:
             detail = "name is neither a standard finalizer name nor is it fully qualified"
-            errors.append(invalid("spec.finalizers", name, detail))
-    return errors
+            yield invalid("spec.finalizers", name, detail)
 
 
 def validate_limit_range(limit_range: Object) -> list[FieldError]:
-    return list(_limit_range(limit_range.get("spec") or {}))
+    return first_errors(_limit_range(limit_range.get("spec") or {}))
 
 
 _LIMIT_TYPES = ("Container", "PersistentVolumeClaim", "Pod")
@@ -245,7 +257,7 @@ _ONLY_EXISTS = (
 
 
 def validate_resource_quota(quota: Object) -> list[FieldError]:
-    return list(_resource_quota(quota.get("spec") or {}))
+    return first_errors(_resource_quota(quota.get("spec") or {}))
 
 
 def _resource_quota(spec: Object) -> Errors:
@@ -291,7 +303,7 @@ def validate_resource_quota_update(new: Object, old: Object) -> list[FieldError]
 
 
 def validate_resource_quota_status(new: Object, old: Object) -> list[FieldError]:
-    return list(_amounts("status.hard", new)) + list(_amounts("status.used", new))
+    return first_errors(_amounts("status.hard", new)) + first_errors(_amounts("status.used", new))
 
 
 def _amounts(path: str, quota: Object) -> Errors:
@@ -327,7 +339,7 @@ def validate_taints(path: str, taints: list[Object]) -> Errors:
 
 
 def validate_node(node: Object) -> list[FieldError]:
-    return list(_node(node.get("spec") or {}, node.get("status") or {}))
+    return first_errors(_node(node.get("spec") or {}, node.get("status") or {}))
 
 
 def _node(spec: Object, status: Object) -> Errors:
@@ -351,4 +363,4 @@ def validate_node_update(new: Object, old: Object) -> list[FieldError]:
     if before.get("providerID") and spec.get("providerID") != before["providerID"]:
         errors.append(forbidden("spec.providerID", 'node updates may not change providerID except from "" to valid'))
     # validate_node reports the taints too; as upstream, the causes have these errors twice
-    return [*validate_taints("metadata.taints", spec.get("taints") or []), *errors]
+    return [*first_errors(validate_taints("metadata.taints", spec.get("taints") or [])), *errors]

@@ -3,7 +3,16 @@
 import re
 from urllib.parse import urlsplit
 
-from kajitori.api.field_errors import FieldError, InOrder, duplicate, forbidden, invalid, required, too_many
+from kajitori.api.field_errors import (
+    FieldError,
+    InOrder,
+    duplicate,
+    first_errors,
+    forbidden,
+    invalid,
+    required,
+    too_many,
+)
 from kajitori.api.formats import dns_1035_errors, subdomain_errors
 from kajitori.api.gateway.definitions import definitions as gateway_definitions
 from kajitori.api.gateway.kinds import GATEWAY
@@ -27,7 +36,7 @@ def validate_definition(definition: Object) -> list[FieldError]:
     included = (
         [version for each in gateway_definitions() for version in each["spec"]["versions"]] if is_gateway_api else []
     )
-    return list(_definition(definition, [_schema_of(version) for version in included]))
+    return first_errors(_definition(definition, [_schema_of(version) for version in included]))
 
 
 def revalidate_definition(new: Object, old: Object) -> list[FieldError]:
@@ -423,18 +432,18 @@ def validate_definition_update(new: Object, old: Object) -> list[FieldError]:
     spec, status = new.get("spec") or {}, new.get("status") or {}
     versions = (old.get("spec") or {}).get("versions") or ()
     return [
-        *_spec(spec, spec.get("group") or "", [_schema_of(version) for version in versions]),
-        *_definition_update(spec, old["spec"], old.get("status") or {}),
-        *_accepted_names(status),
-        *_stored_versions(spec, status),
-        *_without_approval(new),
-        *_preserves(spec),
+        *first_errors(_spec(spec, spec.get("group") or "", [_schema_of(version) for version in versions])),
+        *first_errors(_definition_update(spec, old["spec"], old.get("status") or {})),
+        *first_errors(_accepted_names(status)),
+        *first_errors(_stored_versions(spec, status)),
+        *first_errors(_without_approval(new)),
+        *first_errors(_preserves(spec)),
     ]
 
 
 def validate_definition_status(new: Object, old: Object) -> list[FieldError]:
     """Checks the accepted names only. The stored versions are checked at the next update of the definition."""
-    return list(_accepted_names(new.get("status") or {}))
+    return first_errors(_accepted_names(new.get("status") or {}))
 
 
 def _accepted_names(status: Object) -> Errors:

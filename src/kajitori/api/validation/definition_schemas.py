@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
-from kajitori.api.field_errors import forbidden, invalid, required
+from kajitori.api.field_errors import first_errors, forbidden, invalid, required
 from kajitori.api.meta import Object
 from kajitori.api.remembering import same_json
 from kajitori.api.schema.rules import RULES, has_rules
@@ -33,7 +33,9 @@ def root_schema(path: str, schema: Object, judged: list[Object | None], *, statu
     unusable = unusable_keyword(schema)
     is_new = not any(each == schema and same_json(each, schema) for each in judged)
     structure = (
-        [] if unusable else structural_errors(path, schema) or list(default_errors(path, schema) if is_new else ())
+        []
+        if unusable
+        else structural_errors(path, schema) or first_errors(default_errors(path, schema) if is_new else ())
     )
     yield from structure
     unsound: set[str] = set()

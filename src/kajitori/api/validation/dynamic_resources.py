@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator
 
-from kajitori.api.field_errors import FieldError, duplicate, invalid, required, too_long
+from kajitori.api.field_errors import FieldError, duplicate, first_errors, invalid, required, too_long
 from kajitori.api.formats import c_identifier, label_errors, subdomain_errors
 from kajitori.api.meta import Object
 from kajitori.api.selectors import label_key_errors, label_value_errors
@@ -36,7 +36,7 @@ RequestNames = dict[str, set[str]]
 
 
 def validate_device_class(device_class: Object) -> list[FieldError]:
-    return list(_device_class(device_class.get("spec") or {}))
+    return first_errors(_device_class(device_class.get("spec") or {}))
 
 
 def _device_class(spec: Object) -> Errors:
@@ -48,11 +48,11 @@ def _device_class(spec: Object) -> Errors:
 
 
 def validate_resource_claim(claim: Object) -> list[FieldError]:
-    return list(_claim_spec("spec", claim.get("spec") or {}))
+    return first_errors(_claim_spec("spec", claim.get("spec") or {}))
 
 
 def validate_resource_claim_template(template: Object) -> list[FieldError]:
-    return list(_claim_spec("spec.spec", (template.get("spec") or {}).get("spec") or {}))
+    return first_errors(_claim_spec("spec.spec", (template.get("spec") or {}).get("spec") or {}))
 
 
 def each_of(

@@ -7,7 +7,7 @@ core/v1.
 
 from kajitori.api.conversions.events import to_core
 from kajitori.api.errors import Invalid
-from kajitori.api.field_errors import FieldError, invalid, required
+from kajitori.api.field_errors import FieldError, first_errors, invalid, required
 from kajitori.api.formats import subdomain_errors
 from kajitori.api.meta import Object
 from kajitori.api.selectors import label_key_errors
@@ -19,7 +19,7 @@ _OLD_FIELDS = ("firstTimestamp", "lastTimestamp", "count")
 
 
 def validate_event(event: Object) -> list[FieldError]:
-    return list(_event(event, "reportingComponent"))
+    return first_errors(_event(event, "reportingComponent"))
 
 
 def prepare_event(event: Object) -> None:
@@ -32,14 +32,14 @@ def prepare_event(event: Object) -> None:
 def validate_new_event(event: Object) -> list[FieldError]:
     """Validates a new event of events.k8s.io."""
     core = to_core(event)
-    return [*_event(core, "reportingController"), *_strict(core)]
+    return [*first_errors(_event(core, "reportingController")), *first_errors(_strict(core))]
 
 
 def revalidate_new_event(new: Object, old: Object) -> list[FieldError]:
     """Validates an update through events.k8s.io: the rules for all events, and the newer ones for a series that has
     changed."""
     event = to_core(new)
-    errors = list(_event(event, "reportingController"))
+    errors = first_errors(_event(event, "reportingController"))
     if new.get("series") != old.get("series"):
         errors += _series(event)
     return errors + immutability.validate_event_update(new, old)

@@ -2,14 +2,14 @@
 
 import base64
 
-from kajitori.api.field_errors import FieldError, invalid, required
+from kajitori.api.field_errors import FieldError, first_errors, invalid, required
 from kajitori.api.formats import dns_1035_errors, path_segment_errors, subdomain_errors
 from kajitori.api.meta import Object
 from kajitori.api.validation.checks import Errors, must
 
 
 def validate_api_service(service: Object) -> list[FieldError]:
-    return list(_api_service(service))
+    return first_errors(_api_service(service))
 
 
 def _api_service(service: Object) -> Errors:

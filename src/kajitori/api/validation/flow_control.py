@@ -4,7 +4,7 @@ import math
 from collections.abc import Sequence
 from functools import partial
 
-from kajitori.api.field_errors import FieldError, InOrder, forbidden, invalid, required
+from kajitori.api.field_errors import FieldError, InOrder, first_errors, forbidden, invalid, required
 from kajitori.api.formats import label_errors, subdomain_errors
 from kajitori.api.meta import Object
 from kajitori.api.schema.internal_shapes import as_shown
@@ -49,7 +49,7 @@ _FIXED_SCHEMAS = {
 
 def validate_flow_schema(schema: Object) -> list[FieldError]:
     name, spec = schema["metadata"].get("name") or "", schema.get("spec") or {}
-    errors = list(_flow_schema(name, spec))
+    errors = first_errors(_flow_schema(name, spec))
     if name in _FIXED_SCHEMAS and not same(spec, _FIXED_SCHEMAS[name]):
         shown = as_shown("flowcontrol.FlowSchemaSpec", spec)
         errors.append(invalid("spec", shown, f"spec of '{name}' must equal the fixed value"))
@@ -182,7 +182,7 @@ _CATCH_ALL = {
 
 
 def validate_priority_level(level: Object) -> list[FieldError]:
-    return list(_priority_level(level["metadata"].get("name") or "", level.get("spec") or {}))
+    return first_errors(_priority_level(level["metadata"].get("name") or "", level.get("spec") or {}))
 
 
 def _priority_level(name: str, spec: Object) -> Errors:

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kajitori.api.field_errors import FieldError, invalid
+from kajitori.api.field_errors import FieldError, first_errors, invalid
 from kajitori.api.meta import Object
 from kajitori.api.schema.internal_shapes import as_shown, list_as_shown
 from kajitori.api.validation.checks import IMMUTABLE, Errors
@@ -54,7 +54,7 @@ def validate_resource_claim_template_update(new: Object, old: Object) -> list[Fi
 
 
 def validate_resource_slice_update(new: Object, old: Object) -> list[FieldError]:
-    return list(_slice_update(new.get("spec") or {}, old.get("spec") or {}))
+    return first_errors(_slice_update(new.get("spec") or {}, old.get("spec") or {}))
 
 
 def _slice_update(new: Object, old: Object) -> Errors:
@@ -68,7 +68,7 @@ def _slice_update(new: Object, old: Object) -> Errors:
 
 
 def validate_csi_node_update(new: Object, old: Object) -> list[FieldError]:
-    return list(_csi_node_update(new.get("spec") or {}, old.get("spec") or {}))
+    return first_errors(_csi_node_update(new.get("spec") or {}, old.get("spec") or {}))
 
 
 def _csi_node_update(new: Object, old: Object) -> Errors:
@@ -95,7 +95,7 @@ def validate_csi_driver_update(new: Object, old: Object) -> list[FieldError]:
 def validate_event_update(new: Object, old: Object) -> list[FieldError]:
     """Checks an update through events.k8s.io, which may only change an event's series. Paths and values are those of
     the internal type."""
-    return list(_event_update(new, old))
+    return first_errors(_event_update(new, old))
 
 
 def _event_update(new: Object, old: Object) -> Errors:

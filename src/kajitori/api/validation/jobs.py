@@ -5,6 +5,7 @@ from kajitori.api.field_errors import (
     OMITTED,
     FieldError,
     duplicate,
+    first_errors,
     invalid,
     required,
     too_long,
@@ -50,7 +51,7 @@ _STRUCTS = {"podFailurePolicy": "batch.PodFailurePolicy", "successPolicy": "batc
 
 
 def validate_job(job: Object) -> list[FieldError]:
-    return list(_job(job))
+    return first_errors(_job(job))
 
 
 def _job(job: Object, stored: Object | None = None) -> Errors:
@@ -177,7 +178,7 @@ def revalidate_job(new: Object, old: Object) -> list[FieldError]:
     if keeps_spec(new, old):
         return []
     update = _job_update(new["spec"], old["spec"], old.get("status") or {})
-    return [*_generated_labels(new, old), *list(_job(new, old["spec"])) * 2, *update]
+    return [*first_errors(_generated_labels(new, old)), *first_errors(_job(new, old["spec"])) * 2, *update]
 
 
 def _generated_labels(new: Object, old: Object) -> Errors:
@@ -250,13 +251,13 @@ def _without_resources(template: Object) -> Object:
 
 
 def validate_cron_job(cron_job: Object) -> list[FieldError]:
-    return list(_cron_job(cron_job, None))
+    return first_errors(_cron_job(cron_job, None))
 
 
 def revalidate_cron_job(new: Object, old: Object) -> list[FieldError]:
     """Validates an update. A selector that is stored already is accepted: earlier versions took it, and the status of
     such an object changes all the time."""
-    return list(_cron_job(new, _job_of(old)))
+    return first_errors(_cron_job(new, _job_of(old)))
 
 
 def _job_of(cron_job: Object) -> Object:

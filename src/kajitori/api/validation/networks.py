@@ -3,7 +3,7 @@
 import contextlib
 import ipaddress
 
-from kajitori.api.field_errors import FieldError, InOrder, forbidden, invalid, required, too_long
+from kajitori.api.field_errors import FieldError, InOrder, first_errors, forbidden, invalid, required, too_long
 from kajitori.api.formats import (
     cidr_errors,
     is_ip,
@@ -38,12 +38,12 @@ _SUFFIXES = ("/..", "/.")
 
 
 def validate_ingress(ingress: Object) -> list[FieldError]:
-    return [*_ingress(ingress.get("spec") or {}), *_one_class(ingress)]
+    return [*first_errors(_ingress(ingress.get("spec") or {})), *first_errors(_one_class(ingress))]
 
 
 def revalidate_ingress(new: Object, old: Object) -> list[FieldError]:
     """Validates an update. Ingresses from older releases may name two classes."""
-    return list(_ingress(new.get("spec") or {}))
+    return first_errors(_ingress(new.get("spec") or {}))
 
 
 def _one_class(ingress: Object) -> Errors:
@@ -128,7 +128,7 @@ def _backend(path: str, backend: Object) -> Errors:
 
 
 def validate_ingress_class(ingress_class: Object) -> list[FieldError]:
-    return list(_ingress_class(ingress_class.get("spec") or {}))
+    return first_errors(_ingress_class(ingress_class.get("spec") or {}))
 
 
 def _ingress_class(spec: Object) -> Errors:
@@ -158,7 +158,7 @@ def validate_ingress_class_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def validate_network_policy(policy: Object) -> list[FieldError]:
-    return list(_network_policy(policy.get("spec") or {}))
+    return first_errors(_network_policy(policy.get("spec") or {}))
 
 
 def _network_policy(spec: Object) -> Errors:
@@ -227,7 +227,7 @@ def _strictly_inside(inner: str, outer: str) -> bool:
 
 
 def validate_ip_address(address: Object) -> list[FieldError]:
-    return list(_ip_address(address.get("spec") or {}))
+    return first_errors(_ip_address(address.get("spec") or {}))
 
 
 def _ip_address(spec: Object) -> Errors:
@@ -251,7 +251,7 @@ def validate_ip_address_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def validate_service_cidr(service_cidr: Object) -> list[FieldError]:
-    return list(_service_cidr((service_cidr.get("spec") or {}).get("cidrs") or []))
+    return first_errors(_service_cidr((service_cidr.get("spec") or {}).get("cidrs") or []))
 
 
 def _service_cidr(cidrs: list[str]) -> Errors:
@@ -282,4 +282,4 @@ def revalidate_service_cidr(new: Object, old: Object) -> list[FieldError]:
     if len(has) != len(had) and (len(had), len(has)) != (1, 2):
         return [invalid("spec.cidrs", new["spec"].get("cidrs"), IMMUTABLE)]
     errors = [invalid(f"spec.cidrs[{i}]", has[i], IMMUTABLE) for i in range(len(had)) if has[i] != had[i]]
-    return errors + (list(_service_cidr(has)) if len(has) > len(had) else [])
+    return errors + (first_errors(_service_cidr(has)) if len(has) > len(had) else [])

@@ -1,6 +1,6 @@
 """Validates Workloads and PodGroups."""
 
-from kajitori.api.field_errors import FieldError, forbidden, invalid, required
+from kajitori.api.field_errors import FieldError, first_errors, forbidden, invalid, required
 from kajitori.api.formats import label_errors, path_segment_errors, subdomain_errors
 from kajitori.api.meta import Object
 from kajitori.api.validation.checks import Errors, distinct, each, limited, must_be_given, same_as_before, when_given
@@ -18,7 +18,7 @@ _UNSUPPORTED = {
 
 
 def validate_workload(workload: Object) -> list[FieldError]:
-    return list(_workload(workload.get("spec") or {}))
+    return first_errors(_workload(workload.get("spec") or {}))
 
 
 def _workload(spec: Object) -> Errors:
@@ -39,8 +39,8 @@ def _workload(spec: Object) -> Errors:
 def validate_pod_group(group: Object) -> list[FieldError]:
     spec = group.get("spec") or {}
     return [
-        *_template_reference("spec.podGroupTemplateRef", spec.get("podGroupTemplateRef")),
-        *_group_spec("spec", spec),
+        *first_errors(_template_reference("spec.podGroupTemplateRef", spec.get("podGroupTemplateRef"))),
+        *first_errors(_group_spec("spec", spec)),
     ]
 
 
@@ -78,4 +78,4 @@ def validate_unchanged_spec(new: Object, old: Object) -> list[FieldError]:
 
 
 def validate_pod_group_status(new: Object, _old: Object) -> list[FieldError]:
-    return list(conditions(new.get("status") or {}))
+    return first_errors(conditions(new.get("status") or {}))

@@ -3,7 +3,7 @@
 from copy import deepcopy
 from typing import Any
 
-from kajitori.api.field_errors import FieldError, forbidden, invalid, required
+from kajitori.api.field_errors import FieldError, first_errors, forbidden, invalid, required
 from kajitori.api.meta import Object
 from kajitori.api.pods import MIRROR, qos_class
 from kajitori.api.schema.internal_shapes import as_shown, difference, list_as_shown
@@ -24,7 +24,7 @@ _APP_ARMOR = "container.apparmor.security.beta.kubernetes.io/"
 
 def validate_pod_update(new: Object, old: Object) -> list[FieldError]:
     """Checks an ordinary update, which can change almost nothing of a pod's spec."""
-    errors = list(_annotations(new, old))
+    errors = first_errors(_annotations(new, old))
     if new["spec"] != old["spec"]:
         errors += _pod_update(new["spec"], old["spec"])
     return errors
@@ -58,7 +58,7 @@ def _pod_update(new: Object, old: Object) -> Errors:
             if image.strip() != image:
                 detail = "must not have leading or trailing whitespace"
                 yield invalid(f"spec.{field}[{index}].image", image, detail)
-    deadline = list(_deadline_update(new.get("activeDeadlineSeconds"), old.get("activeDeadlineSeconds")))
+    deadline = first_errors(_deadline_update(new.get("activeDeadlineSeconds"), old.get("activeDeadlineSeconds")))
     yield from deadline
     if deadline and new.get("activeDeadlineSeconds") is not None:
         return
@@ -175,7 +175,7 @@ def validate_ephemeral_update(new: Object, old: Object) -> list[FieldError]:
     if MIRROR in (old["metadata"].get("annotations") or {}):
         return [forbidden("", "static pods do not support ephemeral containers")]
     after = {c.get("name"): c for c in new["spec"].get("ephemeralContainers") or ()}
-    errors = list(_annotations(new, old))
+    errors = first_errors(_annotations(new, old))
     for container in old["spec"].get("ephemeralContainers") or ():
         name = container.get("name")
         if name not in after:
@@ -195,7 +195,7 @@ def validate_resize_update(new: Object, old: Object) -> list[FieldError]:
         return [forbidden("", "static pods cannot be resized")]
     if ((old["spec"].get("os") or {}).get("name")) == "windows":
         return [forbidden("", "windows pods cannot be resized")]
-    return list(_resize(new, old))
+    return first_errors(_resize(new, old))
 
 
 def _resize(new: Object, old: Object) -> Errors:
@@ -207,11 +207,11 @@ def _resize(new: Object, old: Object) -> Errors:
     if (first := next(running, None)) is not None and first.get("resources") is None:
         yield forbidden("spec", "Pod running on node without support for resize")
     spec, before = deepcopy(new["spec"]), old["spec"]
-    wrong = list(_pod_level_resize(spec, before))
+    wrong = first_errors(_pod_level_resize(spec, before))
     if status.get("nodeAllocatableResourceClaimStatuses"):
         wrong.append(forbidden("spec", "pods with node allocatable resource claims cannot be resized"))
     yield from wrong
-    moved = list(_moved(spec, before))
+    moved = first_errors(_moved(spec, before))
     if moved:
         yield from moved
         return

@@ -1,6 +1,16 @@
 """Pods and pod templates."""
 
-from kajitori.api.field_errors import FieldError, InOrder, duplicate, forbidden, invalid, not_found, required, too_long
+from kajitori.api.field_errors import (
+    FieldError,
+    InOrder,
+    duplicate,
+    first_errors,
+    forbidden,
+    invalid,
+    not_found,
+    required,
+    too_long,
+)
 from kajitori.api.formats import ip_errors, label_errors, search_path_errors, subdomain_errors
 from kajitori.api.meta import Object
 from kajitori.api.pods import MIRROR
@@ -60,13 +70,13 @@ def validate_pod(pod: Object) -> list[FieldError]:
     spec = pod.get("spec") or {}
     if any(volume.get("ephemeral") is not None for volume in spec.get("volumes") or ()):
         # the pod's name is part of the names of its ephemeral claims
-        errors = list(pod_spec("spec", spec, pod["metadata"].get("name") or ""))
+        errors = first_errors(pod_spec("spec", spec, pod["metadata"].get("name") or ""))
     else:
         # Pods that differ only in their node share one cached result.
         has_valid_node = spec.get("nodeName") and not subdomain_errors(spec["nodeName"])
         errors = _of_spec({**spec, "nodeName": "node"} if has_valid_node else spec)
     if not spec.get("serviceAccountName"):
-        errors = [*errors, *_tokens_without_account(spec)]
+        errors = [*errors, *first_errors(_tokens_without_account(spec))]
     mirrored = (pod["metadata"].get("annotations") or {}).get(MIRROR)
     if mirrored is not None and not spec.get("nodeName"):
         detail = "must set spec.nodeName if mirror pod annotation is set"
@@ -79,7 +89,7 @@ def validate_pod(pod: Object) -> list[FieldError]:
 @remembering_valid(entries_max=4096, bytes_max=64 * 1024)
 def _of_spec(spec: Object) -> list[FieldError]:
     """Validates a spec. Results are cached, and a pod shares them with the template that it was made from."""
-    return list(pod_spec("spec", spec))
+    return first_errors(pod_spec("spec", spec))
 
 
 def _tokens_without_account(spec: Object) -> Errors:
@@ -282,4 +292,4 @@ def _host_aliases(path: str, spec: Object) -> Errors:
 
 
 def validate_pod_template_object(holder: Object) -> list[FieldError]:
-    return list(pod_template("template", holder.get("template") or {}))
+    return first_errors(pod_template("template", holder.get("template") or {}))

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from itertools import pairwise
 from typing import Any
 
-from kajitori.api.field_errors import FieldError, duplicate, forbidden, invalid, required, too_long
+from kajitori.api.field_errors import FieldError, duplicate, first_errors, forbidden, invalid, required, too_long
 from kajitori.api.formats import label_errors, subdomain_errors
 from kajitori.api.meta import Object
 from kajitori.api.quantity import compare, parse
@@ -40,7 +40,7 @@ _SEMVER = re.compile(
 
 
 def validate_resource_slice(resource_slice: Object) -> list[FieldError]:
-    return list(_resource_slice(resource_slice.get("spec") or {}))
+    return first_errors(_resource_slice(resource_slice.get("spec") or {}))
 
 
 def _resource_slice(spec: Object) -> Errors:

@@ -1,7 +1,7 @@
 """Autoscalers, disruption budgets, priority and runtime classes."""
 
 from kajitori.api.conversions.autoscaling import to_v2
-from kajitori.api.field_errors import FieldError, InOrder, duplicate, forbidden, invalid, required
+from kajitori.api.field_errors import FieldError, InOrder, duplicate, first_errors, forbidden, invalid, required
 from kajitori.api.formats import label_errors, path_segment_errors, qualified_name_errors
 from kajitori.api.meta import Object
 from kajitori.api.quantity import parse
@@ -35,7 +35,7 @@ _SYSTEM_PRIORITIES = {"system-cluster-critical": 2_000_000_000, "system-node-cri
 
 
 def validate_autoscaler(autoscaler: Object) -> list[FieldError]:
-    return list(_autoscaler(autoscaler.get("spec") or {}))
+    return first_errors(_autoscaler(autoscaler.get("spec") or {}))
 
 
 def revalidate_autoscaler(new: Object, old: Object) -> list[FieldError]:
@@ -45,7 +45,7 @@ def revalidate_autoscaler(new: Object, old: Object) -> list[FieldError]:
         reference = autoscaler["spec"].get("scaleTargetRef") or {}
         return reference.get("kind") or "", reference.get("apiVersion") or ""
 
-    return list(_autoscaler(new["spec"], same_target=target(new) == target(old)))
+    return first_errors(_autoscaler(new["spec"], same_target=target(new) == target(old)))
 
 
 def validate_autoscaler_v1(autoscaler: Object) -> list[FieldError]:
@@ -202,7 +202,7 @@ def _rules(path: str, rules: Object) -> Errors:
 
 
 def validate_disruption_budget(budget: Object) -> list[FieldError]:
-    return list(_disruption_budget(budget.get("spec") or {}))
+    return first_errors(_disruption_budget(budget.get("spec") or {}))
 
 
 def _disruption_budget(spec: Object) -> Errors:
@@ -218,7 +218,7 @@ def _disruption_budget(spec: Object) -> Errors:
 
 
 def validate_priority_class(priority_class: Object) -> list[FieldError]:
-    return list(_priority_class(priority_class))
+    return first_errors(_priority_class(priority_class))
 
 
 def _priority_class(priority_class: Object) -> Errors:
@@ -249,7 +249,7 @@ def validate_priority_class_update(new: Object, old: Object) -> list[FieldError]
 
 
 def validate_runtime_class(runtime_class: Object) -> list[FieldError]:
-    return list(_runtime_class(runtime_class))
+    return first_errors(_runtime_class(runtime_class))
 
 
 def _runtime_class(runtime_class: Object) -> Errors:

@@ -9,7 +9,7 @@ they are `IPv4` and `IPv6`, the primary one first.
 from collections.abc import Sequence
 from ipaddress import ip_address
 
-from kajitori.api.field_errors import FieldError, duplicate, invalid, required
+from kajitori.api.field_errors import FieldError, duplicate, first_errors, invalid, required
 from kajitori.api.formats import ip_errors, is_ip
 from kajitori.api.meta import Object
 from kajitori.api.validation.checks import Errors, must, one_of
@@ -68,7 +68,7 @@ def settle_families(spec: Object, before: Object | None = None, cluster: Sequenc
 
 def contradictions(spec: Object, before: Object | None = None) -> list[FieldError]:
     """Errors that do not depend on the cluster: the first of the steps of `address_errors`."""
-    return list(_related_fields(spec)) if has_cluster_ip(spec) and not _stays_as_it_is(spec, before) else []
+    return first_errors(_related_fields(spec)) if has_cluster_ip(spec) and not _stays_as_it_is(spec, before) else []
 
 
 def address_errors(

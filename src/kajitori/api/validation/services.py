@@ -2,7 +2,16 @@
 
 import ipaddress
 
-from kajitori.api.field_errors import FieldError, InOrder, duplicate, forbidden, invalid, required, too_many
+from kajitori.api.field_errors import (
+    FieldError,
+    InOrder,
+    duplicate,
+    first_errors,
+    forbidden,
+    invalid,
+    required,
+    too_many,
+)
 from kajitori.api.formats import canonical_ip_errors, cidr_errors, ip_errors, is_ip, label_errors, subdomain_errors
 from kajitori.api.meta import Object
 from kajitori.api.selectors import label_key_errors, label_value_errors
@@ -26,7 +35,7 @@ _ENDPOINTS_MAX, _ADDRESSES_MAX, _PORTS_MAX = 1000, 100, 20_000
 
 
 def validate_service(service: Object) -> list[FieldError]:
-    return list(_service(service.get("spec") or {}))
+    return first_errors(_service(service.get("spec") or {}))
 
 
 def _service(spec: Object) -> Errors:
@@ -182,12 +191,12 @@ def _traffic_policies(spec: Object, kind: str) -> Errors:
 
 def revalidate_service(new: Object, old: Object) -> list[FieldError]:
     """Validates an update: changes of immutable fields first, then the new service."""
-    errors = list(change_errors(new["spec"], old["spec"]))
+    errors = first_errors(change_errors(new["spec"], old["spec"]))
     if new["spec"].get("type") == old["spec"].get("type") == "LoadBalancer":
         balancer, was_class = new["spec"].get("loadBalancerClass"), old["spec"].get("loadBalancerClass")
         if balancer != was_class:
             errors.append(invalid("spec.loadBalancerClass", balancer, "may not change once set"))
-    return [*errors, *_service(new["spec"])]
+    return [*errors, *first_errors(_service(new["spec"]))]
 
 
 def _usable_address(path: str, text: str) -> Errors:
@@ -209,7 +218,7 @@ def _usable_address(path: str, text: str) -> Errors:
 
 
 def validate_endpoints(endpoints: Object) -> list[FieldError]:
-    return list(_endpoints(endpoints))
+    return first_errors(_endpoints(endpoints))
 
 
 def _endpoints(endpoints: Object) -> Errors:
@@ -241,7 +250,7 @@ def _app_protocol(path: str, port: Object) -> Errors:
 
 
 def validate_endpoint_slice(endpoint_slice: Object) -> list[FieldError]:
-    return list(_endpoint_slice(endpoint_slice))
+    return first_errors(_endpoint_slice(endpoint_slice))
 
 
 def _endpoint_slice(endpoint_slice: Object) -> Errors:

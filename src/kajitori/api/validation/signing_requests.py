@@ -5,7 +5,7 @@ from functools import partial
 from typing import Any
 
 from kajitori.api import pem
-from kajitori.api.field_errors import FieldError, duplicate, forbidden, invalid, required, too_long
+from kajitori.api.field_errors import FieldError, duplicate, first_errors, forbidden, invalid, required, too_long
 from kajitori.api.formats import label_errors, subdomain_errors
 from kajitori.api.go_text import quoted
 from kajitori.api.meta import Object
@@ -32,12 +32,12 @@ def revalidate_signing_request(new: Object, old: Object) -> list[FieldError]:
     """Validates an update. Values that were already invalid in `old` are accepted."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     return [
-        *_request(spec.get("request")),
-        *_usages(spec.get("usages") or [], before.get("usages") or []),
-        *_signer(spec.get("signerName") or "", before.get("signerName") or ""),
-        *_lifetime(spec.get("expirationSeconds")),
-        *_conditions(_conditions_of(new), _conditions_of(old)),
-        *_certificate(_certificate_of(new), _certificate_of(old), new is not old and bool(old)),
+        *first_errors(_request(spec.get("request"))),
+        *first_errors(_usages(spec.get("usages") or [], before.get("usages") or [])),
+        *first_errors(_signer(spec.get("signerName") or "", before.get("signerName") or "")),
+        *first_errors(_lifetime(spec.get("expirationSeconds"))),
+        *first_errors(_conditions(_conditions_of(new), _conditions_of(old))),
+        *first_errors(_certificate(_certificate_of(new), _certificate_of(old), new is not old and bool(old))),
     ]
 
 

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Callable, Sequence
 
-from kajitori.api.field_errors import FieldError, duplicate, forbidden, invalid, required, too_long
+from kajitori.api.field_errors import FieldError, duplicate, first_errors, forbidden, invalid, required, too_long
 from kajitori.api.formats import ip_errors, is_ip, subdomain_errors
 from kajitori.api.meta import Object
 from kajitori.api.pods import may_restart_all
@@ -138,7 +138,7 @@ def conditions(status: Object) -> Errors:
 
 def validate_policy_status(new: Object, old: Object) -> list[FieldError]:
     """Checks the status of a validating admission policy: expression warnings and conditions."""
-    return list(_policy_status(new.get("status") or {}))
+    return first_errors(_policy_status(new.get("status") or {}))
 
 
 def _policy_status(status: Object) -> Errors:
@@ -151,7 +151,7 @@ def _policy_status(status: Object) -> Errors:
 
 
 def validate_budget_status(new: Object, old: Object) -> list[FieldError]:
-    return [*conditions(new.get("status") or {}), *_budget_counts(new, old)]
+    return [*first_errors(conditions(new.get("status") or {})), *first_errors(_budget_counts(new, old))]
 
 
 _budget_counts = counting(("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"))
@@ -163,7 +163,7 @@ def nothing(new: Object, old: Object) -> list[FieldError]:
 
 
 def validate_pod_status(new: Object, old: Object) -> list[FieldError]:
-    return list(_pod_status(new, new.get("status") or {}, old, old.get("status") or {}))
+    return first_errors(_pod_status(new, new.get("status") or {}, old, old.get("status") or {}))
 
 
 def _pod_status(pod: Object, status: Object, old: Object, before: Object) -> Errors:
@@ -254,11 +254,11 @@ def validate_service_status(new: Object, old: Object) -> list[FieldError]:
     if new["spec"].get("type") != "LoadBalancer" and _balancers(new):
         detail = "may only be used when `spec.type` is 'LoadBalancer'"
         return [forbidden("status.loadBalancer.ingress", detail)]
-    return list(_points(new, old, modes=True))
+    return first_errors(_points(new, old, modes=True))
 
 
 def validate_ingress_status(new: Object, old: Object) -> list[FieldError]:
-    return list(_points(new, old, modes=False))
+    return first_errors(_points(new, old, modes=False))
 
 
 def _balancers(obj: Object) -> list[Object]:
@@ -294,15 +294,15 @@ def validate_namespace_status(new: Object, old: Object) -> list[FieldError]:
 
 
 def validate_api_service_status(new: Object, old: Object) -> list[FieldError]:
-    return [
+    return first_errors(
         unsupported(f"{at}.status", condition.get("status") or "", ("True", "False", "Unknown"))
         for condition, at in each(new.get("status") or {}, "conditions", "status")
         if condition.get("status") not in ("True", "False", "Unknown")
-    ]
+    )
 
 
 def validate_flow_status(new: Object, old: Object) -> list[FieldError]:
-    return list(_flow_status(new.get("status") or {}))
+    return first_errors(_flow_status(new.get("status") or {}))
 
 
 def _flow_status(status: Object) -> Errors:
@@ -317,7 +317,7 @@ def _flow_status(status: Object) -> Errors:
 
 
 def validate_resource_claim_status(new: Object, old: Object) -> list[FieldError]:
-    return list(_claim_status(new, new.get("status") or {}, old.get("status") or {}))
+    return first_errors(_claim_status(new, new.get("status") or {}, old.get("status") or {}))
 
 
 def _claim_status(claim: Object, status: Object, before: Object) -> Errors:

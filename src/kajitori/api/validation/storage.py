@@ -1,6 +1,6 @@
 """Storage classes, attachments and CSI."""
 
-from kajitori.api.field_errors import FieldError, forbidden, invalid, required, too_long
+from kajitori.api.field_errors import FieldError, first_errors, forbidden, invalid, required, too_long
 from kajitori.api.formats import subdomain_errors
 from kajitori.api.meta import Object
 from kajitori.api.selectors import label_key_errors
@@ -24,7 +24,7 @@ _FIXED_FIELDS = ("parameters", "provisioner", "reclaimPolicy", "volumeBindingMod
 
 
 def validate_storage_class(storage_class: Object) -> list[FieldError]:
-    return list(_storage_class(storage_class))
+    return first_errors(_storage_class(storage_class))
 
 
 def _storage_class(storage_class: Object) -> Errors:
@@ -85,7 +85,7 @@ def validate_storage_class_update(new: Object, old: Object) -> list[FieldError]:
 
 
 def validate_attachment(attachment: Object) -> list[FieldError]:
-    return list(_attachment(attachment.get("spec") or {}))
+    return first_errors(_attachment(attachment.get("spec") or {}))
 
 
 def _attachment(spec: Object) -> Errors:
@@ -108,7 +108,7 @@ def _attachment(spec: Object) -> Errors:
 
 
 def validate_csi_driver(driver: Object) -> list[FieldError]:
-    return list(_csi_driver(driver.get("spec") or {}))
+    return first_errors(_csi_driver(driver.get("spec") or {}))
 
 
 def _csi_driver(spec: Object) -> Errors:
@@ -141,7 +141,7 @@ def _csi_driver(spec: Object) -> Errors:
 
 
 def validate_csi_node(node: Object) -> list[FieldError]:
-    return list(_csi_node(node.get("spec") or {}))
+    return first_errors(_csi_node(node.get("spec") or {}))
 
 
 def _csi_node(spec: Object) -> Errors:
@@ -171,7 +171,7 @@ def _csi_node(spec: Object) -> Errors:
 
 
 def validate_storage_capacity(capacity: Object) -> list[FieldError]:
-    return list(_storage_capacity(capacity))
+    return first_errors(_storage_capacity(capacity))
 
 
 def _storage_capacity(capacity: Object) -> Errors:
@@ -190,7 +190,7 @@ def validate_storage_capacity_update(new: Object, old: Object) -> list[FieldErro
 
 
 def validate_attributes_class(attributes_class: Object) -> list[FieldError]:
-    return list(_attributes_class(attributes_class))
+    return first_errors(_attributes_class(attributes_class))
 
 
 def _attributes_class(attributes_class: Object) -> Errors:

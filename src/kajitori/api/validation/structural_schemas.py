@@ -6,7 +6,7 @@ from copy import deepcopy
 from dataclasses import replace
 from typing import Any
 
-from kajitori.api.field_errors import FieldError, forbidden, invalid, required
+from kajitori.api.field_errors import FieldError, first_errors, forbidden, invalid, required
 from kajitori.api.meta import Object
 from kajitori.api.schema.embedded import embedded_errors
 from kajitori.api.schema.rules import has_rules
@@ -70,7 +70,10 @@ _UNUSABLE = ("id", "$schema", "$ref", "patternProperties", "dependencies", "addi
 
 def structural_errors(path: str, schema: Object) -> list[FieldError]:
     """All structural errors, sorted by their text as upstream does."""
-    return sorted([*_invariants(path, schema, _ROOT), *_completeness(path, schema, path, schema)], key=str)
+    return sorted(
+        [*first_errors(_invariants(path, schema, _ROOT)), *first_errors(_completeness(path, schema, path, schema))],
+        key=str,
+    )
 
 
 def _invariants(path: str, schema: Object, where: str) -> Errors:

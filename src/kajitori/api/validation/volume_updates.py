@@ -2,7 +2,7 @@
 
 from copy import deepcopy
 
-from kajitori.api.field_errors import FieldError, forbidden, invalid
+from kajitori.api.field_errors import FieldError, first_errors, forbidden, invalid
 from kajitori.api.meta import Object
 from kajitori.api.quantity import parse
 from kajitori.api.schema.internal_shapes import as_shown, difference
@@ -38,7 +38,7 @@ _ZONES = {
 
 def validate_volume_of_cluster_update(new: Object, old: Object) -> list[FieldError]:
     # The new volume is validated twice, as upstream does, so each error has two causes.
-    return [*validate_volume_of_cluster(new), *_volume_update(new["spec"], old["spec"])]
+    return [*validate_volume_of_cluster(new), *first_errors(_volume_update(new["spec"], old["spec"]))]
 
 
 def _volume_update(new: Object, old: Object) -> Errors:
@@ -76,7 +76,7 @@ def _stable_labels(affinity: Object | None, was: Object) -> Object | None:
 
 
 def validate_claim_update(new: Object, old: Object) -> list[FieldError]:
-    return list(_claim_update(new, old))
+    return first_errors(_claim_update(new, old))
 
 
 def _claim_update(new: Object, old: Object) -> Errors:

@@ -2,7 +2,17 @@
 
 from collections.abc import Iterable, Mapping
 
-from kajitori.api.field_errors import FieldError, InOrder, Verbatim, duplicate, forbidden, invalid, required
+from kajitori.api.field_errors import (
+    ERRORS_MAX,
+    FieldError,
+    InOrder,
+    Verbatim,
+    duplicate,
+    first_errors,
+    forbidden,
+    invalid,
+    required,
+)
 from kajitori.api.formats import label_errors, subdomain_errors
 from kajitori.api.meta import Object
 from kajitori.api.quantity import parse
@@ -253,7 +263,7 @@ def pod_volumes(path: str, spec: Object, pod_name: str = "") -> tuple[list[Field
     good: dict[str, Object] = {}
     for volume, at in each(spec, "volumes", path):
         name = volume.get("name") or ""
-        problems = list(_source(at, volume, _POD_SOURCES))
+        problems = first_errors(_source(at, volume, _POD_SOURCES))
         if pod_name and volume.get("ephemeral") is not None:
             claim = f"{pod_name}-{name}"
             problems += must(f"{at}.name", name, [f'PVC name "{claim}": {why}' for why in subdomain_errors(claim)])
@@ -263,6 +273,8 @@ def pod_volumes(path: str, spec: Object, pod_name: str = "") -> tuple[list[Field
         errors += problems
         if not problems:
             good[name] = volume
+        elif len(errors) >= ERRORS_MAX:
+            break
     return errors, good
 
 
@@ -309,12 +321,12 @@ def _data_source(path: str, source: Object | None) -> Errors:
 
 
 def validate_claim(claim: Object) -> list[FieldError]:
-    return list(claim_spec("spec", claim.get("spec") or {}))
+    return first_errors(claim_spec("spec", claim.get("spec") or {}))
 
 
 def validate_volume_of_cluster(volume: Object) -> list[FieldError]:
     spec = volume.get("spec") or {}
-    return [*_volume_of_cluster(spec), *_mount_options(volume["metadata"], spec)]
+    return [*first_errors(_volume_of_cluster(spec)), *first_errors(_mount_options(volume["metadata"], spec))]
 
 
 _MOUNT_OPTIONS = "volume.beta.kubernetes.io/mount-options"

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from kajitori.api.errors import StatusError
-from kajitori.api.field_errors import FieldError, InOrder, forbidden, invalid, required
+from kajitori.api.field_errors import FieldError, InOrder, first_errors, forbidden, invalid, required
 from kajitori.api.formats import label_errors, percent_errors
 from kajitori.api.meta import Object
 from kajitori.api.selectors import LabelSelector, from_label_selector, label_key_errors, label_value_errors
@@ -93,7 +93,7 @@ def _replicated_template(spec: Object) -> Errors:
 
 
 def validate_deployment(deployment: Object) -> list[FieldError]:
-    return list(_deployment(deployment.get("spec") or {}))
+    return first_errors(_deployment(deployment.get("spec") or {}))
 
 
 def revalidate_deployment(new: Object, old: Object) -> list[FieldError]:
@@ -150,7 +150,7 @@ def _is_zero(amount: int | str) -> bool:
 
 
 def validate_replica_set(replica_set: Object) -> list[FieldError]:
-    return list(_replica_set(replica_set.get("spec") or {}))
+    return first_errors(_replica_set(replica_set.get("spec") or {}))
 
 
 def revalidate_replica_set(new: Object, old: Object) -> list[FieldError]:
@@ -165,7 +165,7 @@ def _replica_set(spec: Object) -> Errors:
 
 
 def validate_replication_controller(controller: Object) -> list[FieldError]:
-    return list(_replication_controller(controller.get("spec") or {}))
+    return first_errors(_replication_controller(controller.get("spec") or {}))
 
 
 def _replication_controller(spec: Object) -> Errors:
@@ -186,7 +186,7 @@ def _replication_controller(spec: Object) -> Errors:
 
 
 def validate_daemon_set(daemon_set: Object) -> list[FieldError]:
-    return list(_daemon_set(daemon_set.get("spec") or {}))
+    return first_errors(_daemon_set(daemon_set.get("spec") or {}))
 
 
 def _daemon_set(spec: Object) -> Errors:
@@ -222,16 +222,16 @@ def _daemon_set_strategy(path: str, strategy: Object) -> Errors:
 
 
 def validate_stateful_set(stateful_set: Object) -> list[FieldError]:
-    return list(_stateful_set(stateful_set.get("spec") or {}))
+    return first_errors(_stateful_set(stateful_set.get("spec") or {}))
 
 
 def revalidate_stateful_set(new: Object, old: Object) -> list[FieldError]:
     """Validates an update. The claims and the service name cannot change, so they are not checked again. An invalid pod
     template is accepted if the old one was invalid, too."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
-    errors = list(_stateful_set(spec, changes=True))
+    errors = first_errors(_stateful_set(spec, changes=True))
     if errors and any(_stateful_set(before, changes=True)):
-        return list(_stateful_set(spec, changes=True, pods=False))
+        return first_errors(_stateful_set(spec, changes=True, pods=False))
     return errors
 
 
@@ -326,7 +326,7 @@ def validate_controller_revision(revision: Object) -> list[FieldError]:
 
 
 def revalidate_controller_revision(new: Object, old: Object) -> list[FieldError]:
-    return [*_revision_number(new), *same_as_before("data", new.get("data"), old.get("data"))]
+    return [*first_errors(_revision_number(new)), *same_as_before("data", new.get("data"), old.get("data"))]
 
 
 def _revision_number(revision: Object) -> list[FieldError]:

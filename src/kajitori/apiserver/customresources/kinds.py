@@ -25,6 +25,7 @@ from kajitori.apiserver.customresources.conversion_cache import Memory, Shown, S
 from kajitori.apiserver.customresources.json_path import compile_path
 from kajitori.apiserver.customresources.validation import CustomValidation
 from kajitori.apiserver.discovery.groups import version_rank
+from kajitori.apiserver.store.documents import STORED_BYTES_MAX
 from kajitori.kit.immutable import immutable
 
 _AGE: Object = {
@@ -107,7 +108,7 @@ def _resource(
         # webhook converts.
         selectable_fields=own if stored_as is not None or conversion is not None else _selectable(spec["versions"]),
         stored_field_names={field: field for field in own},
-        default=lambda obj: structural.default(schema, obj),
+        default=lambda obj: structural.default(schema, obj, STORED_BYTES_MAX),
         validate=validation.validate,
         revalidate=_judged_by_the_change,
         validate_update=validation.revalidate,

@@ -8,6 +8,8 @@ from kajitori.apiserver.flow.control import Flow, FlowControl
 from kajitori.apiserver.flow.queues import Waiting
 from kajitori.kit.clock import Clock, Timer
 
+SEATED_FROM_BYTES = 64 << 20
+"""A smaller list takes little time to render, so it returns its seats at once and a slow reader holds none."""
 HOLD_S = 10.0
 """After this long, a stream returns its seats and asks for them again before its next piece. So a client that reads
 slowly or not at all keeps nobody waiting for longer, and still gets its whole list."""

@@ -10,6 +10,7 @@ from http import HTTPStatus
 
 import orjson
 
+from kajitori.apiserver.http.outgoing import SLICE_BYTES
 from kajitori.apiserver.requests.response import Response
 
 GZIP_MIN_BYTES = 128 * 1024
@@ -55,8 +56,25 @@ def head(response: Response, date: bytes, framing: bytes, *, close: bool) -> byt
     return top + framing + (b"Connection: close\r\n\r\n" if close else b"\r\n")
 
 
+def whole(response: Response, date: bytes, *, close: bool, bodiless: bool) -> tuple[bytes, ...]:
+    """A response that is not streamed, in parts, so that a large body is not copied."""
+    length = len(response.body) + len(response.end)
+    top = head(
+        response, date, b"" if response.status in (204, 304) else b"Content-Length: %d\r\n" % length, close=close
+    )
+    if bodiless:
+        return (top,)
+    parts = (top, response.body, response.end)
+    return (b"".join(parts),) if length < SLICE_BYTES else parts
+
+
 def chunk(data: bytes) -> bytes:
     return b"%x\r\n%b\r\n" % (len(data), data)
+
+
+def chunk_parts(data: bytes) -> tuple[bytes, ...]:
+    """A chunk in parts, so that large data is not copied."""
+    return (chunk(data),) if len(data) <= 2 * SLICE_BYTES else (b"%x\r\n" % len(data), data, b"\r\n")
 
 
 def wants_gzip(response: Response, accept_encoding: str) -> bool:
@@ -99,4 +117,5 @@ def failure(status: int, reason: str, message: str) -> Response:
         "reason": reason,
         "code": status,
     }
-    return Response(status, orjson.dumps(document, option=orjson.OPT_APPEND_NEWLINE))
+    headers = (("Retry-After", "1"),) if status == HTTPStatus.TOO_MANY_REQUESTS else ()
+    return Response(status, orjson.dumps(document, option=orjson.OPT_APPEND_NEWLINE), headers=headers)

@@ -56,6 +56,7 @@ class RepeatedHeads:
         incoming.target = first[2]
         incoming.headers = headers
         incoming.body = [data[end:]] if body_bytes else []
+        incoming.body_bytes = body_bytes
         return incoming
 
     def learn(self, data: bytes, incoming: Incoming) -> None:

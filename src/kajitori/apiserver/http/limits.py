@@ -1,5 +1,6 @@
 """Limits on the time and memory that a client can use before its request is complete."""
 
+from kajitori.apiserver.memory_budget import DEFAULT_BYTES
 from kajitori.kit.immutable import immutable
 
 
@@ -23,7 +24,9 @@ class Limits:
     """Longest pause between two requests on one connection."""
     pipelined_max: int = 16
     """Most requests read ahead on one connection; reading pauses beyond that."""
-    write_buffer_bytes: int = 256 * 1024
+    write_buffer_bytes: int = 32 * 1024
     """A stream with more unsent bytes counts as slow, and has to wait."""
     connections_max: int = 10_000
     """Further connections are closed at once."""
+    memory_bytes: int = DEFAULT_BYTES
+    """The memory budget of all clients together."""

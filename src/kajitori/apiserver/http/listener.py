@@ -15,6 +15,7 @@ from kajitori.apiserver.http.local_connection import Authorities, LocalConnectio
 from kajitori.apiserver.http.protocol import Application, HttpConnection
 from kajitori.apiserver.http.sink import SharedChunk
 from kajitori.apiserver.http.sockets import BACKLOG, own_socket
+from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.kit.clock import Clock
 
 _HEADS_SHARED = 512
@@ -24,10 +25,13 @@ _HEADS_SHARED = 512
 class HttpServer:
     """Serves an application on one address."""
 
-    def __init__(self, application: Application, clock: Clock, limits: Limits | None = None) -> None:
+    def __init__(
+        self, application: Application, clock: Clock, limits: Limits | None = None, budget: MemoryBudget | None = None
+    ) -> None:
         self.application = application
         self.clock = clock
         self.limits = limits or Limits()
+        self.budget = budget or MemoryBudget(clock, self.limits.memory_bytes)
         self.date = encoding.DateHeader(clock.now)
         self.shared_chunk = SharedChunk()
         self.draining = False

@@ -3,6 +3,7 @@
 The greeting replaces only the handshake: authentication judges the certificate and its chain as it does after TLS.
 """
 
+import sys
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 
@@ -12,6 +13,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from kajitori.apiserver.http.protocol import Connections, HttpConnection
+from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.kit.addresses import LOOPBACK_RANGES, is_here, is_within
 from kajitori.kit.greeting import END, START, Greeting
 
@@ -23,10 +25,10 @@ _WELCOME = b"HTTP/1.1 204 No Content\r\n\r\n"
 
 
 class LocalConnection(HttpConnection):
-    """Accepts a greeting as its first bytes only."""
+    """Accepts a greeting as its first bytes only. Its client is a component, and is never evicted."""
 
     def __init__(self, server: Connections, authorities: Authorities) -> None:
-        super().__init__(server)
+        super().__init__(server, MemoryBudget(server.clock, sys.maxsize))
         self._authorities = authorities
         self._greeting: bytes | None = b""
         """Its bytes so far; None once HTTP has begun."""

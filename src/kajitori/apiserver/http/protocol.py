@@ -5,20 +5,19 @@ import logging
 from collections import deque
 from collections.abc import Callable, Coroutine
 from typing import Any, Protocol, cast
-from urllib.parse import unquote
 
 import httptools
 
 from kajitori.apiserver.http import encoding
 from kajitori.apiserver.http.eager_start import carry_on
 from kajitori.apiserver.http.head_cache import RepeatedHeads
+from kajitori.apiserver.http.outgoing import TRANSPORT_BYTES, Outgoing
 from kajitori.apiserver.http.partial_request import Incoming
-from kajitori.apiserver.http.pouring import PIECE_BYTES, cut, pour
 from kajitori.apiserver.http.request_reader import RequestReader, RequestRules
 from kajitori.apiserver.http.sink import ResponseSink, SharedChunk
 from kajitori.apiserver.http.tls import verified_chain
-from kajitori.apiserver.http.transport import as_streams, keep_alive
-from kajitori.apiserver.requests.query import Query
+from kajitori.apiserver.http.transport import TakenOver, as_streams, keep_alive
+from kajitori.apiserver.memory_budget import EXHAUSTED, SMALL_BYTES, Account, MemoryBudget
 from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
 from kajitori.apiserver.requests.types import Request
 from kajitori.kit.clock import Clock, Timer
@@ -37,6 +36,7 @@ class Connections(RequestRules, Protocol):
 
     application: Application
     clock: Clock
+    budget: MemoryBudget
     date: encoding.DateHeader
     shared_chunk: SharedChunk
     heads: RepeatedHeads
@@ -48,14 +48,19 @@ class Connections(RequestRules, Protocol):
     def closed(self, connection: "HttpConnection") -> None: ...
 
 
+def _nothing() -> None: ...
+
+
 class HttpConnection(RequestReader, asyncio.Protocol):
     """An asyncio protocol around httptools (llhttp), which itself rejects ambiguous framing."""
 
-    def __init__(self, server: Connections) -> None:
+    def __init__(self, server: Connections, budget: MemoryBudget | None = None) -> None:
         super().__init__(server)
+        self._budget = budget or server.budget
         self._server = server
         self._loop = asyncio.get_running_loop()
         self._transport: asyncio.Transport = None  # type: ignore[assignment]  # set by connection_made
+        self._out: Outgoing = None  # type: ignore[assignment]  # set by connection_made
         self._heads = server.heads
         self._ready: deque[tuple[Incoming, bool]] = deque()
         self._current: Incoming | None = None
@@ -70,6 +75,12 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         self._deadline_s = 0.0
         self._timer: Timer | None = None
         self._drained: asyncio.Event | None = None
+        self._close_when_sent: bool | None = None
+        """Set while the end of a response waits for the client: whether the connection closes after it."""
+        self._taken_over: TakenOver | None = None
+        self._response_bytes = 0
+        """The memory of the current response, apart from what has been written."""
+        self._received = self._largest_read = 0
         self.writable = True
         self.taken = False
         self.lost = False
@@ -78,6 +89,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)  # uvloop's TLS transport lacks only the base class
+        self._out = Outgoing(self._transport, self._budget, Account(self._budget, self._evict), self._output_changed)
         if not self._server.opened(self):
             self.lost = True
             self._transport.abort()
@@ -100,25 +112,34 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         if self._timer is not None:
             self._timer.cancel()
         self._stop_streaming()
+        self._out.discard()
+        self._out.account.evict = _nothing  # another reference to this connection
         del self._parser  # it refers to this connection, which is to be freed at once
         if self._task is not None and self._current is not None and self._current.method in ("GET", "HEAD"):
             self._task.cancel()  # nobody reads the response; a write is not cancelled
         if self._drained is not None:
             self._drained.set()
+        self._taken_over = None
         self._server.closed(self)
 
     def data_received(self, data: bytes) -> None:
+        self._read(data)
+        if len(data) > SMALL_BYTES or self._incoming is not None or self._ready or self._out.account.incoming:
+            self._received += len(data)
+            self._largest_read = max(self._largest_read, len(data))
+            self._count_memory()
+
+    def _read(self, data: bytes) -> None:
         if self._upgrading:
             self._leftover.append(data)
             self._throttle()
             return
-        if self._refused:
+        if self._refused or self.lost:
             return
         between = self._incoming is None and self._current is None and not self._ready
         if between and (again := self._heads.match(data, self._server.limits.body_bytes_max)) is not None:
             self._begin(again, False)
             return
-        self._arrived.clear()
         try:
             self._parser.feed_data(data)
         except httptools.HttpParserUpgrade as upgrade:
@@ -134,20 +155,55 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             self._arm(limits.body_timeout_s if body else limits.header_timeout_s, keep_sooner=True)
         if between and len(self._arrived) == 1 and self._incoming is None and not self._upgrading:
             self._heads.learn(data, self._arrived[0])
+        self._arrived.clear()
         self._throttle()
 
     def eof_received(self) -> bool:
         return False
 
     def pause_writing(self) -> None:
-        self.writable = False
+        self._out.pause_writing()
 
     def resume_writing(self) -> None:
-        self.writable = True
-        if self._drained is not None:
-            self._drained.set()
-        if self._sink is not None:
-            self._sink.resume()
+        self._out.resume_writing()
+
+    def _output_changed(self) -> None:
+        was_writable, self.writable = self.writable, self._out.writable
+        self._count_memory()
+        if self.lost or self.writable == was_writable:
+            return
+        if self._taken_over is not None:
+            self._taken_over.set_writable(self.writable)
+        elif self.writable:
+            if self._drained is not None:
+                self._drained.set()
+            if self._sink is not None:
+                self._sink.resume()
+            elif self._close_when_sent is not None:
+                self._next(self._close_when_sent)
+
+    # Memory
+
+    def _count_memory(self) -> None:
+        if self.lost:
+            return
+        out = self._out
+        requests = (self._incoming, self._current, *(each for each, _ in self._ready))
+        incoming = sum(each.memory_bytes for each in requests if each is not None)
+        incoming += 2 * self._largest_read  # TLS keeps two buffers of this size as long as the connection
+        outgoing = self._response_bytes + (TRANSPORT_BYTES if out.is_paused else 0)
+        is_busy = not out.is_paused and (not out.writable or (self._task is not None and not self.taken))
+        incoming = incoming if incoming > 4 * SMALL_BYTES else 0
+        out.account.update(incoming, outgoing, self._received + out.sent, queued=out.queued, is_busy=is_busy)
+
+    def _evict(self) -> None:
+        """Rejects an unfinished request. A response that has begun can only be broken off."""
+        if self._idle and self._incoming is not None:
+            self._refuse(429, EXHAUSTED, reason="TooManyRequests")
+            self._count_memory()
+        else:
+            self.lost, self.writable = True, False
+            self._out.abort()
 
     # Called by the reader
 
@@ -161,7 +217,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
 
     def _ask_for_body(self) -> None:
         if self._idle:
-            self._transport.write(encoding.CONTINUE)
+            self._out.write(encoding.CONTINUE)
 
     def _refuse(self, status: int, message: str, reason: str = "BadRequest") -> None:
         """Answers a request that cannot be served as HTTP, after those that are being served, and closes the
@@ -170,13 +226,14 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             return
         self._refused = True
         self._incoming = None
+        self._arrived.clear()
         self._refusal = encoding.failure(status, reason, message)
         if self._idle:
             self._write_refusal()
 
     def _write_refusal(self) -> None:
         self._write_whole(self._refusal, close=True, bodiless=False)
-        self._transport.close()
+        self._out.close()
 
     # Limits
 
@@ -201,6 +258,10 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         left_s = self._deadline_s - self._server.clock.monotonic()
         if not self._idle:
             left_s = max(left_s, self._server.limits.idle_timeout_s)
+            unread_s = self._server.clock.monotonic() - self._out.account.progress_s
+            if self._close_when_sent is not None and unread_s >= left_s:
+                self._transport.abort()
+                return
         if left_s > 0:
             self._timer = self._server.clock.call_later(left_s, self._expired)
         elif self._incoming is not None:
@@ -226,7 +287,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
 
     def _begin(self, incoming: Incoming, upgrade: bool) -> None:
         self._current = incoming
-        coroutine = self._server.application(self._request(incoming))
+        coroutine = self._server.application(incoming.request(self._certificate, self))
         if incoming.method == "GET" and not upgrade:
             try:
                 yielded = coroutine.send(None)
@@ -252,24 +313,6 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             log.exception("a request failed outside its handler")
             self._transport.abort()
 
-    def _request(self, incoming: Incoming) -> Request:
-        target = incoming.target.decode("latin-1")
-        if not target.startswith("/") and "://" in target:  # absolute form, as to a proxy
-            target = "/" + target.split("://", 1)[1].partition("/")[2]
-        raw_path, _, query = target.partition("?")
-        path = unquote(raw_path) if "%" in raw_path else raw_path
-        body = incoming.body[0] if len(incoming.body) == 1 else b"".join(incoming.body)
-        return Request(
-            incoming.method,
-            path,
-            Query(query),
-            incoming.headers,
-            body,
-            self._certificate,
-            raw_path,
-            self,
-        )
-
     def _respond(self, response: Response) -> None:
         if response is CONNECTION_TAKEN:
             return
@@ -277,54 +320,33 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             if response.source is not None:
                 response.source.stop()
             if self.taken:
-                self._transport.close()  # its handler failed after taking it
+                self._out.close()  # its handler failed after taking it
             return
         incoming = self._current
         assert incoming is not None
         if response.source is not None or response.stream is not None:
+            self._response_bytes, self._out.account.retains = response.held_bytes, response.retains
             packs = encoding.wants_gzip(response, incoming.headers.get("accept-encoding", ""))
             self._start_stream(encoding.gzipped(response) if packs else response, incoming)
             return
         if encoding.wants_gzip(response, incoming.headers.get("accept-encoding", "")):
             self._task = self._loop.create_task(self._answer(asyncio.to_thread(encoding.gzipped, response)))
+            self._response_bytes = len(response.body)
+            self._count_memory()
             return
-        close, bodiless = not incoming.keep_alive or self._server.draining, incoming.method == "HEAD"
-        if len(response.body) > PIECE_BYTES and not bodiless:
-            self._stream = self._loop.create_task(self._write_large(response, close))
-            return
-        self._write_whole(response, close=close, bodiless=bodiless)
+        close = not incoming.keep_alive or self._server.draining
+        self._response_bytes = 0
+        self._write_whole(response, close=close, bodiless=incoming.method == "HEAD")
         self._next(close)
 
-    def _head_of_whole(self, response: Response, *, close: bool) -> bytes:
-        length = len(response.body) + len(response.end)
-        framing = b"" if response.status in (204, 304) else b"Content-Length: %d\r\n" % length
-        return encoding.head(response, self._server.date.line(), framing, close=close)
-
-    async def _write_large(self, response: Response, close: bool) -> None:
-        self.write(self._head_of_whole(response, close=close))
-        if await pour(self, cut(response.body)):
-            self.write(response.end)
-            self._stream = None
-            self._next(close)
-
-    async def room(self) -> None:
-        while not self.writable and not self.lost:
-            self._drained = asyncio.Event()
-            await self._drained.wait()
-
     def _write_whole(self, response: Response, *, close: bool, bodiless: bool) -> None:
-        body, top = response.body, self._head_of_whole(response, close=close)
-        if bodiless:
-            self._transport.write(top)
-        elif len(body) < 16384:
-            self._transport.write(b"".join((top, body, response.end)))
-        else:
-            self._transport.writelines((top, body, response.end))
+        for part in encoding.whole(response, self._server.date.line(), close=close, bodiless=bodiless):
+            self._out.write(part)
 
     def _start_stream(self, response: Response, incoming: Incoming) -> None:
         chunked = incoming.version == "1.1"
         framing = b"Transfer-Encoding: chunked\r\n" if chunked else b""
-        self._transport.write(
+        self._out.write(
             encoding.head(response, self._server.date.line(), framing, close=not chunked or not incoming.keep_alive)
         )
         if response.source is not None:
@@ -337,7 +359,15 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         assert response.stream is not None
         whole = False
         try:
-            whole = await pour(self, (encoding.chunk(p) if p and chunked else p async for p in response.stream))
+            async for piece in response.stream:
+                for part in encoding.chunk_parts(piece) if piece and chunked else (piece,):
+                    self._out.write(part)
+                while not self.writable and not self.lost:
+                    self._drained = asyncio.Event()
+                    await self._drained.wait()
+                if self.lost:
+                    return
+            whole = True
         except Exception:
             log.exception("a response stream failed")
         finally:
@@ -348,18 +378,18 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             if not self.lost:
                 self.stream_ended(chunked=chunked, whole=whole)
 
-    def write(self, data: bytes | memoryview) -> None:
-        if not self.lost:
-            self._transport.write(data)
+    def write(self, data: bytes) -> None:
+        self._out.write(data)
 
     def stream_ended(self, *, chunked: bool, whole: bool) -> None:
         """Ends the response after its streamed body. A body that broke off has no last chunk, and the connection is
         closed."""
-        self._sink = None
+        self._sink = self._out.account.retains = None
+        self._response_bytes = self._out.account.retained = 0
         if self.lost or self._current is None:
             return
         if chunked and whole:
-            self._transport.write(encoding.LAST_CHUNK)
+            self._out.write(encoding.LAST_CHUNK)
         self._next(close=not chunked or not whole or not self._current.keep_alive or self._server.draining)
 
     def _stop_streaming(self) -> None:
@@ -370,9 +400,15 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             self._stream.cancel()
 
     def _next(self, close: bool) -> None:
-        self._current = None
-        if close:
-            self._transport.close()
+        """Ends the current request once its response has been sent: a client that does not read gets no more."""
+        if not self.writable:
+            self._close_when_sent = close
+            return
+        self._current = self._close_when_sent = None
+        if self._out.account.incoming or self._out.account.outgoing:
+            self._count_memory()
+        if close or self._server.draining:
+            self._out.close()
         elif self._ready:
             self._loop.call_soon(self._begin_ready)  # not by recursion, whose depth a pipelining client would decide
         elif self._refused:
@@ -425,7 +461,8 @@ class HttpConnection(RequestReader, asyncio.Protocol):
             raise ConnectionResetError("the client has disconnected")
         self.taken = True
         arrived, self._leftover = b"".join(self._leftover), []
-        reader, writer = as_streams(self._transport, arrived, self.connection_lost, writable=self.writable)
+        reader, writer, self._taken_over = as_streams(self._transport, self._out, arrived, self.connection_lost)
+        self._count_memory()
         if self._paused:
             self._transport.resume_reading()
         if self._timer is not None:
@@ -437,7 +474,7 @@ class HttpConnection(RequestReader, asyncio.Protocol):
         if self.taken or self.lost:
             return
         if self._idle:
-            self._transport.close()
+            self._out.close()
         elif self._sink is not None:
             self._sink.drain()
 

@@ -5,7 +5,7 @@ import logging
 from collections.abc import Sequence
 from typing import Protocol
 
-from kajitori.apiserver.http.encoding import chunk
+from kajitori.apiserver.http.encoding import chunk_parts
 from kajitori.apiserver.requests.response import Response, Sink
 
 log = logging.getLogger(__name__)
@@ -29,11 +29,11 @@ class SharedChunk:
 
     def __init__(self) -> None:
         self._pieces: Sequence[bytes] = ()
-        self._framed = b""
+        self._framed: Sequence[bytes] = ()
 
-    def of(self, pieces: Sequence[bytes]) -> bytes:
+    def of(self, pieces: Sequence[bytes]) -> Sequence[bytes]:
         if pieces is not self._pieces:
-            self._pieces, self._framed = pieces, chunk(b"".join(pieces))
+            self._pieces, self._framed = pieces, chunk_parts(b"".join(pieces))
         return self._framed
 
 
@@ -65,18 +65,22 @@ class ResponseSink(Sink):
             asyncio.get_running_loop().call_soon(self._flush)
         self._pending.append(chunk)
         self._pending_bytes += len(chunk)
+        if len(chunk) > PENDING_BYTES_MAX:  # the memory budget counts only what the connection has
+            self._send()
+            self._pending_bytes = PENDING_BYTES_MAX  # still the end of this turn
 
     def write_all(self, chunks: Sequence[bytes]) -> None:
         if self._pending:
             for piece in chunks:
                 self.write(piece)
         elif not self._ended:
-            self._carry(self._shared.of(chunks) if self._chunked else b"".join(chunks))
+            self._carry(self._shared.of(chunks) if self._chunked else (b"".join(chunks),))
 
-    def _carry(self, data: bytes) -> None:
+    def _carry(self, parts: Sequence[bytes]) -> None:
         """Writes to the connection. If that fails, closes it: the client would miss a piece."""
         try:
-            self._connection.write(data)
+            for part in parts:
+                self._connection.write(part)
         except Exception:
             log.exception("a stream could not be written: the connection is closed")
             self.stop()
@@ -84,9 +88,9 @@ class ResponseSink(Sink):
 
     def _send(self) -> None:
         pieces = b"".join(self._pending)
+        self._pending, self._pending_bytes = [], 0
         if pieces:
-            self._pending, self._pending_bytes = [], 0
-            self._carry(chunk(pieces) if self._chunked else pieces)
+            self._carry(chunk_parts(pieces) if self._chunked else (pieces,))
 
     def _flush(self) -> None:
         full = self._pending_bytes >= PENDING_BYTES_MAX

@@ -6,6 +6,8 @@ import socket
 from collections.abc import Callable
 from typing import Any
 
+from kajitori.apiserver.http.outgoing import Outgoing
+
 _PROBE_AFTER_S, _PROBE_EVERY_S, _PROBES = 60, 15, 4
 """With these, a vanished peer is noticed after two minutes, even on a watch that has nothing to send."""
 
@@ -19,12 +21,28 @@ def keep_alive(raw: Any) -> None:
         raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, _PROBES)
 
 
-class _TakenOver(asyncio.StreamReaderProtocol):
-    """A transport that a handler has taken over. `on_lost` tells the earlier owner when the connection is lost."""
+class TakenOver(asyncio.StreamReaderProtocol):
+    """A transport that a handler has taken over. `on_lost` tells the earlier owner when the connection is lost.
+    That owner calls `set_writable` when the state of `out` changes."""
 
-    def __init__(self, reader: asyncio.StreamReader, on_lost: Callable[[Exception | None], None]) -> None:
+    def __init__(
+        self, reader: asyncio.StreamReader, out: Outgoing, on_lost: Callable[[Exception | None], None]
+    ) -> None:
         super().__init__(reader, loop=asyncio.get_running_loop())
+        self._out = out
         self._on_lost = on_lost
+
+    def pause_writing(self) -> None:
+        self._out.pause_writing()
+
+    def resume_writing(self) -> None:
+        self._out.resume_writing()
+
+    def set_writable(self, writable: bool) -> None:
+        if writable:
+            super().resume_writing()
+        else:
+            super().pause_writing()
 
     def connection_lost(self, exc: Exception | None) -> None:
         super().connection_lost(exc)
@@ -32,16 +50,16 @@ class _TakenOver(asyncio.StreamReaderProtocol):
 
 
 def as_streams(
-    transport: asyncio.Transport, arrived: bytes, on_lost: Callable[[Exception | None], None], *, writable: bool
-) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    transport: asyncio.Transport, out: Outgoing, arrived: bytes, on_lost: Callable[[Exception | None], None]
+) -> tuple[asyncio.StreamReader, asyncio.StreamWriter, TakenOver]:
     """Makes streams of a transport, beginning with the bytes that were read beyond the request."""
     loop = asyncio.get_running_loop()
     reader = asyncio.StreamReader(loop=loop)
-    protocol = _TakenOver(reader, on_lost)
+    protocol = TakenOver(reader, out, on_lost)
     transport.set_protocol(protocol)
     protocol.connection_made(transport)
-    if not writable:
-        protocol.pause_writing()
+    if not out.writable:
+        protocol.set_writable(False)
     if arrived:
         reader.feed_data(arrived)
-    return reader, asyncio.StreamWriter(transport, protocol, reader, loop)
+    return reader, asyncio.StreamWriter(out, protocol, reader, loop), protocol

@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterator
 
 from kajitori.apiserver.flow import measures
 from kajitori.apiserver.flow.control import FlowControl
+from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.apiserver.metrics.requests import Metrics
 from kajitori.apiserver.store.size import StoreSize
 from kajitori.apiserver.watch_cache.cache import WatchCache
@@ -53,6 +54,24 @@ def measure(metrics: Metrics, flow: FlowControl, cache: WatchCache, size: StoreS
         "min_compat": f"{version['minCompatibilityMajor']}.{version['minCompatibilityMinor']}",
     }
     metrics.gauge("version_info", "The versions of the server; always 1.", lambda: [(spoken, 1)])
+
+
+def measure_budget(metrics: Metrics, budget: MemoryBudget) -> None:
+    metrics.gauge("kajitori_request_memory_limit_bytes", "The memory budget for clients.", lambda: [({}, budget.limit)])
+    metrics.gauge(
+        "kajitori_request_memory_bytes",
+        "Memory in use for clients, by purpose.",
+        lambda: [
+            ({"use": "requests"}, budget.incoming),
+            ({"use": "responses"}, budget.outgoing),
+            ({"use": "processing"}, budget.reserved),
+        ],
+    )
+    metrics.counter(
+        "kajitori_request_memory_exceeded_total",
+        "Requests rejected and connections evicted because the memory budget was exceeded.",
+        lambda: [({"action": "rejected"}, budget.rejected), ({"action": "evicted"}, budget.evicted)],
+    )
 
 
 def _measure_cache(metrics: Metrics, cache: WatchCache) -> None:

@@ -1,10 +1,12 @@
 """Which form a body has, and which form the client wants to see."""
 
+import json
 from enum import Enum
 from typing import Any, NamedTuple
 
 import orjson
 
+from kajitori.api.document_size import LIST_OBJECTS_MAX, check_list_objects, indentation_bytes
 from kajitori.api.errors import BadRequest, NotAcceptable, UnsupportedMediaType
 from kajitori.api.yaml_documents import YamlError, dump_yaml, load_yaml, yaml_error
 from kajitori.kit.lenient_json import json_document
@@ -13,6 +15,7 @@ from kajitori.kit.syntax_errors import json_error
 from kajitori.kit.text_cache import text_cache
 
 PROTOBUF = "application/vnd.kubernetes.protobuf"
+_INDENTATION_BYTES_MAX = 32 << 20
 YAML_APPLY = "application/yaml"
 _OFFERED = "application/json, application/yaml, application/vnd.kubernetes.protobuf"
 
@@ -178,23 +181,31 @@ def _first(header: str, forms: frozenset[Form]) -> Accepted:
 def decode_body(body: bytes, content_type: str, *, allowed: str = "") -> Any:
     """A request's document: JSON, YAML or protobuf; without `Content-Type`, JSON.
 
-    Raises Malformed, UnsupportedMediaType.
+    Raises Malformed, UnsupportedMediaType, RequestEntityTooLarge.
     """
     media = content_type.partition(";")[0].strip().lower()
     if media in ("", "application/json"):
         try:
-            return json_document(body)
+            return within_limits(json_document(body), body)
         except orjson.JSONDecodeError as error:
             raise Malformed(json_error(body) or str(error), "couldn't get version/kind; json parse error: ") from None
     if media == "application/yaml":
-        return _decode_yaml(body)
+        check_list_objects(document := _decode_yaml(body))  # aliases can make a small body large
+        return document
     if media == PROTOBUF and not allowed:
         from kajitori.api.protobuf import decode_protobuf  # only Go clients need it
 
-        return decode_protobuf(body)
+        return within_limits(decode_protobuf(body), body)
     raise UnsupportedMediaType(
         "the body of the request was in an unknown format - accepted media types include: " + (allowed or _OFFERED)
     )
+
+
+def within_limits(document: Any, body: bytes) -> Any:
+    """Returns the document that was decoded from `body`. Raises RequestEntityTooLarge."""
+    if len(body) > LIST_OBJECTS_MAX:
+        check_list_objects(document)
+    return document
 
 
 def _decode_yaml(body: bytes) -> Any:
@@ -212,4 +223,24 @@ def encode_document(document: Any, accept: Accepted) -> bytes:
         return encode_metadata(document)
     if accept.yaml:
         return dump_yaml(document)
-    return orjson.dumps(document, option=orjson.OPT_INDENT_2 if accept.pretty else orjson.OPT_APPEND_NEWLINE)
+    if accept.pretty and (text := indented_json(document)) is not None:
+        return text
+    return compact_json(document) + b"\n"
+
+
+def compact_json(document: Any) -> bytes:
+    """orjson encodes 255 levels. A stored object can have as many, and a table or list adds some."""
+    try:
+        return orjson.dumps(document)
+    except TypeError:
+        return json.dumps(document, ensure_ascii=False, separators=(",", ":")).encode()
+
+
+def indented_json(document: Any) -> bytes | None:
+    """None for a document that is too deep, or whose indentation would take too much memory."""
+    if indentation_bytes(document) > _INDENTATION_BYTES_MAX:
+        return None
+    try:
+        return orjson.dumps(document, option=orjson.OPT_INDENT_2)
+    except TypeError:
+        return None

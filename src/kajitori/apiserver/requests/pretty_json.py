@@ -4,10 +4,11 @@ from dataclasses import replace
 
 import orjson
 
+from kajitori.apiserver.requests.negotiation import indented_json
 from kajitori.apiserver.requests.response import JSON, Response
 from kajitori.apiserver.requests.types import Request
 
-_READ_BYTES_MAX = 16 << 20
+INDENTED_BYTES_MAX = 16 << 20
 """Nobody reads more, and to lay it out would hold up everybody else."""
 _PEOPLE_USE = ("curl", "Wget", "Mozilla/5.0")
 _TRUE = frozenset(("1", "t", "T", "TRUE", "true", "True"))
@@ -22,10 +23,10 @@ def read_by_people(request: Request) -> bool:
 
 def indented(response: Response) -> Response:
     """A copy with its JSON on many lines. Streams stay as they are, and so do documents too deep to be read."""
-    if not response.body or len(response.body) > _READ_BYTES_MAX or not response.content_type.startswith(JSON):
+    if not response.body or len(response.body) > INDENTED_BYTES_MAX or not response.content_type.startswith(JSON):
         return response
     try:
-        document = orjson.loads(response.body)
-        return replace(response, body=orjson.dumps(document, option=orjson.OPT_INDENT_2), end=b"")
-    except (orjson.JSONDecodeError, TypeError):
+        text = indented_json(orjson.loads(response.body))
+    except orjson.JSONDecodeError:
         return response
+    return response if text is None else replace(response, body=text, end=b"")

@@ -1,6 +1,6 @@
 """Responses, whole or streamed."""
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -52,6 +52,10 @@ class Response:
     document_bytes: int = 0
     """The approximate size of `stream` if it is one large document, which may be compressed, and not a long-running
     response."""
+    held_bytes: int = 0
+    """The memory that a streamed body holds of its own until it ends."""
+    retains: Callable[[], int] | None = None
+    """Estimates the bytes of replaced or deleted objects that a streamed body has yet to send."""
 
 
 CONNECTION_TAKEN = Response(status=101)

@@ -11,6 +11,7 @@ from kajitori.api.go_text import quoted
 from kajitori.api.meta import Object
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
+from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.apiserver.offload import Aside
 from kajitori.apiserver.requests.hooks import RestHooks
 from kajitori.apiserver.requests.interfaces import AdmissionPlugin, Authorizer
@@ -18,7 +19,7 @@ from kajitori.apiserver.requests.origin import Notes, Origin
 from kajitori.apiserver.rest.copies import Copies
 from kajitori.apiserver.store.documents import encode, key_in_store, stored_resource, with_revision
 from kajitori.apiserver.watch_cache.cache import WatchCache
-from kajitori.kit.clock import Clock
+from kajitori.kit.clock import Clock, SystemClock
 from kajitori.kit.randomness import BlockRandom
 from kajitori.storage.interface import Conflict, Delete, Key, Put, Revision, Storage
 
@@ -46,6 +47,7 @@ class Backend:
     copies: Copies = field(default_factory=Copies)
     notes: Notes | None = None
     """None if no journal reads them."""
+    budget: MemoryBudget = field(default_factory=lambda: MemoryBudget(SystemClock()))
 
     def hooks_of(self, resource: Resource) -> Sequence[RestHooks]:
         stored = stored_resource(resource)

@@ -20,7 +20,7 @@ from kajitori.apiserver.watch_cache.entry import ADDED, DELETED, MODIFIED, Cache
 
 log = logging.getLogger(__name__)
 
-WAITING = 64
+WAITING, _WAITING_BYTES = 64, 256 << 10
 
 _SEEN_AS = {(False, True): ADDED, (True, True): MODIFIED, (True, False): DELETED}
 """The event's type for the client, by whether the selector matched before the change and matches now."""
@@ -95,7 +95,7 @@ class ConvertingWatch(Sink):
 
     @property
     def writable(self) -> bool:
-        return len(self._lines) < WAITING
+        return len(self._lines) < WAITING and sum(map(len, self._lines)) < _WAITING_BYTES
 
     def write(self, chunk: bytes) -> None:
         self._lines.append(chunk)

@@ -3,7 +3,7 @@
 import random
 from typing import Any
 
-from kajitori.api.field_errors import FieldError, duplicate, forbidden, invalid, required, too_long
+from kajitori.api.field_errors import ERRORS_MAX, FieldError, duplicate, forbidden, invalid, required, too_long
 from kajitori.api.meta import Object
 from kajitori.api.metadata import (
     field_manager_errors,
@@ -99,6 +99,8 @@ def validate(resource: Resource, metadata: Object, stored: Object | None = None)
     if finalizers := metadata.get("finalizers"):
         errors += validate_finalizers(finalizers, "metadata.finalizers", not resource.writes.any_finalizer)
     for index, entry in enumerate(metadata.get("managedFields") or ()):
+        if len(errors) >= ERRORS_MAX:
+            break
         at = f"metadata.managedFields[{index}]"
         errors += field_manager_errors(entry.get("manager") or "", f"{at}.manager")
         if len((entry.get("subresource") or "").encode()) > _SUBRESOURCE_BYTES_MAX:

@@ -7,7 +7,7 @@ import orjson
 from kajitori.api.errors import BadRequest, UnsupportedMediaType
 from kajitori.api.patch.refusals import unsupported_media_type
 from kajitori.api.resource import Resource
-from kajitori.apiserver.requests.negotiation import YAML_APPLY, Malformed, decode_body
+from kajitori.apiserver.requests.negotiation import YAML_APPLY, Malformed, decode_body, within_limits
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.kit.lenient_json import json_document
 from kajitori.kit.syntax_errors import json_error, literal
@@ -39,7 +39,7 @@ def decode_patch(media: str, body: bytes) -> Any:
         except Malformed as error:
             raise BadRequest(f"error decoding YAML: error converting YAML to JSON: {error}") from None
     try:
-        document = json_document(body)
+        document = within_limits(json_document(body), body)
     except orjson.JSONDecodeError as error:
         raise _undecodable(media, json_error(body) or str(error)) from None
     if media == STRATEGIC_PATCH:

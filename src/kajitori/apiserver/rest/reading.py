@@ -1,18 +1,19 @@
 """Get, list and watch: from memory, at least as new as the request wants it."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import islice
 
 import orjson
 
-from kajitori.api.errors import BadRequest, Expired, Timeout
+from kajitori.api.errors import BadRequest, Expired, Timeout, TooManyRequests
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_field_selector, parse_label_selector
 from kajitori.apiserver.requests.negotiation import Accepted, Form, accepted, accepted_of_watch
+from kajitori.apiserver.requests.pretty_json import INDENTED_BYTES_MAX, read_by_people
 from kajitori.apiserver.requests.response import Response, Source
 from kajitori.apiserver.requests.responses import stored_response
 from kajitori.apiserver.requests.types import RequestContext
@@ -20,6 +21,7 @@ from kajitori.apiserver.rest import conversion, protobuf_watch
 from kajitori.apiserver.rest.backend import Backend, in_version, not_found
 from kajitori.apiserver.rest.continuation import Position, decode_token, encode_token
 from kajitori.apiserver.rest.conversion_watch import ConvertingWatch, framed
+from kajitori.apiserver.rest.list_stream import STREAMED_FROM_BYTES, can_stream, streamed_list
 from kajitori.apiserver.rest.options import ListOptions, list_options
 from kajitori.apiserver.rest.protobuf_watch import ProtobufWatch
 from kajitori.apiserver.rest.rendering import (
@@ -27,14 +29,13 @@ from kajitori.apiserver.rest.rendering import (
     bytes_to_render,
     event_encoder,
     event_form,
-    is_streamed,
     list_response,
     object_response,
-    streamed_list,
 )
+from kajitori.apiserver.rest.working_memory import DECODED, is_budgeted, reserved
 from kajitori.apiserver.store.documents import prefix_of, stored_resource
 from kajitori.apiserver.watch_cache.broadcast import Line, plain_line
-from kajitori.apiserver.watch_cache.entry import ADDED, CachedEvent, Entry
+from kajitori.apiserver.watch_cache.entry import CachedEvent, Entry
 from kajitori.apiserver.watch_cache.kind_cache import KindCache, TooOld
 from kajitori.apiserver.watch_cache.selection import Selection
 from kajitori.apiserver.watch_cache.snapshot import Snapshot, key_of
@@ -47,6 +48,8 @@ WATCH_TIMEOUT_S = 1800
 LISTED_A_TURN = 10_000
 """Objects that a list looks at before other requests get their turn: some 10 ms."""
 _SCAN_PAGE = 500
+_YAML = 40
+"""Bytes in memory for each stored byte while it is rendered as YAML."""
 _EXPIRED_TOKEN = (
     "The provided continue parameter is too old to display a consistent list result. You can start a new list without "
     "the continue parameter, or use the continue token in this response to retrieve the remainder of the results. "
@@ -154,12 +157,53 @@ async def list_objects(backend: Backend, context: RequestContext) -> Response:
     assert resource is not None
     accept = accepted(context.headers.get("accept", ""), lists=True)
     options = list_options(context.query)
-    bodies, metadata = await shown_bodies(backend, resource, selection_of(resource, context, options), options)
-    if context.method == "GET" and is_streamed(bodies, accept):
-        return streamed_list(resource, bodies, metadata)
+    selection = selection_of(resource, context, options)
+    async with reserved(backend, context, _bytes_to_copy(backend, resource, options)):
+        bodies, metadata = await shown_bodies(backend, resource, selection, options)
     include = context.query.get("includeObject", "Metadata")
-    size, now_s = bytes_to_render(resource, bodies, accept), backend.clock.now()
-    return await backend.aside.run(size, list_response, resource, bodies, metadata, accept, now_s, include)
+    return await respond_with_list(backend, context, bodies, metadata, accept, include)
+
+
+class _Copies(list[bytes]):
+    """Bodies that the watch cache does not hold: they were converted, or read from the datastore."""
+
+
+def _bytes_to_copy(backend: Backend, resource: Resource, options: ListOptions) -> int:
+    """At most how many bytes of `_Copies` a list needs, judged by the objects of the present."""
+    is_exact = options.resource_version_match == "Exact" or options.continue_token or _exact_by_limit(options)
+    if resource.conversion is None and not is_exact:
+        return 0
+    kind = backend.cache.kind(resource)
+    return kind.size_bytes * min(options.limit or len(kind), len(kind)) // max(len(kind), 1)
+
+
+async def respond_with_list(
+    backend: Backend, context: RequestContext, bodies: list[bytes], metadata: Object, accept: Accepted, include: str
+) -> Response:
+    """Raises TooManyRequests for a large list when the memory budget is exhausted, unless its objects were deleted."""
+    resource, now_s, size = context.resource, backend.clock.now(), sum(map(len, bodies))
+    assert resource is not None
+    is_read = context.attributes.verb == "list"
+    if size > STREAMED_FROM_BYTES and can_stream(resource, accept) and not _is_needed_whole(context, size):
+        if is_read and is_budgeted(context):
+            backend.budget.admit()
+        response = streamed_list(backend.aside, resource, bodies, metadata, accept, now_s, include)
+        if isinstance(bodies, _Copies) or not is_read:
+            response.held_bytes = size
+        else:
+            response.retains = backend.cache.kind(resource).retention(size, len(bodies))
+        return response
+    needed = size if accept.plain else size * (_YAML if accept.yaml else DECODED)
+    async with reserved(backend, context, needed if is_read else 0):
+        work = bytes_to_render(resource, bodies, accept)
+        return await backend.aside.run(work, list_response, resource, bodies, metadata, accept, now_s, include)
+
+
+def _is_needed_whole(context: RequestContext, size: int) -> bool:
+    """Whether the response is to be indented, logged or only measured."""
+    request = context.request
+    is_logged = request.trail is not None and request.trail.shows_bodies
+    return context.method == "HEAD" or (size <= INDENTED_BYTES_MAX and (is_logged or read_by_people(request)))
 
 
 async def shown_bodies(
@@ -174,7 +218,7 @@ async def shown_bodies(
         options = replace(options, limit=0)
     bodies, metadata = await list_bodies(backend, resource, conversion.by_index(selection), options)
     shown = await conversion.in_version(resource, bodies)
-    return [body for body in shown if conversion.matches(resource, fields, body)], metadata
+    return _Copies(body for body in shown if conversion.matches(resource, fields, body)), metadata
 
 
 async def list_bodies(
@@ -281,7 +325,7 @@ async def _from_store(
     prefix = f"{root}{selection.namespace}/" if selection.namespace else root
     revision, start = position.revision, prefix + position.start
     metadata: Object = {"resourceVersion": str(revision)}
-    found: list[bytes] = []
+    found = _Copies()
     stored = stored_resource(resource)
     try:
         while True:
@@ -329,16 +373,25 @@ async def watch(backend: Backend, context: RequestContext) -> Response:
         bookmark = show if accept.form is not Form.OBJECT else bytes
         converted = ConvertingWatch(resource, conversion.own_fields(selection), show, bookmark)
         inner = await open_watch(backend, resource, conversion.by_index(selection), options, framed)
-        return _stream(accept, converted.over(inner))
+        return _stream(backend, context, accept, inner, converted.over(inner))
     line, bookmark_line = event_encoder(resource, accept, backend.clock.now, include)
     stream = await open_watch(backend, resource, selection, options, line, bookmark_line)
-    return _stream(accept, stream)
+    return _stream(backend, context, accept, stream, stream)
 
 
-def _stream(accept: Accepted, source: Source) -> Response:
+def _stream(
+    backend: Backend, context: RequestContext, accept: Accepted, watch: WatchStream, source: Source
+) -> Response:
+    """`source` sends the events of `watch`. Raises TooManyRequests."""
+    if watch.backlog_bytes > STREAMED_FROM_BYTES and is_budgeted(context):
+        try:
+            backend.budget.admit()
+        except TooManyRequests:
+            watch.stop()
+            raise
     if accept.protobuf:
-        return Response(200, content_type=protobuf_watch.CONTENT_TYPE, source=ProtobufWatch(source))
-    return Response(200, content_type=accept.content_type, source=source)
+        return Response(content_type=protobuf_watch.CONTENT_TYPE, source=ProtobufWatch(source), retains=watch.retained)
+    return Response(content_type=accept.content_type, source=source, retains=watch.retained)
 
 
 async def open_watch(
@@ -366,7 +419,7 @@ async def open_watch(
             await backend.cache.caught_up()
         after = backend.cache.revision
     too_old = ""
-    backlog: list[tuple[CachedEvent, str]] = []
+    backlog: Sequence[Entry | tuple[CachedEvent, str]] = ()
     try:
         if after > backend.cache.revision:
             await backend.cache.reached(after)
@@ -393,9 +446,8 @@ async def open_watch(
     return stream
 
 
-def _existing(kind: KindCache, selection: Selection) -> list[tuple[CachedEvent, str]]:
-    entries = [entry for entry in kind.range(selection.namespace) if selection.matches(entry)]
-    return [(CachedEvent(entry.revision, entry, None), ADDED) for entry in entries]
+def _existing(kind: KindCache, selection: Selection) -> list[Entry]:
+    return [entry for entry in kind.range(selection.namespace) if selection.matches(entry)]
 
 
 def _missed(kind: KindCache, selection: Selection, after: int) -> list[tuple[CachedEvent, str]]:

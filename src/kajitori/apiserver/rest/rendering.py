@@ -1,15 +1,14 @@
 """Renders an object or a list in the requested form: as stored, as a table, or as metadata only."""
 
-import asyncio
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
-from itertools import accumulate
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 
 import orjson
 
 from kajitori.api.errors import NotAcceptable
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
-from kajitori.apiserver.requests.negotiation import Accepted, Form, encode_document
+from kajitori.apiserver.requests.negotiation import Accepted, Form, compact_json, encode_document
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.responses import stored_response
 from kajitori.apiserver.rest.backend import in_version
@@ -69,56 +68,59 @@ def object_response(
 
 
 def list_response(
-    resource: Resource, bodies: Iterable[bytes], metadata: Object, accept: Accepted, now_s: float, include: str = ""
+    resource: Resource, bodies: Sequence[bytes], metadata: Object, accept: Accepted, now_s: float, include: str = ""
 ) -> Response:
     """The response with a list. The bodies are joined unchanged, unless the client wants another form."""
-    bodies = list(bodies)
-    kind = _list_kind(resource)
     if accept.form is Form.METADATA:
-        what = _internal(resource, kind, "UnstructuredList")
+        what = _internal(resource, _list_kind(resource), "UnstructuredList")
         raise NotAcceptable(f"{_ASKED}, but the requested object is a list (*{what})")
-    if not resource.shown_as_stored or (bodies and not all(map(_starts(resource), bodies))):
-        bodies = [body_in_version(resource, body) for body in bodies]
     if accept.plain:
-        return Response(200, b"".join((_opening(resource, metadata), *_items(resource, bodies), _CLOSING)))
-    items = [orjson.loads(body) for body in bodies]
+        items = _items(resource, _in_version(resource, bodies))
+        return Response(200, b"".join((_opening(_top(resource, metadata), "items"), *items, CLOSING)))
+    document = _list_document(resource, bodies, metadata, accept, now_s, include)
+    return Response(200, encode_document(document, accept), accept.content_type)
+
+
+def _in_version(resource: Resource, bodies: Sequence[bytes]) -> Iterable[bytes]:
+    if resource.shown_as_stored and all(map(_starts(resource), bodies)):
+        return bodies
+    return (body_in_version(resource, body) for body in bodies)
+
+
+def _list_document(
+    resource: Resource, bodies: Sequence[bytes], metadata: Object, accept: Accepted, now_s: float, include: str
+) -> Object:
+    """Objects are decoded one by one, so that only the parts that are shown stay in memory."""
+    items = map(orjson.loads, _in_version(resource, bodies))
     if accept.form is Form.TABLE:
-        document = table_of(resource, items, accept.version, now_s, include=include)
-        document["metadata"] = metadata
-    elif accept.form is Form.METADATA_LIST:
-        document = {
+        return {**table_of(resource, items, accept.version, now_s, include=include), "metadata": metadata}
+    if accept.form is Form.METADATA_LIST:
+        return {
             "kind": "PartialObjectMetadataList",
             "apiVersion": f"meta.k8s.io/{accept.version}",
             "metadata": metadata,
             "items": [_metadata_only(item, accept.version) for item in items],
         }
-    else:
-        if not _custom(resource):
-            items = [_untyped(item) for item in items]
-        document = {**_top(resource, metadata), "items": items}
-    return Response(200, encode_document(document, accept), accept.content_type)
+    return {**_top(resource, metadata), "items": list(items if _custom(resource) else map(_untyped, items))}
 
 
-def is_streamed(bodies: Sequence[bytes], accept: Accepted) -> bool:
-    """Whether a list is too large to be copied: that of 150,000 pods has 600 MB."""
-    return accept.plain and any(size > STREAMED_FROM_BYTES for size in accumulate(map(len, bodies)))
+class JsonList:
+    """A list in compact JSON, in parts: `opening`, the `items` of each batch, and CLOSING. Raises BadRequest."""
 
+    def __init__(self, resource: Resource, metadata: Object, accept: Accepted, now_s: float, include: str) -> None:
+        self._resource = resource
+        self._is_plain = accept.plain
+        self._key = "rows" if accept.form is Form.TABLE else "items"
+        self._document = partial(
+            _list_document, resource, metadata=metadata, accept=accept, now_s=now_s, include=include
+        )
+        self.opening = _opening(self._document(()), self._key)
 
-def streamed_list(resource: Resource, bodies: Sequence[bytes], metadata: Object) -> Response:
-    """The plain `list_response`, rendered in pieces as the client reads it."""
-
-    async def pieces() -> AsyncIterator[bytes]:
-        piece, size = [_opening(resource, metadata)], 0
-        for item in _items(resource, (body_in_version(resource, body) for body in bodies)):
-            piece.append(item)
-            size += len(item)
-            if size >= _PIECE_BYTES:
-                yield b"".join(piece)
-                piece, size = [], 0
-                await asyncio.sleep(0)
-        yield b"".join((*piece, _CLOSING))
-
-    return Response(200, stream=pieces(), document_bytes=sum(map(len, bodies)))
+    def items(self, bodies: Sequence[bytes], *, is_first: bool) -> bytes:
+        comma = b"" if is_first else b","
+        if self._is_plain:
+            return b"".join((comma, *_items(self._resource, _in_version(self._resource, bodies))))
+        return comma + compact_json(self._document(bodies)[self._key])[1:-1]
 
 
 def _list_kind(resource: Resource) -> str:
@@ -130,13 +132,12 @@ def _top(resource: Resource, metadata: Object) -> Object:
     return {"kind": _list_kind(resource), "apiVersion": resource.api_version, "metadata": said}
 
 
-def _opening(resource: Resource, metadata: Object) -> bytes:
-    return orjson.dumps(_top(resource, metadata))[:-1] + b',"items":['
+def _opening(document: Object, key: str) -> bytes:
+    """The document up to the first item of its last field, which is the list `key`."""
+    return orjson.dumps({**document, key: []})[:-2]
 
 
-STREAMED_FROM_BYTES = 64 << 20
-_PIECE_BYTES = 256 << 10
-_CLOSING = b"]}\n"
+CLOSING = b"]}\n"
 _ASKED = "you requested PartialObjectMetadata"
 
 
@@ -195,7 +196,7 @@ def event_form(
         if columns_sent:
             document["columnDefinitions"] = None
         columns_sent = True
-        return orjson.dumps(document)
+        return compact_json(document)
 
     def as_metadata(body: bytes) -> bytes:
         return orjson.dumps(_metadata_only(orjson.loads(body), accept.version))

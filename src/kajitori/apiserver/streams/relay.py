@@ -14,6 +14,8 @@ from kajitori.kit.clock import SystemClock
 
 # Headers of a response that concern only this hop, or that this server sets itself.
 _HOP = frozenset(("connection", "keep-alive", "transfer-encoding", "content-length", "upgrade", "date", "content-type"))
+_BACKEND_BYTES = 1 << 20
+"""The buffers of a backend's connection when its response is not read."""
 
 
 def handed_on(headers: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
@@ -55,9 +57,8 @@ async def relay(
     if status in (204, 304):
         idle.keep(connection, address)
         return Response(status, b"", content_type, kept)
-    return Response(
-        status, content_type=content_type or "text/plain", headers=kept, stream=_Body(connection, address, idle)
-    )
+    stream = _Body(connection, address, idle)
+    return Response(status, b"", content_type or "text/plain", kept, stream, retains=lambda: _BACKEND_BYTES)
 
 
 class _Body(AsyncIterator[bytes]):

@@ -12,6 +12,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping
 from typing import NamedTuple
 
 from kajitori.api.errors import BadRequest
+from kajitori.apiserver.http.outgoing import Outgoing
 from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response, Sink, Source
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.streams.tunnel import is_token, wants_upgrade
@@ -95,15 +96,19 @@ async def tell(context: RequestContext, agreement: Agreement, response: Response
     return CONNECTION_TAKEN
 
 
-async def tell_events(context: RequestContext, agreement: Agreement, source: Source) -> Response:
+async def tell_events(context: RequestContext, agreement: Agreement, response: Response) -> Response:
     """Begins to send each line of a watch to the client. Returns at once, so that the watch does not count as a request
     under way."""
+    source = response.source
+    assert source is not None
     try:
         reader, writer = await context.take_connection()
     except BaseException:
         source.stop()
         raise
     writer.write(agreement.answer)
+    if isinstance(writer.transport, Outgoing):
+        writer.transport.account.retains = response.retains
     Events(reader, writer, agreement.framed, source).begin()
     return CONNECTION_TAKEN
 
@@ -131,6 +136,8 @@ class Events(Sink):
     @property
     def writable(self) -> bool:
         transport = self._writer.transport
+        if isinstance(transport, Outgoing):
+            return transport.writable
         return transport.get_write_buffer_size() <= transport.get_write_buffer_limits()[1]
 
     def write(self, chunk: bytes) -> None:

@@ -30,6 +30,19 @@ def plain_line(event: CachedEvent, type: str) -> bytes:
     return event.line(type)
 
 
+class _Deferred:
+    """Stands for a line that is encoded only when a member takes it. Until then, all audiences share the event."""
+
+    __slots__ = ("event", "type")
+
+    def __init__(self, event: CachedEvent, type: str) -> None:
+        self.event = event
+        self.type = type
+
+    def __len__(self) -> int:
+        return self.event.size
+
+
 class Member(Protocol):
     at: int
     """The member's position in the log: the number of lines that it has received, or that came before it joined."""
@@ -61,7 +74,7 @@ class Audience:
         self._outboxes = outboxes
         self._on_empty = on_empty
         self._members: dict[Member, None] = {}
-        self._lines: list[bytes] = []
+        self._lines: list[bytes | _Deferred] = []
         self._bytes = 0
         self._round: list[Member] | None = None
         self._round_until = 0
@@ -87,12 +100,22 @@ class Audience:
         return self._cut
 
     def _next(self, first: int) -> Sequence[bytes]:
-        size = 0
+        lines, size = [], 0
         for number in range(first, len(self._lines)):
-            size += len(self._lines[number])
+            line = self._lines[number]
+            if isinstance(line, _Deferred):
+                event = line.event
+                line = self._line(event, line.type)
+                event.forget_lines()
+            lines.append(line)
+            size += len(line)
             if size >= WRITE_BYTES:
-                return self._lines[first : number + 1]
-        return self._lines[first:]
+                break
+        return lines
+
+    @property
+    def bytes_per_member(self) -> int:
+        return self._bytes // max(len(self._members), 1)
 
     # Called by the cache
 
@@ -106,7 +129,7 @@ class Audience:
         return len(self._lines)
 
     def push(self, event: CachedEvent, type: str) -> None:
-        line = self._line(event, type)
+        line = self._line(event, type) if self._bytes + event.size <= WRITE_BYTES else _Deferred(event, type)
         self._lines.append(line)
         self._bytes += len(line)
         self.end += 1

@@ -87,6 +87,9 @@ class KindCache:
         self._triggered: dict[Trigger, _BySelection] = {}
         self._audiences: dict[tuple[Selection, Line], Audience] = {}
         self._subscribers: list[Subscriber] = []
+        self._replaced_bytes = 0
+        self.size_bytes = 0
+        """The size of all documents."""
         self.received = 0
         """The number of changes from the store."""
         self.revision = 0
@@ -160,7 +163,9 @@ class KindCache:
     def load(self, record: Record) -> None:
         """Takes in a record while starting, without an event. Records come in key order."""
         key = record.key[len(self.prefix) :]
-        self._entries[key], _ = self._entry(key, record)
+        entry, _ = self._entry(key, record)
+        self._entries[key] = entry
+        self.size_bytes += len(entry.body)
         self._order.add(key)
 
     def _entry(self, key: str, record: Record, document: Object | None = None) -> tuple[Entry, Object | None]:
@@ -183,8 +188,12 @@ class KindCache:
         else:
             entry, document = self._entry(key, record, document)
             self._entries[key] = entry
+            self.size_bytes += len(entry.body)
             if previous is None:
                 self._order.add(key)
+        if previous is not None:
+            self.size_bytes -= len(previous.body)
+            self._replaced_bytes += len(previous.body)
         self.received += 1
         self.revision = revision
         event = CachedEvent(revision, entry, previous, now_s)
@@ -248,10 +257,11 @@ class KindCache:
         for watcher in self.watchers():
             watcher.expire(f"too old resource version: the watch cache was rebuilt at {revision}")
 
-    @property
-    def size_bytes(self) -> int:
-        """The size of all documents, added up on each call."""
-        return sum(len(entry.body) for entry in self._entries.values())
+    def retention(self, size: int, count: int) -> Callable[[], int]:
+        """For a response that refers to `count` current objects of `size` bytes: estimates the memory that it alone
+        keeps, as they are replaced."""
+        before = self._replaced_bytes
+        return lambda: 8 * count + min(size, self._replaced_bytes - before)
 
     def held_keys(self) -> list[str]:
         return list(self._order.between())

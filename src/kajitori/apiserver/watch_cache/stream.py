@@ -1,6 +1,7 @@
 """Sends a watch over a connection."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections import deque
+from collections.abc import Callable, Iterable
 
 import orjson
 
@@ -9,7 +10,7 @@ from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.response import Sink
 from kajitori.apiserver.watch_cache.broadcast import Line, plain_line
 from kajitori.apiserver.watch_cache.cache import WatchCache
-from kajitori.apiserver.watch_cache.entry import CachedEvent, event_line
+from kajitori.apiserver.watch_cache.entry import ADDED, CachedEvent, Entry, event_line
 from kajitori.apiserver.watch_cache.kind_cache import KindCache
 from kajitori.apiserver.watch_cache.selection import Selection
 from kajitori.kit.clock import Clock, Timer
@@ -20,7 +21,7 @@ LAST_BOOKMARK_S = 2.0
 
 class WatchStream:
     """First sends `backlog`, which has all events up to now, as fast as the peer reads; then the lines of its audience.
-    With `initial_end`, a bookmark marks the end of the backlog."""
+    An entry in the backlog is sent as ADDED. With `initial_end`, a bookmark marks the end of the backlog."""
 
     def __init__(
         self,
@@ -30,7 +31,7 @@ class WatchStream:
         selection: Selection,
         clock: Clock,
         *,
-        backlog: Iterable[tuple[CachedEvent, str]] = (),
+        backlog: Iterable[Entry | tuple[CachedEvent, str]] = (),
         line: Line = plain_line,
         timeout_s: float,
         bookmarks: bool = False,
@@ -42,7 +43,9 @@ class WatchStream:
         self._cache = cache
         self._resource = resource
         self._clock = clock
-        self._backlog: Iterator[tuple[CachedEvent, str]] = iter(backlog)
+        self._backlog = deque(backlog)
+        self.backlog_bytes = sum(len(each.body) if isinstance(each, Entry) else each[0].size for each in self._backlog)
+        self._retention = kind.retention(self.backlog_bytes, len(self._backlog))
         self._line = line
         self._bookmark_line = bookmark_line
         self._timeout_s = timeout_s
@@ -83,14 +86,22 @@ class WatchStream:
     def _send_backlog(self, sink: Sink) -> bool:
         """Sends the backlog; returns whether all of it was written."""
         while sink.writable:
-            found = next(self._backlog, None)
-            if found is None:
+            if not self._backlog:
                 if self._initial_revision:
                     sink.write(self._bookmark_bytes(self._initial_revision, initial_end=True))
                 self.flowing = True
                 return True
-            sink.write(self._line(*found))
+            found = self._backlog.popleft()
+            event, type = (CachedEvent(found.revision, found, None), ADDED) if isinstance(found, Entry) else found
+            sink.write(self._line(event, type))
+            event.forget_lines()
         return False
+
+    def retained(self) -> int:
+        """Estimates the bytes of earlier states that are kept in memory for this watch."""
+        if self._ended or self._error:
+            return 0
+        return self._audience.bytes_per_member + (self._retention() if self._backlog else 0)
 
     def stop(self) -> None:
         """Releases everything, and writes nothing more."""
@@ -98,6 +109,7 @@ class WatchStream:
             return
         self._ended = True
         self.flowing = False
+        self._backlog.clear()
         self._audience.leave(self)
         self._sink = None  # breaks a reference cycle, so that the connection and its buffers are freed at once
         if self._timer is not None:
@@ -139,6 +151,7 @@ class WatchStream:
             return
         self._error = event_line("ERROR", orjson.dumps(Expired(message).status()))
         self.flowing = False
+        self._backlog.clear()
         self._audience.leave(self)
         self.resume()
 

@@ -29,6 +29,7 @@ from kajitori.app.host.processes import is_part, process_end, read_state
 from kajitori.app.host.readiness import notify_ready
 from kajitori.app.host.worker import this_worker
 from kajitori.app.settings.apiserver import ServerSettings, read_settings
+from kajitori.app.settings.apiserver_processes import memory_per_process
 from kajitori.app.settings.audit_policy import upgrade_audit_policy
 from kajitori.app.settings.controllers_choice import server_loops
 from kajitori.app.settings.secure_defaults import ENCRYPTION, options_of
@@ -180,7 +181,8 @@ async def _serve(
     has_groups = GENERIC_WORKLOAD in enabled_gates(Flags(record.controllers).list("feature-gates"))
     registry = Registry((*settings.versions.resources, *(pod_groups.RESOURCES if has_groups else ())))
     encrypted = await encrypted_storage(storage, settings.encryption_file, clock, siblings)
-    served = replace(settings.server, journal=_journal(layout, record), siblings=siblings)
+    limits = replace(settings.server.limits, memory_bytes=memory_per_process(record))
+    served = replace(settings.server, limits=limits, journal=_journal(layout, record), siblings=siblings)
     server = ApiServer(encrypted.storage if encrypted else storage, registry, clock, served)
     if encrypted is not None:
         encrypted.attach(server, reloads=settings.reloads_encryption)

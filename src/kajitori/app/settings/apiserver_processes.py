@@ -1,8 +1,15 @@
-"""Rejects the options that cannot work with several API server processes."""
+"""The options of an API server with several processes: those that are divided, and those that cannot work."""
 
 from kajitori.app.state.flags import Flags
 from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
+
+_MEMORY_MIB_MIN = 64
+
+
+def memory_per_process(record: ClusterRecord) -> int:
+    """A process's share of the memory budget, in bytes. Connections are spread evenly among the processes."""
+    return max(record.request_memory // record.apiserver_processes, _MEMORY_MIB_MIN) << 20
 
 
 def check_processes(record: ClusterRecord) -> None:

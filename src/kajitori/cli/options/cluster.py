@@ -76,6 +76,15 @@ class ClusterOptions:
         "number",
         bounds=(1, 32),
     )
+    request_memory: int = _option(
+        256,
+        Scope.SERVER | Scope.MACHINE,
+        "Memory of the API server for unfinished requests, large writes and unsent responses, in MiB.",
+        "number",
+        metavar="MIB",
+        bounds=(64, 65_536),
+        is_advanced=True,
+    )
     disable: tuple[str, ...] = _option(
         (),
         Scope.SHARED,

@@ -21,6 +21,8 @@ class Option:
     kind: Kind = "text"
     metavar: str = ""
     hidden: bool = False
+    is_advanced: bool = False
+    """The short help of `up` leaves it out, like the flags of upstream's components."""
     alias: str = ""
     default: str = ""
     """The default as the help shows it."""

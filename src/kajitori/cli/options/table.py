@@ -65,7 +65,7 @@ def _parameter(option: Option, section: str, *, is_upstream: bool) -> click.Opti
     return SectionOption(
         [f"--{option.name}", *([f"--{option.alias}"] if option.alias else []), option.key],
         section=section,
-        is_upstream=is_upstream,
+        is_advanced=is_upstream or option.is_advanced,
         multiple=option.kind in ("list", "repeated", "repeated-file"),
         default=None,
         type=_type(option, removable=is_upstream),

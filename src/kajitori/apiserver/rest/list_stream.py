@@ -1,0 +1,56 @@
+"""Renders a large list while its client reads it, so that the response is never in memory as a whole."""
+
+import asyncio
+from collections.abc import AsyncIterator, Iterator
+
+from kajitori.api.meta import Object
+from kajitori.api.resource import Resource
+from kajitori.apiserver.offload import Aside
+from kajitori.apiserver.requests.negotiation import Accepted, Form
+from kajitori.apiserver.requests.response import Response
+from kajitori.apiserver.rest.rendering import CLOSING, JsonList, bytes_to_render
+
+STREAMED_FROM_BYTES = 512 << 10
+_COPIED_BYTES, _DECODED_BYTES = 256 << 10, 32 << 10
+"""The stored bytes of one piece, if they are sent as they are and if they are decoded: about a millisecond of work."""
+
+
+def can_stream(resource: Resource, accept: Accepted) -> bool:
+    """Protobuf begins with its length, and YAML and sorted tables are rendered from the whole list."""
+    if accept.form is Form.TABLE and resource.row_order is not None:
+        return False
+    return not (accept.yaml or accept.pretty or accept.protobuf or accept.form is Form.METADATA)
+
+
+def streamed_list(
+    aside: Aside,
+    resource: Resource,
+    bodies: list[bytes],
+    metadata: Object,
+    accept: Accepted,
+    now_s: float,
+    include: str,
+) -> Response:
+    """The same bytes as `list_response`. Empties `bodies` as it goes. Raises BadRequest."""
+    rendered = JsonList(resource, metadata, accept, now_s, include)
+    piece_bytes = _COPIED_BYTES if accept.plain and resource.shown_as_stored else _DECODED_BYTES
+
+    async def pieces() -> AsyncIterator[bytes]:
+        yield rendered.opening
+        for number, batch in enumerate(_batches(bodies, piece_bytes)):
+            size = bytes_to_render(resource, batch, accept)
+            yield await aside.run(size, rendered.items, batch, is_first=not number)
+            await asyncio.sleep(0)
+        yield CLOSING
+
+    return Response(200, content_type=accept.content_type, stream=pieces(), document_bytes=sum(map(len, bodies)))
+
+
+def _batches(bodies: list[bytes], size_min: int) -> Iterator[list[bytes]]:
+    bodies.reverse()
+    while bodies:
+        batch, size = [], 0
+        while bodies and size < size_min:
+            batch.append(bodies.pop())
+            size += len(batch[-1])
+        yield batch

@@ -1,0 +1,42 @@
+"""Reserves the memory for work on large documents in the server's budget."""
+
+from contextlib import AbstractAsyncContextManager, nullcontext
+
+from kajitori.apiserver.memory_budget import SMALL_BYTES
+from kajitori.apiserver.requests.types import RequestContext
+from kajitori.apiserver.rest.backend import Backend
+
+DECODED = 8
+"""Bytes in memory for each byte of a typical document, while it is decoded, copied and encoded."""
+_PER_VALUE = 200
+"""Further bytes for each value, which dominate in a document of many small ones."""
+_PER_OPAQUE_BYTE = 40
+"""For YAML and protobuf, whose values cannot be counted without decoding them."""
+
+
+def is_budgeted(context: RequestContext) -> bool:
+    """Components in this process and on its Unix socket are never rejected."""
+    connection = context.request.connection
+    return connection is not None and not connection.is_local
+
+
+def reserved(backend: Backend, context: RequestContext, size: int) -> AbstractAsyncContextManager[None]:
+    """Raises TooManyRequests when it is entered."""
+    if size <= DECODED * SMALL_BYTES or not is_budgeted(context):
+        return nullcontext()
+    return backend.budget.reserve(size, context.user.name, len(context.body))
+
+
+def bytes_to_write(backend: Backend, context: RequestContext) -> int:
+    """The memory that a write needs for its body and for the object that it changes; 0 if both are small."""
+    body, stored, resource, name = context.request.body, b"", context.resource, context.attributes.name
+    if name and resource is not None and "watch" in resource.verbs:
+        entry = backend.cache.kind(resource).get(f"{context.namespace}/{name}" if resource.namespaced else name)
+        stored = entry.body if entry is not None else b""
+    return _decoded_bytes(body) + _decoded_bytes(stored) if len(body) + len(stored) > SMALL_BYTES else 0
+
+
+def _decoded_bytes(document: bytes) -> int:
+    if not document.startswith((b"{", b"[")):
+        return _PER_OPAQUE_BYTE * len(document)
+    return DECODED * len(document) + _PER_VALUE * sum(map(document.count, (b",", b"{", b"[")))
