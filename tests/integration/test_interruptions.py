@@ -12,18 +12,18 @@ import json
 import os
 import subprocess
 import sys
-from contextlib import redirect_stderr
+from contextlib import closing, redirect_stderr
 from pathlib import Path
 from random import Random
 from types import SimpleNamespace
 
-import apsw
 import pytest
 
 from kajitori.api import local_path
 from kajitori.api.meta import ObjectKey
 from kajitori.app.commands.backup import back_up
 from kajitori.app.commands.restore import restore
+from kajitori.app.etcd.move import RESTORED_SKIP
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, require_record, write_record
 from kajitori.app.state.restore_commit import recover
@@ -34,8 +34,11 @@ from kajitori.kubelet.volumes import tree_copy
 from kajitori.kubelet.volumes.disk_image import create_image, mount_image
 from kajitori.storage.interface import Put
 from kajitori.storage.sqlite import SqliteStorage
+from kajitori.storage.sqlite_file import open_reader, read_meta
 from tests.support.interruptions import ISOLATED, Machine
 
+WITHOUT_ONLINE_EXPANSION = ("setpriv", "--bounding-set", "-sys_resource")
+"""The kernel expands a mounted file system through its journal. Without this capability, the node must do the work."""
 MIB = 2**20
 NODE = {"metadata": {"name": "n1"}}
 
@@ -76,11 +79,8 @@ def write_cluster(layout, version, random):
 
 
 def cluster_in(layout):
-    store = apsw.Connection(str(layout.store), flags=apsw.SQLITE_OPEN_READONLY)
-    try:
+    with closing(open_reader(layout.store)) as store:
         objects = list(store.execute("SELECT key, hex(value) FROM current JOIN history USING (key, revision)"))
-    finally:
-        store.close()
     directories = (layout.pki, layout.settings, layout.volumes / "pvc-1", layout.volumes / "pvc-2")
     return require_record(layout).administrators, objects, [files_in(each) for each in directories]
 
@@ -137,6 +137,8 @@ class Restore:
         if cluster_in(self.layout) == self.old:
             return "old"
         assert cluster_in(self.layout) == self.new, "a mixture of both states"
+        with closing(open_reader(self.layout.store)) as store:
+            assert read_meta(store)["revision"] > RESTORED_SKIP, "clients would not list again"
         (aside,), (volumes,) = self.layout.root.glob("before-restore.*"), self.layout.volumes.glob(".before-restore.*")
         Layout(aside).volumes.symlink_to(volumes)
         assert cluster_in(Layout(aside)) == self.old, "the replaced state is incomplete"
@@ -282,7 +284,15 @@ SCENARIOS = {each.__name__: each for each in (Backup, Restore, Snapshot, Clone, 
 @pytest.mark.skipif(os.geteuid() != 0 or not Path("/dev/loop-control").exists(), reason="needs root and loop devices")
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_every_interruption_leaves_the_old_state_or_the_new_one(name, tmp_path):
-    command = (*ISOLATED, sys.executable, "-m", "tests.integration.test_interruptions", name, tmp_path)
+    command = (
+        *ISOLATED,
+        *WITHOUT_ONLINE_EXPANSION,
+        sys.executable,
+        "-m",
+        "tests.integration.test_interruptions",
+        name,
+        tmp_path,
+    )
     done = subprocess.run(command, stdout=subprocess.PIPE, check=True, cwd=Path(__file__).parents[2])
     outcomes, violations = json.loads(done.stdout)
     assert not violations, "\n".join(violations)

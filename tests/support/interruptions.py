@@ -5,6 +5,7 @@ no hooks. This must run as the first process of its own mount and PID namespaces
 """
 
 import fcntl
+import json
 import os
 import signal
 import struct
@@ -23,11 +24,14 @@ from kajitori.cli.interface import CommandError
 from kajitori.kit.mounts import current_mounts_under, unmount
 
 ISOLATED = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "--propagation", "private")
+"""The command that creates these namespaces."""
 _DISK_BYTES = 64 << 20
 _CHANGES = frozenset({"os.rename", "os.mkdir", "os.remove", "os.rmdir", "os.truncate", "subprocess.Popen"})
 _SHUTDOWN, _WITHOUT_FLUSH = 0x8004587D, 2
 """EXT4_IOC_SHUTDOWN: the file system drops what it has not written yet, as in a power failure."""
 _FAILED, _CRASHED = 1, 2
+
+Sequel = Literal["stay", "kill", "free"]
 
 
 class Scenario(Protocol):
@@ -49,9 +53,15 @@ class Fault:
     step: int
     kind: Literal["kill", "power failure", "full disk"]
     free_bytes: int = 0
-    then: Literal["stay", "kill", "free"] = "stay"
+    then: Sequel = "stay"
     """The event `later` steps after the disk has filled. A kill then finds the half-written files of a program."""
     later: int = 1
+
+
+def _needs_space(event: str, arguments: tuple[Any, ...]) -> bool:
+    if event == "open":
+        return bool(arguments[2] & (os.O_WRONLY | os.O_RDWR))
+    return event not in ("os.remove", "os.rmdir")
 
 
 class Machine:
@@ -74,12 +84,12 @@ class Machine:
         self._unmount()
         self._image.rename(self._template)
         faults = [Fault(0, "power failure")]  # there is no step 0: the power fails after the report of success
-        for step in range(1, self._count_steps(scenario) + 1):
-            free_bytes = random.choice((0, random.randrange(64 << 10), random.randrange(1 << 20)))
-            faults += [
-                Fault(step, random.choice(("kill", "kill", "power failure"))),
-                Fault(step, "full disk", free_bytes, random.choice(("stay", "kill", "free")), random.randint(1, 4)),
-            ]
+        for step, needs_space in enumerate(self._steps(scenario), 1):
+            faults.append(Fault(step, random.choice(("kill", "kill", "power failure"))))
+            if needs_space:  # otherwise a full disk has the same effect as at the next step
+                free_bytes = random.choice((0, random.randrange(64 << 10), random.randrange(1 << 20)))
+                then: Sequel = random.choice(("stay", "kill", "free"))
+                faults.append(Fault(step, "full disk", free_bytes, then, random.randint(1, 4)))
         outcomes, violations = Counter[str](), []
         for fault in faults:
             try:
@@ -89,11 +99,12 @@ class Machine:
             self._unmount()
         return outcomes, violations
 
-    def _count_steps(self, scenario: Scenario) -> int:
+    def _steps(self, scenario: Scenario) -> list[bool]:
+        """Whether each step may need disk space."""
         self._reset(scenario)
         assert self._run(scenario.operate, Fault(0, "kill")) == 0, "the operation fails without a fault"
         self._unmount()
-        return int((self.memory / "steps").read_text())
+        return list(json.loads((self.memory / "steps").read_text()))
 
     def _try(self, scenario: Scenario, fault: Fault) -> str:
         self._reset(scenario)
@@ -124,14 +135,15 @@ class Machine:
 
     def _child(self, operate: Callable[[], None], fault: Fault) -> int:
         os.setsid()
-        steps, is_injecting = 0, False
+        steps, is_injecting = list[bool](), False
 
         def observe(event: str, arguments: tuple[Any, ...]) -> None:
-            nonlocal steps, is_injecting
+            nonlocal is_injecting
             is_step = event in _CHANGES or (event == "open" and str(arguments[0]).startswith(str(self.disk)))
             if is_step and not is_injecting:
-                steps, is_injecting = steps + 1, True
-                self._inject(fault, steps)
+                steps.append(_needs_space(event, arguments))
+                is_injecting = True
+                self._inject(fault, len(steps))
                 is_injecting = False
 
         sys.addaudithook(observe)
@@ -142,7 +154,7 @@ class Machine:
         except BaseException:
             (self.memory / "traceback").write_text(traceback.format_exc())
             return _CRASHED
-        (self.memory / "steps").write_text(str(steps))
+        (self.memory / "steps").write_text(json.dumps(steps))
         return 0
 
     def _inject(self, fault: Fault, step: int) -> None:

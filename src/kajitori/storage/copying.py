@@ -69,6 +69,7 @@ async def copy_to_sqlite(source: Storage, path: Path) -> int:
                     connection.executemany("INSERT INTO current VALUES (?, ?)", ((r.key, at) for at, r in rows))
                     count += len(page)
                 connection.execute(_META, (revision + count,))
+            _empty_log(connection)
         finally:
             connection.close()
     return count
@@ -94,8 +95,14 @@ def skip_revisions(path: Path, count: int, at_least: Revision) -> None:
     try:
         with unavailable(path):
             connection.execute(_META, (max(read_meta(connection)["revision"] + count, at_least),))
+            _empty_log(connection)
     finally:
         connection.close()
+
+
+def _empty_log(connection: apsw.Connection) -> None:
+    """The file is moved without its write-ahead log. Closing it also empties the log, but ignores a full disk."""
+    connection.wal_checkpoint(mode=apsw.SQLITE_CHECKPOINT_TRUNCATE)
 
 
 _HISTORY = "INSERT INTO history (revision, key, created, previous, value, checksum) VALUES (?, ?, ?, 0, ?, ?)"

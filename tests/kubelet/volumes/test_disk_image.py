@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -96,6 +97,14 @@ async def scenario(top: Path) -> None:
         await mount_image(directory, one, 64 * MIB)
         (one / "big").write_bytes(b"x" * 20 * MIB)
         assert (one / "file").read_text() == "kept"
+
+        # Where the kernel rejects the expansion of a mounted volume, the next mount expands a copy.
+        with patch("kajitori.kubelet.volumes.disk_image._may_grow_mounted", return_value=True):
+            for _ in range(2):
+                await unmount_image(one)
+                await mount_image(directory, one, 256 * MIB)
+        assert os.statvfs(one).f_blocks * os.statvfs(one).f_frsize > 200 * MIB
+        assert sorted(path.name for path in one.iterdir()) == ["big", "file"]
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or not Path("/dev/loop-control").exists(), reason="needs root and loop devices")
