@@ -120,7 +120,7 @@ async def measure_own(cluster: Cluster, target: Target, options: argparse.Namesp
                 peaks[name] = peak_mb(pids[name])
                 await restart(load, name, pids[name], watching, options.observe)
             if options.observe:
-                say("waiting for the restarted controllers to search their memory for old cycles")
+                say("waiting for the restarted controllers to make a full garbage collection")
                 await asyncio.sleep(THOROUGH_AFTER_S + SEARCHED_WITHIN_S - options.observe)
         finally:
             await end([watching])

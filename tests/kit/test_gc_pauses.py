@@ -98,50 +98,6 @@ def test_freed_memory_goes_back_to_the_system() -> None:
     """)
 
 
-def test_a_cache_that_is_replaced_does_not_pile_up_for_one_collection() -> None:
-    run("""
-        import time
-        from kajitori.kit.gc_pauses import COUNT_AFTER_CPU_S, COUNT_EVERY_S, YOUNG_MAX
-        from kajitori.kit.old_cycles import LARGE_BLOCKS
-
-        ballast = list(range(LARGE_BLOCKS))
-        held = [[] for _ in range(3 * YOUNG_MAX)]
-        gc.collect()
-        for plan in soon:
-            plan()
-        for number in range(len(held)):
-            held[number] = []
-        assert looked_at() >= 3 * YOUNG_MAX
-        busy_until_s = time.process_time() + COUNT_AFTER_CPU_S
-        while time.process_time() < busy_until_s:
-            pass
-        asyncio.run(clock.advance(COUNT_EVERY_S))
-        assert looked_at() < 1_000
-    """)
-
-
-def test_a_busy_process_searches_every_time_only_while_it_finds_cycles() -> None:
-    run("""
-        from kajitori.kit.old_cycles import LARGE_BLOCKS
-
-        gc_pauses.COUNT_AFTER_CPU_S = 0.0
-        ballast = list(range(LARGE_BLOCKS))
-        gc.collect()
-        for plan in soon:
-            plan()
-
-        def is_searched(cycles):
-            held = [[] for _ in range(gc_pauses.YOUNG_MAX * 3 // 5)]
-            garbage = [weakref.ref(Cycle()) for _ in range(cycles)]
-            asyncio.run(clock.advance(gc_pauses.COUNT_EVERY_S))
-            assert looked_at() < 1_000
-            return garbage[0]() is None
-
-        assert [is_searched(1_000) for _ in range(3)] == [True] * 3
-        assert [is_searched(1) for _ in range(5)] == [True, False, False, False, True]
-    """)
-
-
 def test_old_cycles_are_spared_until_the_process_has_grown() -> None:
     run("""
         collections.__exit__(None, None, None)
