@@ -65,6 +65,7 @@ class Suite:
             "NetworkPolicy": self._network_policy,
             "CPU and memory limits, AppArmor": self._limits,
             "open-file limits": self._open_files,
+            "a volume with an enforced size expands while its pod runs": self._expansion,
             "a second node pulls through systemd-resolved and from the host's loopback": self._pulls,
             "the cluster outlives the login scope": self._end_of_login,
             **(handover if self._service_takes_over else {}),
@@ -73,7 +74,7 @@ class Suite:
             "image load from a pipe, on containerd 2": lambda: self._load(f"<(cat {_ARCHIVE})"),
             "user namespaces": self._user_namespaces,
             "down restores sysctls and leaves nothing active": self._down,
-            "pods return after down and up": self._up_again,
+            "pods and their data return after down and up": self._up_again,
             "down --purge restores sysctls and leaves nothing": self._purge,
             "a cluster inside a privileged Docker container": self._in_container,
         }
@@ -144,6 +145,13 @@ class Suite:
         limits = f"for pid in {processes}; do prlimit -p $pid --nofile --noheadings -o SOFT; done | sort -u"
         _expect(self._run(limits), "1048576")
 
+    def _expansion(self) -> None:
+        self._run("kubectl wait --for=condition=Ready pod/saver --timeout=400s")
+        self._run("kubectl exec saver -- /busybox sh -c 'echo kept > /sized/file'")
+        request = {"spec": {"resources": {"requests": {"storage": "200Mi"}}}}
+        self._run(f"kubectl patch pvc sized -p {shlex.quote(json.dumps(request))}")
+        self._until("test $(kubectl exec saver -- /busybox df -m /sized | awk 'END {print $(NF-4)}') -gt 150")
+
     def _pulls(self) -> None:
         """Only systemd-resolved knows the DNS server that resolves the registry's name."""
         servers = f"{_ARCHIVE} 10.0.2.15:5300 10.0.2.15 10.0.2.15:5000 127.0.0.1:5001"
@@ -212,6 +220,7 @@ class Suite:
     def _up_again(self) -> None:
         self._start("kajitori")
         self._ingress()
+        _expect(self._until("kubectl exec saver -- /busybox cat /sized/file"), "kept")
 
     def _purge(self) -> None:
         self._run("kajitori down --purge")

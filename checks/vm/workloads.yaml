@@ -39,8 +39,21 @@ spec:
     - name: saver
       image: docker.io/kajitori/busybox:1
       command: [/busybox, sh, -c, "trap 'echo saved > /data/saved; exit' TERM; sleep 86400 & wait"]
-      volumeMounts: [{name: data, mountPath: /data}]
-  volumes: [{name: data, hostPath: {path: /root}}]
+      volumeMounts: [{name: data, mountPath: /data}, {name: sized, mountPath: /sized}]
+  volumes: [{name: data, hostPath: {path: /root}}, {name: sized, persistentVolumeClaim: {claimName: sized}}]
+---
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata: {name: sized}
+provisioner: kajitori.io/local-path
+parameters: {enforceSize: "true"}
+volumeBindingMode: WaitForFirstConsumer
+allowVolumeExpansion: true
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: sized}
+spec: {storageClassName: sized, accessModes: [ReadWriteOnce], resources: {requests: {storage: 64Mi}}}
 ---
 apiVersion: v1
 kind: Pod
