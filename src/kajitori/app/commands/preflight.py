@@ -72,7 +72,7 @@ def _check_kubelet_config(layout: Layout, record: ClusterRecord, *, in_use: bool
 
 
 def check_start(layout: Layout, record: ClusterRecord) -> None:
-    """Check the data directory, the host and the ports. What a killed or older cluster left is stopped."""
+    """Check the data directory, the host and the ports. Stops the leftovers of killed or older clusters."""
     if is_running(layout):
         raise CommandError(
             f"the cluster in {layout.root} is already running: see `kajitori status`, or stop it with `kajitori down`"
