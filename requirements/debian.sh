@@ -5,7 +5,7 @@
 # containerd and runc, and conflicts with Debian's packages of them.
 NODE_PACKAGES="python3-venv containerd:containerd runc:runc containernetworking-plugins nftables:nft iptables:iptables
     iproute2:ip conntrack:conntrack procps:sysctl kmod:modprobe mmdebstrap:mmdebstrap debian-archive-keyring curl:curl
-    openssl:openssl"
+    openssl:openssl e2fsprogs:resize2fs"
 TEST_PACKAGES="etcd-server:etcd buildah:buildah docker-registry:docker-registry zstd:zstd
     chromium:chromium nodejs:node npm:npm"
 VM_PACKAGES="python3-venv qemu-system-x86:qemu-system-x86_64 qemu-utils:qemu-img e2fsprogs:mke2fs openssh-client:ssh
