@@ -3,6 +3,7 @@
 import asyncio
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import time
@@ -22,7 +23,7 @@ from kajitori.client.kubeconfig import ClusterAccess, read_kubeconfig, write_kub
 from kajitori.sim.node import UNREACHABLE, failure_patch
 from kajitori.testing.isolation import DEFAULTS
 from kajitori.testing.observed import POLL_S, Fault, RecordedRequest
-from kajitori.testing.waiting import Condition, holds, state_of
+from kajitori.testing.waiting import MISSING_FIELD, Condition, holds, state_of
 
 __tracebackhide__ = True
 """Keeps pytest from printing the arguments of these functions, which may be Secrets."""
@@ -122,19 +123,24 @@ class Cluster:
         self, kind: str, name: str, condition: Condition, namespace: str = "default", within_s: float = 20.0
     ) -> dict[str, Any]:
         """Wait for a condition of an object, and return the object. A failure shows the expected and the actual
-        state."""
+        state. A function that reads a field which is not there yet counts as false."""
         deadline = time.monotonic() + within_s
         while True:
             found = self._found(kind, name, namespace)
-            if holds(condition, found):
-                return found or {}
+            try:
+                if holds(condition, found):
+                    return found or {}
+                missing = None
+            except MISSING_FIELD as error:
+                missing = error
             if time.monotonic() > deadline:
                 wanted = condition if isinstance(condition, str) else getattr(condition, "__name__", "the condition")
                 raise AssertionError(
                     f"{kind} {namespace}/{name} is not {wanted} after {within_s:g} s: {state_of(condition, found)}"
+                    + (f"\n  the condition raised {missing!r}" if missing else "")
                     + "".join(f"\n  {line}" for line in self.events(name, namespace)[-5:])
                     + (_STOOD_STILL if _in_event_loop() else "")
-                )
+                ) from missing
             time.sleep(POLL_S)
 
     def _found(self, kind: str, name: str, namespace: str) -> dict[str, Any] | None:
@@ -230,7 +236,7 @@ def _output(command: Sequence[str], environment: Mapping[str, str], stdin: str |
 def _shown(command: Sequence[str]) -> str:
     """A command line for an error message. One that is about a Secret is shown without values."""
     if not any("secret" in word.lower() for word in command[1:]):
-        return " ".join(command)
+        return shlex.join(command)
     words = [word.partition("=")[0] for word in command if word.startswith("-")]
     return " ".join([*takewhile(lambda word: not word.startswith("-"), command), *words, "(values redacted)"])
 

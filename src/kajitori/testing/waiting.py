@@ -7,6 +7,10 @@ from typing import Any
 Condition = str | Callable[[Mapping[str, Any]], object]
 """The type of a condition that is to be True, `TYPE=STATUS`, `deleted`, or a function of the object."""
 
+MISSING_FIELD = (LookupError, TypeError, AttributeError, StopIteration, ValueError)
+"""What a function raises for a field that is not there yet: `status["a"]`, `items[0]`, `status.get("a") > 1`,
+`status.get("a").get("b")`, `next(...)` over no conditions, and `[only] = items`."""
+
 
 def holds(condition: Condition, found: Mapping[str, Any] | None) -> object:
     """Whether the condition is met. One that was computed for an earlier generation is not, as in `kubectl wait`."""

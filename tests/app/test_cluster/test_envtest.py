@@ -100,6 +100,16 @@ def test_the_help_names_flags_as_envtest_looks_for_them(assets):
     assert "--insecure-port" not in shown
 
 
+def test_the_programs_start_from_an_installation_whose_path_needs_quotes(tmp_path):
+    (prefix := tmp_path / "it's my $venv").symlink_to(sys.prefix)
+    environment = os.environ | {"XDG_CACHE_HOME": str(tmp_path)}
+    written = subprocess.check_output(
+        [prefix / "bin" / "python", "-m", "kajitori", "envtest"], env=environment, text=True
+    )
+    for program in ("kube-apiserver", "kubectl"):
+        assert "--" in subprocess.check_output([Path(written.strip(), program), "--help"], text=True)
+
+
 def test_a_flag_without_a_value_means_true():
     assert flags_of(["--a", "--b=1", "--b=2", "--c="]) == {"a": ["true"], "b": ["1", "2"], "c": [""]}
     assert flags_of(["-v", "4", "--a"]) == {"v": ["4"], "a": ["true"]}

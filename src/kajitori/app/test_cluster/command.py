@@ -8,18 +8,22 @@ import signal
 import sysconfig
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from kajitori.app.host.readiness import end_with_parent
 from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
 from kajitori.app.test_cluster.environment import KUBECONFIG, environment_for
 from kajitori.app.test_cluster.server_flags import for_test_cluster
+from kajitori.app.test_cluster.signal_witness import signal_witness
 from kajitori.cli.interface import CannotRun, CommandError
 from kajitori.configuration.section import BadConfiguration
 from kajitori.sim.groups import Nodes, checked_nodes
 from kajitori.storage.memory import MemoryStorage
+
+FORWARDED = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT, signal.SIGUSR1, signal.SIGUSR2)
+"""The command decides what to do with these. The cluster runs until the command ends."""
 
 
 def run_with_cluster(command: Sequence[str], nodes: int | Path, apiserver: Sequence[str] = ()) -> int:
@@ -31,8 +35,8 @@ def run_with_cluster(command: Sequence[str], nodes: int | Path, apiserver: Seque
         checked = checked_nodes(nodes)
     except BadConfiguration as error:
         raise CommandError(str(error)) from error
-    with _temporary_directory() as folder:
-        return uvloop.run(_run(command, checked, flags, folder))
+    with _temporary_directory() as folder, signal_witness(FORWARDED) as reached_group:
+        return uvloop.run(_run(command, checked, flags, folder, reached_group))
 
 
 @contextmanager
@@ -56,16 +60,20 @@ def _temporary_directory() -> Iterator[Path]:
         os.waitpid(child, 0)
 
 
-async def _run(command: Sequence[str], nodes: Nodes, flags: Sequence[str], folder: Path) -> int:
+async def _run(
+    command: Sequence[str], nodes: Nodes, flags: Sequence[str], folder: Path, reached_group: Callable[[int], bool]
+) -> int:
     loop, received = asyncio.get_running_loop(), list[int]()
     process: asyncio.subprocess.Process | None = None
 
     def pass_on(number: int) -> None:
         received.append(number)
-        if process is not None:
-            process.send_signal(number)
+        is_for_group = reached_group(number)
+        with suppress(ProcessLookupError):
+            if process is not None and not (is_for_group and os.getpgid(process.pid) == os.getpgrp()):
+                process.send_signal(number)
 
-    for number in (signal.SIGTERM, signal.SIGHUP):
+    for number in FORWARDED:
         loop.add_signal_handler(number, pass_on, number)
     keys, kubeconfig = Keys.made_in(folder / "pki", time.time()), folder / "cluster" / KUBECONFIG
     kubeconfig.parent.mkdir()
@@ -73,8 +81,6 @@ async def _run(command: Sequence[str], nodes: Nodes, flags: Sequence[str], folde
         gc.freeze()
         gc.enable()
         keys.write_kubeconfig(kubeconfig, cluster.port)
-        # The terminal sends Ctrl-C to the command as well, which decides what to do with it.
-        loop.add_signal_handler(signal.SIGINT, lambda: None)
         if received:
             return 128 + received[0]
         try:
@@ -84,7 +90,8 @@ async def _run(command: Sequence[str], nodes: Nodes, flags: Sequence[str], folde
         except OSError as error:
             raise CannotRun(command[0], error) from error
         for early in received:  # while it started
-            process.send_signal(early)
+            with suppress(ProcessLookupError):
+                process.send_signal(early)
         code = await process.wait()
     return code if code >= 0 else 128 - code
 

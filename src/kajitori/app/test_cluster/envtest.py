@@ -10,6 +10,7 @@ store, so that an API server that is started again with the same etcd finds ever
 import hashlib
 import http.server
 import os
+import shlex
 import sys
 import tempfile
 import urllib.request
@@ -43,10 +44,13 @@ def write_programs() -> Path:
 
     # Each installation has its own, so that a removed one does not leave programs behind that cannot start.
     folder = cache_folder().parent / "envtest" / hashlib.sha256(sys.prefix.encode()).hexdigest()[:8]
+    folder = folder.absolute()
     folder.mkdir(parents=True, exist_ok=True)
     for program in PROGRAMS:
-        replace_file(folder / program, _SCRIPT.format(python=sys.executable, program=program).encode(), 0o755)
-    replace_file(folder / "kubectl", f'#!/bin/sh\nexec {kubectl_path()} "$@"\n'.encode(), 0o755)
+        replace_file(
+            folder / program, _SCRIPT.format(python=shlex.quote(sys.executable), program=program).encode(), 0o755
+        )
+    replace_file(folder / "kubectl", f'#!/bin/sh\nexec {shlex.quote(str(kubectl_path()))} "$@"\n'.encode(), 0o755)
     return folder
 
 
