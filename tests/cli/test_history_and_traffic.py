@@ -17,7 +17,7 @@ def test_an_object_is_looked_up_in_the_journal_and_kinds_are_compared(capsys):
     assert (options.namespace, query) == ("shop", HistoryQuery("deploy", "web", 5, 0, 50, False))
     assert json.loads(capsys.readouterr().out) == {"items": []}
     assert kajitori("history", "--since", 5, "deployments", "pods", application=application) == 0
-    assert application.history.call_args.args[2:] == ("5", "", ("deployments", "pods"))
+    assert application.history.call_args.args[1:] == ("5", "", ("deployments", "pods"))
 
 
 def test_urls_and_connections_are_explained(capsys):

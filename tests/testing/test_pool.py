@@ -5,6 +5,7 @@ import gzip
 import json
 import os
 import select
+import signal
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -14,8 +15,10 @@ from pathlib import Path
 import pytest
 
 from kajitori.api.errors import BadRequest
+from kajitori.app.commands.history import history
 from kajitori.app.host.kubectl import kubectl_path
 from kajitori.app.test_cluster.fault_rules import ERRORS, FIELDS, read_rule
+from kajitori.cli.interface import WhyOptions
 from kajitori.client.blocking import ApiFailure, BlockingClient
 from kajitori.testing.pool import Cluster, ClusterPool
 from kajitori.testing.waiting import holds
@@ -392,6 +395,83 @@ def test_a_closed_terminal_ends_the_command_and_its_cluster(monkeypatch: pytest.
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     done = kajitori("test", "--", "sh", "-c", "kill -HUP $PPID; exec sleep 300")
     assert (done.returncode, done.stderr, list(tmp_path.iterdir())) == (129, "", [])
+
+
+SIGNAL_COUNTER = """
+import signal
+numbers = {signal.SIGINT, signal.SIGQUIT, signal.SIGUSR1, signal.SIGTERM}
+signal.pthread_sigmask(signal.SIG_BLOCK, numbers)
+print("ready", flush=True)
+while (number := signal.sigwait(numbers)) != signal.SIGTERM:
+    print(number.name, flush=True)
+"""
+
+
+def test_a_signal_reaches_the_command_once_whether_it_is_sent_to_the_process_or_to_its_group():
+    command = (sys.executable, "-m", "kajitori", "test", "--nodes=0", "--", sys.executable, "-c", SIGNAL_COUNTER)
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, start_new_session=True) as test:
+        try:
+            assert test.stdout.readline() == "ready\n"
+            for send, number in (
+                (os.kill, signal.SIGQUIT),
+                (os.killpg, signal.SIGINT),
+                (os.kill, signal.SIGUSR1),
+                (os.kill, signal.SIGINT),
+            ):
+                send(test.pid, number)
+                assert test.stdout.readline() == f"{number.name}\n"
+        finally:
+            test.terminate()
+        assert (test.stdout.read(), test.wait()) == ("", 0)
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        lambda found: found["data"]["a"] == "1",
+        lambda found: int(found.get("data", {}).get("a")) > 0,
+        lambda found: found.get("data").get("a"),
+        lambda found: next(iter(found.get("data", {}))),
+        lambda found: [*found.get("data", {})][0],  # noqa: RUF015
+    ],
+)
+def test_until_waits_for_a_field_that_is_missing_and_names_the_error_if_it_never_comes(condition):
+    cluster, states = object.__new__(Cluster), [{"metadata": {}}] * 2 + [{"metadata": {}, "data": {"a": "1"}}]
+    cluster._found, cluster.events = lambda *_: states.pop(0), lambda *_: []
+    with pytest.raises(AssertionError, match=r"the condition raised \w+\("):
+        cluster.until("configmap", "a", condition, within_s=-1)
+    assert cluster.until("configmap", "a", condition)["data"] == {"a": "1"}
+
+
+def test_history_names_the_objects_of_a_deleted_crd_and_reads_a_list_of_kubeconfigs(
+    cluster_pool, monkeypatch, tmp_path
+):
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
+    spec = {"group": "a.example", "scope": "Namespaced", "names": {"plural": "caches", "kind": "Cache"}}
+    crd = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}
+    crd |= {"metadata": {"name": "caches.a.example"}, "spec": spec | {"versions": [version]}}
+
+    def cache(name):
+        return {"apiVersion": "a.example/v1", "kind": "Cache", "metadata": {"name": name}}
+
+    def changes(since, until="", kinds=()):
+        found = history(WhyOptions(tmp_path, False, None, "", "", ""), since, until, kinds)
+        return [(each.name, each.change) for each in found if each.kind == "Cache"]
+
+    with cluster_pool.cluster() as cluster:
+        (tmp_path / "empty").touch()
+        monkeypatch.setenv("KUBECONFIG", f"{tmp_path}/absent:{tmp_path}/empty::{cluster.kubeconfig}")
+        cluster.apply([crd, cache("old")])
+        since = cluster.revision()
+        assert changes(cluster.began_at) == [("default/old", "created")]
+        cluster.apply(cache("brief"))
+        until = cluster.revision()
+        cluster.delete("crd", "caches.a.example")
+        cluster.until("crd", "caches.a.example", "deleted")
+        assert changes(since) == changes(since, kinds=["cache"]) == [("default/old", "deleted")]
+        assert changes(since, until) == [("default/brief", "created")]
+        cluster.apply([crd, cache("new")])
+        assert changes(since) == [("default/new", "created"), ("default/old", "deleted")]
 
 
 def test_a_cluster_has_the_node_groups_that_a_test_asks_for(cluster_pool):

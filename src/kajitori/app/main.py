@@ -243,10 +243,10 @@ class Kajitori:
 
         return why_manifests(options, files)
 
-    def revision(self, data_dir: Path, kubeconfig: Path | None) -> str:
+    def revision(self, options: WhyOptions) -> str:
         from kajitori.app.commands.history import current_revision
 
-        return current_revision(data_dir, kubeconfig)
+        return current_revision(options)
 
     def object_history(self, options: WhyOptions, query: HistoryQuery) -> Mapping[str, Any]:
         from kajitori.app.commands.object_history import history_of
@@ -254,11 +254,11 @@ class Kajitori:
         return history_of(options, query)
 
     def history(
-        self, data_dir: Path, kubeconfig: Path | None, since: str, until: str, kinds: Sequence[str]
+        self, options: WhyOptions, since: str, until: str, kinds: Sequence[str]
     ) -> Iterator[reports.ObjectChange]:
         from kajitori.app.commands.history import history
 
-        return history(data_dir, kubeconfig, since, until, kinds)
+        return history(options, since, until, kinds)
 
 
 _OTHER_SYSTEMS = {

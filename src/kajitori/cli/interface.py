@@ -139,6 +139,8 @@ class DockerfileOptions:
     secrets: tuple[str, ...] = ()
     target: str | None = None
     no_cache: bool = False
+    platform: str | None = None
+    builder: str = "auto"
 
 
 class Application(Protocol):
@@ -244,12 +246,12 @@ class Application(Protocol):
     def why_manifests(self, options: WhyOptions, files: Sequence[Path]) -> list[Explanation]:
         """One explanation per workload in the files; `-` is standard input."""
 
-    def revision(self, data_dir: Path, kubeconfig: Path | None) -> str:
+    def revision(self, options: WhyOptions) -> str:
         """The cluster's current revision."""
 
     def object_history(self, options: WhyOptions, query: HistoryQuery) -> Mapping[str, Any]:
         """The changes of one object, from the journal."""
 
     def history(
-        self, data_dir: Path, kubeconfig: Path | None, since: str, until: str, kinds: Sequence[str]
+        self, options: WhyOptions, since: str, until: str, kinds: Sequence[str]
     ) -> Iterator[reports.ObjectChange]: ...

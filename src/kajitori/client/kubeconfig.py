@@ -87,9 +87,14 @@ def read_user_kubeconfig(paths: Sequence[Path], context: str = "") -> ClusterAcc
 def current_context(paths: Sequence[Path]) -> str:
     """Empty if none of the files names one. Raises KubeconfigError."""
     try:
-        return _current([Section.read(path, lenient=True) for path in paths])
+        return _current([_top(path) for path in paths])
     except BadConfiguration as error:
         raise KubeconfigError(str(error)) from error
+
+
+def _top(path: Path) -> Section:
+    """As in kubectl, a file without content is a kubeconfig without entries."""
+    return Section.read(path, lenient=True, may_be_empty=True)
 
 
 def _current(tops: Sequence[Section]) -> str:
@@ -99,7 +104,7 @@ def _current(tops: Sequence[Section]) -> str:
 def _read(paths: Sequence[Path], context: str, *, runs_plugins: bool) -> ClusterAccess:
     """Reads leniently, as kubectl does: unknown fields are ignored, null counts as absent, and every other value must
     have the right type."""
-    path, tops = paths[0], [Section.read(path, lenient=True) for path in paths]
+    path, tops = paths[0], [_top(path) for path in paths]
     for top in tops:
         if (kind := top.text("kind", "Config")) != "Config":
             raise top.error("kind", f"{kind!r}: must be Config")

@@ -64,7 +64,7 @@ class Section:
     """Whether an existing cluster runs with this file, and has to keep starting after an upgrade."""
 
     @staticmethod
-    def read(path: Path, *, lenient: bool = False) -> "Section":
+    def read(path: Path, *, lenient: bool = False, may_be_empty: bool = False) -> "Section":
         """The first document of a file. Raises BadConfiguration."""
         from kajitori.api.yaml_documents import YamlError, load_yaml, repeated_keys
 
@@ -73,6 +73,7 @@ class Section:
             document, repeated = load_yaml(data), repeated_keys(data)
         except (YamlError, UnicodeDecodeError) as error:
             raise BadConfiguration(f"{path}: not YAML: {' '.join(str(error).split())}") from error
+        document = {} if document is None and may_be_empty else document
         if not isinstance(document, dict):
             raise BadConfiguration(f"{path}: the document is not a mapping: begin it with `kind:`")
         section = Section(path, "", document, lenient)

@@ -2,23 +2,25 @@
 Secrets."""
 
 import difflib
+import sys
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
+from urllib.parse import urlencode
 
+from kajitori.api import journal
 from kajitori.api.redaction import redacted
 from kajitori.api.yaml_documents import dump_yaml
-from kajitori.app.state.layout import Layout
-from kajitori.cli.interface import CommandError
+from kajitori.cli.console import warn
+from kajitori.cli.interface import CommandError, WhyOptions
 from kajitori.cli.reports import ObjectChange
 from kajitori.client.blocking import ApiFailure, BlockingClient, Kind
-from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
+from kajitori.client.kubeconfig import KubeconfigError, read_user_kubeconfig
 
 _NOISY = frozenset({"leases", "events", "componentstatuses"})
 """Kinds that are left out unless they are named: they change without anybody's doing, or tell of other changes."""
-_GONE = 410
+_FORBIDDEN, _NOT_FOUND, _GONE = 403, 404, 410
 
 Objects = Mapping[tuple[str, str], Mapping[str, Any]]
 """Objects of a kind by namespace and name."""
@@ -65,22 +67,86 @@ def _is_custom(api_version: str) -> bool:
 
 def object_changes(client: BlockingClient, since: str, until: str = "", kinds: Iterable[str] = ()) -> Iterator[Change]:
     """Raises ApiFailure for compacted revisions."""
-    for kind in _chosen(client, tuple(kinds)):
-        before, after = _at(client, kind, since), _at(client, kind, until)
+    names, removed = tuple(kinds), _removed_kinds(client, since, until)
+    served = _chosen(
+        client,
+        tuple(name for name in names if not any(kind.is_named(name) for kind in removed.values())),
+        every=not names,
+    )
+    chosen = [kind for kind in served if _resource(kind) not in removed]
+    chosen += (kind for kind in removed.values() if not names or any(map(kind.is_named, names)))
+    for kind in chosen:
+        if _resource(kind) in removed:
+            before, after = _from_journal(client, kind, since, until)
+        else:
+            before, after = _at(client, kind, since), _at(client, kind, until)
         for key in sorted(before.keys() | after.keys()):
             old, new = before.get(key), after.get(key)
             if old is None or new is None or _revision(old) != _revision(new):
                 yield Change(kind, "/".join(filter(None, key)), old, new)
 
 
-def _chosen(client: BlockingClient, names: tuple[str, ...]) -> list[Kind]:
-    if names:
+def _chosen(client: BlockingClient, names: tuple[str, ...], *, every: bool) -> list[Kind]:
+    if not every:
         return [client.kind(name) for name in names]
     stored: dict[str, Kind] = {}
     for kind in client.kinds():
         if {"list", "watch"} <= kind.verbs and kind.plural not in _NOISY:
-            stored.setdefault(f"{kind.plural}.{kind.api_version.rpartition('/')[0]}", kind)
+            stored.setdefault(_resource(kind), kind)
     return list(stored.values())
+
+
+def _resource(kind: Kind) -> str:
+    return f"{kind.plural}.{kind.api_version.rpartition('/')[0]}"
+
+
+def _removed_kinds(client: BlockingClient, since: str, until: str) -> dict[str, Kind]:
+    """The kinds whose CRD existed at one of the revisions, and has been deleted since. The API no longer lists them."""
+    try:
+        definitions = client.kind("customresourcedefinitions.apiextensions.k8s.io")
+        current = {each["metadata"]["uid"] for each in _at(client, definitions, "").values()}
+        earlier = [
+            each for revision in filter(None, (since, until)) for each in _at(client, definitions, revision).values()
+        ]
+    except ApiFailure as error:
+        if error.code != _FORBIDDEN:
+            raise
+        return {}
+    return {
+        each["metadata"]["name"]: _kind_of(each["spec"]) for each in earlier if each["metadata"]["uid"] not in current
+    }
+
+
+def _kind_of(spec: Mapping[str, Any]) -> Kind:
+    names, version = spec["names"], next(each["name"] for each in spec["versions"] if each["storage"])
+    words = frozenset((names["kind"].lower(), names["plural"], names.get("singular", ""), *names.get("shortNames", ())))
+    return Kind(
+        f"{spec['group']}/{version}", names["kind"], names["plural"], spec["scope"] == "Namespaced", words, frozenset()
+    )
+
+
+def _from_journal(client: BlockingClient, kind: Kind, since: str, until: str) -> tuple[Objects, Objects]:
+    """The objects that changed, at both revisions. Warns if some may be missing."""
+    first, last = int(since), int(until or sys.maxsize - 1)
+    low, high = sorted((first, last))
+    states: dict[tuple[str, str], list[Any]] = {}
+    query = {"resource": _resource(kind), "before": high + 1 if until else "", "order": "oldest", "detail": "states"}
+    path, is_complete, more = f"/apis/{journal.CHANGE.api_version}/{journal.CHANGE.plural}", True, True
+    while more:
+        try:
+            page = client.request("GET", f"{path}?{urlencode({k: v for k, v in query.items() if v} | {'after': low})}")
+        except ApiFailure as error:
+            if error.code not in (_FORBIDDEN, _NOT_FOUND):
+                raise
+            page = {"items": [], "gaps": [error], "more": False}
+        is_complete, more = is_complete and not page["gaps"], page["more"] and bool(page["items"])
+        for item in page["items"]:
+            states.setdefault((item["namespace"], item["name"]), [item["before"], None])[1] = item["after"]
+            low = item["revision"]
+    if not is_complete:
+        warn(f"the CRD {_resource(kind)} was deleted and the journal lacks its changes, so its objects may be missing")
+    older, newer = ({key: pair[side] for key, pair in states.items() if pair[side]} for side in (0, 1))
+    return (older, newer) if first <= last else (newer, older)
 
 
 def _at(client: BlockingClient, kind: Kind, revision: str) -> Objects:
@@ -97,26 +163,26 @@ def _lines(obj: Mapping[str, Any] | None) -> list[str]:
     return [] if obj is None else dump_yaml(obj).decode().splitlines(keepends=True)
 
 
-def current_revision(data_dir: Path, kubeconfig: Path | None) -> str:
+def current_revision(options: WhyOptions) -> str:
     """Raises CommandError."""
-    with _client(data_dir, kubeconfig, "") as client:
+    with _client(options, "") as client:
         return str(client.request("GET", "/api/v1/namespaces?limit=1")["metadata"]["resourceVersion"])
 
 
-def history(
-    data_dir: Path, kubeconfig: Path | None, since: str, until: str, kinds: Iterable[str]
-) -> Iterator[ObjectChange]:
+def history(options: WhyOptions, since: str, until: str, kinds: Iterable[str]) -> Iterator[ObjectChange]:
     """Raises CommandError."""
-    with _client(data_dir, kubeconfig, since) as client:
+    with _client(options, since) as client:
         for change in object_changes(client, since, until, kinds):
             verb = "created" if change.old is None else "deleted" if change.new is None else "changed"
             yield ObjectChange(change.kind.kind, change.name, verb, change.diff())
 
 
 @contextmanager
-def _client(data_dir: Path, kubeconfig: Path | None, since: str) -> Iterator[BlockingClient]:
+def _client(options: WhyOptions, since: str) -> Iterator[BlockingClient]:
+    from kajitori.app.commands.why import kubeconfig_files  # slow to import, and test reports do not need it
+
     try:
-        yield BlockingClient(read_kubeconfig(kubeconfig or Layout(data_dir).kubeconfig))
+        yield BlockingClient(read_user_kubeconfig(kubeconfig_files(options), options.context))
     except KubeconfigError as error:
         raise CommandError(str(error)) from error
     except LookupError as error:

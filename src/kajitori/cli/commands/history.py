@@ -8,7 +8,7 @@ from click.core import ParameterSource
 
 from kajitori.cli.help import Command
 from kajitori.cli.interface import Application, HistoryQuery, WhyOptions
-from kajitori.cli.options.shared import EXISTING_FILE, data_dir_option, output_option
+from kajitori.cli.options.shared import data_dir_option, output_option, user_kubeconfig_options
 from kajitori.cli.output import print_json
 
 _EXAMPLES = (
@@ -16,7 +16,7 @@ _EXAMPLES = (
     "before=$(kajitori history)",
     'kajitori history --since "$before" deployments',
 )
-_OF_ONE_OBJECT = ("namespace", "limit", "status", "context_name", "user")
+_OF_ONE_OBJECT = ("namespace", "limit", "status", "user")
 
 
 @click.command(cls=Command, examples=_EXAMPLES)
@@ -28,14 +28,7 @@ _OF_ONE_OBJECT = ("namespace", "limit", "status", "context_name", "user")
     "--limit", type=click.IntRange(1, 10_000), default=50, metavar="N", help="Most changes to show. [default: 50]"
 )
 @click.option("--status", is_flag=True, help="Also show updates of the object's status.")
-@click.option(
-    "--kubeconfig",
-    type=EXISTING_FILE,
-    envvar="KUBECONFIG",
-    help="Kubeconfig of the cluster. [default: $KUBECONFIG, or the one in the data directory]",
-)
-@click.option("--context", "context_name", default="", metavar="NAME", help="Context of the kubeconfig.")
-@click.option("--as", "user", default="", metavar="USER", help="User to impersonate.")
+@user_kubeconfig_options
 @output_option
 @click.argument("kinds", nargs=-1, metavar="[KIND/NAME | KINDS...]")
 @click.pass_context
@@ -63,25 +56,23 @@ def history(
     application: Application = context.obj
     source = context.get_parameter_source
     is_explicit = source("data_dir") is ParameterSource.COMMANDLINE
-    if is_explicit and source("kubeconfig") is ParameterSource.ENVIRONMENT:
-        kubeconfig = None
+    options = WhyOptions(data_dir, is_explicit, kubeconfig, context_name, user, namespace)
     if any("/" in word for word in kinds):
         query = HistoryQuery(*_object(kinds), _revision("--since", since), _revision("--until", until), limit, status)
-        options = WhyOptions(data_dir, is_explicit, kubeconfig, context_name, user, namespace)
         _print_history(application, options, query, output)
     elif any(source(name) is ParameterSource.COMMANDLINE for name in _OF_ONE_OBJECT):
-        raise click.UsageError("-n, --limit, --status, --context and --as need an object: give KIND/NAME")
+        raise click.UsageError("-n, --limit, --status and --as need an object: give KIND/NAME")
     elif not since:
-        revision = application.revision(data_dir, kubeconfig)
+        revision = application.revision(options)
         if output == "json":
             print_json({"revision": revision})
         else:
             click.echo(revision)
     elif output == "json":
-        changes = application.history(data_dir, kubeconfig, since, until, kinds)
+        changes = application.history(options, since, until, kinds)
         print_json({"changes": [asdict(change) for change in changes]})
     else:
-        for change in application.history(data_dir, kubeconfig, since, until, kinds):
+        for change in application.history(options, since, until, kinds):
             click.echo(change.diff, nl=False)
 
 
