@@ -35,6 +35,7 @@ def space(cluster: Cluster) -> Iterator[Space]:
 def test_a_dockerfile_is_built_replaced_saved_and_removed(space: Space, tmp_path, monkeypatch) -> None:
     cluster, name = space.cluster, "docker.io/library/greeter:1"
     monkeypatch.setitem(cluster.environment, "XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setitem(cluster.environment, "KAJITORI_BUILDER", "buildah")
     (source := tmp_path / "source").mkdir()
     for file, text in {"Dockerfile": DOCKERFILE, ".dockerignore": "ignored.txt", "ignored.txt": "no"}.items():
         (source / file).write_text(text)
@@ -64,7 +65,7 @@ def test_a_dockerfile_is_built_replaced_saved_and_removed(space: Space, tmp_path
     assert name in listed()
 
 
-def test_images_are_pulled_with_tls_with_a_password_and_from_a_mirror(space: Space, tmp_path) -> None:
+def test_images_are_pulled_with_tls_with_a_password_and_from_a_mirror(space: Space, tmp_path, monkeypatch) -> None:
     buildah = ("buildah", f"--root={tmp_path}/storage", f"--runroot={tmp_path}/run", "--storage-driver=vfs")
 
     def pulling(name: str, image: str, **spec: object) -> dict:
@@ -94,3 +95,8 @@ def test_images_are_pulled_with_tls_with_a_password_and_from_a_mirror(space: Spa
             space.ready("mirrored")
             assert "authoriz" in failure("anonymous").lower()
             space.delete("pods", "anonymous")
+            monkeypatch.setitem(space.cluster.environment, "XDG_CACHE_HOME", str(tmp_path / "cache"))
+            (tmp_path / "Dockerfile").write_text("FROM registry.example/tools/shell:2\nENV A=1")
+            subprocess.run((*buildah, "push", "-q", "--tls-verify=false", found.strip(), f"{target[:-1]}2"), check=True)
+            built = space.cluster.kajitori("image", "build", str(tmp_path), "-t", "a:1", "--builder=buildah")
+            assert f"pulling registry.example/tools/shell:2 from https://{mirror}" in built.stderr

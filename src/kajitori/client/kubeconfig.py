@@ -93,7 +93,7 @@ def current_context(paths: Sequence[Path]) -> str:
 
 
 def _top(path: Path) -> Section:
-    """As in kubectl, a file without content is a kubeconfig without entries."""
+    """A file without content is a kubeconfig without entries, as in kubectl."""
     return Section.read(path, lenient=True, may_be_empty=True)
 
 

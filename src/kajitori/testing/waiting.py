@@ -8,7 +8,7 @@ Condition = str | Callable[[Mapping[str, Any]], object]
 """The type of a condition that is to be True, `TYPE=STATUS`, `deleted`, or a function of the object."""
 
 MISSING_FIELD = (LookupError, TypeError, AttributeError, StopIteration, ValueError)
-"""What a function raises for a field that is not there yet: `status["a"]`, `items[0]`, `status.get("a") > 1`,
+"""The errors of a function that reads a field that is not there yet: `status["a"]`, `items[0]`, `status.get("a") > 1`,
 `status.get("a").get("b")`, `next(...)` over no conditions, and `[only] = items`."""
 
 

@@ -20,7 +20,7 @@ def build(data_dir: Path, source: Path, options: DockerfileOptions, output: Path
         archive = build_dockerfile(source, options, _first_node(data_dir))
         if output is not None:
             archive = Path(shutil.copyfile(archive, output))
-    elif options != DockerfileOptions():
+    elif options != DockerfileOptions(builder=options.builder):
         raise CommandError(f"these options need the directory of a Dockerfile, but {source} is a file")
     else:
         from kajitori.app.image.build import build_image

@@ -13,6 +13,8 @@ from typing import Any
 from kajitori.api.images import full_repository
 from kajitori.kit.files import draft_of
 
+MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
+CONFIG_TYPE = "application/vnd.oci.image.config.v1+json"
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
@@ -53,8 +55,8 @@ def write_archive(output: Path, name: str, layers: Sequence[Layer], config: dict
     image_blob = json.dumps(image).encode()
     manifest = {
         "schemaVersion": 2,
-        "mediaType": "application/vnd.oci.image.manifest.v1+json",
-        "config": _descriptor("application/vnd.oci.image.config.v1+json", image_blob),
+        "mediaType": MANIFEST_TYPE,
+        "config": descriptor_of(CONFIG_TYPE, image_blob),
         "layers": [layer_descriptor(layer) for layer in layers],
     }
     write_image(output, [name], json.dumps(manifest).encode(), image_blob, layers)
@@ -62,7 +64,7 @@ def write_archive(output: Path, name: str, layers: Sequence[Layer], config: dict
 
 def write_image(output: Path, names: Sequence[str], manifest: bytes, config: bytes, layers: Iterable[Layer]) -> None:
     """Write one image from its blobs; the file appears either complete or not at all."""
-    entry = _descriptor("application/vnd.oci.image.manifest.v1+json", manifest)
+    entry = descriptor_of(MANIFEST_TYPE, manifest)
     keys = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
     entries = [entry | {"annotations": dict.fromkeys(keys, canonical_name(name))} for name in names]
     index = {"schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": entries}
@@ -83,7 +85,7 @@ def layer_descriptor(layer: Layer) -> dict[str, Any]:
     return {"mediaType": media_type, "digest": f"sha256:{layer.digest}", "size": layer.path.stat().st_size}
 
 
-def _descriptor(media_type: str, blob: bytes) -> dict[str, Any]:
+def descriptor_of(media_type: str, blob: bytes) -> dict[str, Any]:
     return {"mediaType": media_type, "digest": f"sha256:{hashlib.sha256(blob).hexdigest()}", "size": len(blob)}
 
 

@@ -12,6 +12,7 @@ entrypoint = ["node", "/app/server.js"]
 import hashlib
 import posixpath
 import re
+import shlex
 import signal
 import tomllib
 from collections.abc import Iterator
@@ -121,7 +122,8 @@ def _load(path: Path) -> dict[str, Any]:
     except tomllib.TOMLDecodeError as error:
         if re.search(r"^\s*FROM\s+[^\s=]", text, re.MULTILINE | re.IGNORECASE):
             raise CommandError(
-                f"{path} is a Dockerfile: use `kajitori image build {path.parent} --file {path} -t NAME:TAG`"
+                f"{path} is a Dockerfile: use `kajitori image build {shlex.quote(str(path.parent))} "
+                f"--file {shlex.quote(str(path))} -t NAME:TAG`"
             ) from error
         raise CommandError(f"{path} cannot be read: {error}") from error
     if found := _OTHER_BASE.search(_STRING_OR_COMMENT.sub("", text)):

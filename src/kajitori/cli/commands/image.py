@@ -34,14 +34,24 @@ def image() -> None:
 @click.option("--secret", "secrets", multiple=True, metavar="id=ID,src=FILE", help="Secret for RUN. Repeatable.")
 @click.option("--target", metavar="STAGE", help="Stage to build. [default: the last]")
 @click.option("--no-cache", is_flag=True, help="Do not use cached layers.")
+@click.option("--platform", metavar="OS/ARCH", help="Platform of the image. [default: this machine's]")
+@click.option(
+    "--builder",
+    type=click.Choice(("auto", "buildctl", "buildx", "buildah")),
+    default="auto",
+    envvar="KAJITORI_BUILDER",
+    show_envvar=True,
+    show_default=True,
+    help="Program that builds a Dockerfile; auto takes the first of the others that works.",
+)
 @click.pass_obj
 def build(
     application: Application, /, data_dir: Path, source: Path, load: bool, output: Path | None, **more: Any
 ) -> None:
     """Build an image from a Dockerfile or an image.toml.
 
-    SOURCE is a directory with a Dockerfile, which buildah builds, or an image.toml file. The path of the OCI archive
-    is printed.
+    SOURCE is a directory with a Dockerfile, which BuildKit or buildah builds, or an image.toml file. The path
+    of the OCI archive is printed.
     """
     click.echo(application.image_build(data_dir, source, DockerfileOptions(**more), output, load=load))
 

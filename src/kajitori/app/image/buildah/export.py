@@ -12,15 +12,18 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from kajitori.api.meta import Object
-from kajitori.app.image.buildah import Buildah
+from kajitori.app.image.buildah.program import Buildah
 from kajitori.app.image.cache import mark_used
-from kajitori.app.image.oci import Layer, layer_descriptor, write_image
+from kajitori.app.image.oci import CONFIG_TYPE, Layer, descriptor_of, layer_descriptor, write_image
 
 _COMPRESSION_COST = 4
 
 
-def export(buildah: Buildah, image_id: str, tags: Sequence[str], archive: Path) -> None:
-    """The layers are cached beside the archive. Raises CommandError and OSError."""
+def export(buildah: Buildah, image_id: str, tags: Sequence[str], document: Object, archive: Path) -> None:
+    """`document` is the configuration blob, except for what depends on the layers. These are cached beside the archive.
+
+    Raises CommandError and OSError.
+    """
     layers = [Layer(archive.with_name(f"layer-{each}"), each) for each in map(_hex, buildah.diff_ids(image_id))]
     cached = {layer for layer in layers if layer.path.exists()}
     for layer in cached:
@@ -33,10 +36,15 @@ def export(buildah: Buildah, image_id: str, tags: Sequence[str], archive: Path) 
         if cached and missing_bytes * _COMPRESSION_COST < sum(size_of.values()):
             pushed = _push_missing(buildah, image_id, Path(name, "oci"), cached)
         blobs, manifest = pushed or _push_all(buildah, image_id, Path(name, "dir"))
-        for layer, descriptor in zip(layers, manifest["layers"], strict=True):
+        for layer, descriptor in zip(layers, manifest["layers"] or (), strict=True):
             if not layer.path.exists():
                 _uncompressed(blobs / _hex(descriptor["digest"]), descriptor["mediaType"]).replace(layer.path)
-        config = (blobs / _hex(manifest["config"]["digest"])).read_bytes()
+        built = json.loads((blobs / _hex(manifest["config"]["digest"])).read_bytes())
+    config = json.dumps(
+        document | {key: built[key] for key in ("created", "rootfs", "history") if key in built}
+    ).encode()
+    manifest["config"] = descriptor_of(CONFIG_TYPE, config)
+    manifest.pop("annotations", None)  # they name an image of buildah's storage as the base
     manifest["layers"] = [layer_descriptor(layer) for layer in layers]
     write_image(archive, tags, json.dumps(manifest, separators=(",", ":")).encode(), config, layers)
 

@@ -2,24 +2,32 @@
 
 import fcntl
 import json
+import os
 import re
 import resource
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
 from kajitori.api.meta import Object
 from kajitori.app.image.cache import KEPT_BYTES_MAX
+from kajitori.app.image.dockerfile.features import dotted
+from kajitori.app.image.dockerfile.steps import Image
 from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 from kajitori.kit.distribution import install_command
 
 VERSION_MIN = (1, 27)
 """The first version with `--build-context`."""
-HEREDOCS_SINCE = (1, 33)
+_LINE_BYTES_MAX = 1 << 20
+_EXISTING = """
+import os, sys
+os.chroot(os.environ["ROOT"])
+print(*("directory" if os.path.isdir(path) else "file" if os.path.lexists(path) else "none" for path in sys.argv[1:]))
+"""
 
 
 class Buildah:
@@ -41,18 +49,48 @@ class Buildah:
             raise CommandError(f"buildah {arguments[0]} failed: {' '.join(done.stderr.split())}")
         return done.stdout.strip()
 
-    def build(self, context: Path, options: Sequence[str]) -> None:
-        """The build's output goes to standard error."""
-        # The OCI format ignores SHELL and ONBUILD. The host's network needs no CNI configuration or firewall rules.
-        # Older versions would ask the registry for a newer base in every build, even for an image of the cluster.
-        fixed = ("--layers", "--format=docker", "--network=host", "--force-rm", "--pull=missing", *_limits())
-        command = (*self._command, "build", *fixed, *options, str(context.absolute()))
-        sys.stderr.flush()
-        if subprocess.run(command, stdin=subprocess.DEVNULL, stdout=2, check=False).returncode:
-            raise CommandError(f"the build of {context} failed: see buildah's message above")
+    def build(self, context: Path, options: Sequence[str], show: Callable[[bytes], None]) -> bool:
+        """Returns whether the build succeeded. `show` gets each line of its output."""
+        # The host's network needs no CNI configuration or firewall rules.
+        fixed = ("--layers", "--format=docker", "--network=host", "--force-rm", "--pull=never", *_limits())
+        command = (*self._command, "build", *fixed, *options, str(context))
+        with subprocess.Popen(
+            command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+        ) as build:
+            assert build.stdout is not None
+            while line := build.stdout.readline(_LINE_BYTES_MAX):
+                show(line)
+        return build.returncode == 0
 
-    def image_ids(self) -> set[str]:
-        return set(self.run("images", "--quiet", "--no-trunc").split())
+    def pull(self, *arguments: str) -> str:
+        """Returns the image's ID."""
+        return self.run("pull", "--quiet", "--policy=always", *arguments).removeprefix("sha256:")
+
+    def image(self, name: str) -> Image | None:
+        """The image with this name or ID."""
+        try:
+            found = json.loads(self.run("inspect", "--type=image", name))
+        except CommandError:
+            return None
+        return Image(found["FromImageID"], json.loads(found["Config"]))
+
+    @contextmanager
+    def container(self, image_id: str) -> Iterator[str]:
+        name = self.run("from", "--quiet", "--pull=never", image_id)
+        try:
+            yield name
+        finally:
+            self.run("rm", name)
+
+    def existing_paths(self, image_id: str, paths: Sequence[str]) -> dict[str, bool]:
+        """Those of the absolute paths that the image has, and whether each is a directory."""
+        with self.container(image_id) as name:
+            check = (sys.executable, "-I", "-S", "-c", _EXISTING, *paths)
+            if os.geteuid():
+                found = self.run("unshare", f"--mount=ROOT={name}", "--", *check)
+            else:
+                found = subprocess.check_output(check, env=os.environ | {"ROOT": self.run("mount", name)}, text=True)
+        return {path: kind == "directory" for path, kind in zip(paths, found.split(), strict=True) if kind != "none"}
 
     def diff_ids(self, image_id: str) -> list[str]:
         """The digests of an image's uncompressed layers."""
@@ -82,10 +120,6 @@ class Buildah:
         if sum(layer.get("diff-size", 0) for layer in self._layers()) > KEPT_BYTES_MAX:
             progress(f"the build cache exceeds {KEPT_BYTES_MAX >> 30} GiB and is emptied")
             self.run("rmi", "--all", "--force")
-
-
-def dotted(version: tuple[int, int]) -> str:
-    return ".".join(map(str, version))
 
 
 def _limits() -> Iterator[str]:

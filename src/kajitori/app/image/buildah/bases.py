@@ -1,0 +1,51 @@
+"""Gets the images that a Dockerfile names into buildah's storage."""
+
+import json
+import tempfile
+from pathlib import Path
+
+from kajitori.app.image.buildah.program import Buildah
+from kajitori.app.image.buildah.registries import pull
+from kajitori.app.image.dockerfile.errors import Rejected
+from kajitori.app.image.dockerfile.steps import Image
+from kajitori.app.image.local_images import LocalImages
+from kajitori.app.image.oci import CONFIG_TYPE, canonical_name, descriptor_of
+from kajitori.app.image.platforms import Platform
+from kajitori.cli.interface import CommandError
+
+
+def find_image(buildah: Buildah, local: LocalImages, written: str, platform: Platform) -> Image:
+    """A local image, one that was pulled before, or one from its registry. Raises Rejected."""
+    name = canonical_name(written)
+    try:
+        if layout := local.find(name, platform):
+            image = buildah.image(layout.image_id) or buildah.image(buildah.pull(f"oci:{layout.directory}"))
+        elif (image := buildah.image(name)) is None or not platform.accepts(Platform.of(image.document)):
+            image = buildah.image(pull(buildah, name, platform))
+    except CommandError as error:
+        raise Rejected(str(error)) from error
+    if image is None:
+        raise Rejected(f"buildah lost the image {name}: build again")
+    if not platform.accepts(found := Platform.of(image.document)):
+        raise Rejected(f"{name} is for {found}, not {platform}: use `FROM --platform={found}`, or another image")
+    config = image.document.get("config") or {}
+    return Image(_plain(buildah, image.id), image.document) if config.get("Volumes") or config.get("OnBuild") else image
+
+
+def _plain(buildah: Buildah, image_id: str) -> str:
+    """The image without volumes, whose changes buildah may discard, and without triggers, which Kajitori evaluates."""
+    name = f"localhost/kajitori-plain:{image_id}"
+    if known := buildah.image(name):
+        return known.id
+    with tempfile.TemporaryDirectory(dir=buildah.directory) as scratch:
+        directory = Path(scratch, "image")
+        buildah.run("push", "--quiet", "--disable-compression", "--format=oci", image_id, f"dir:{directory}")
+        manifest = json.loads((directory / "manifest.json").read_bytes())
+        document = json.loads((directory / manifest["config"]["digest"].removeprefix("sha256:")).read_bytes())
+        document["config"] = {k: v for k, v in document["config"].items() if k not in ("Volumes", "OnBuild")}
+        manifest["config"] = descriptor_of(CONFIG_TYPE, content := json.dumps(document).encode())
+        (directory / manifest["config"]["digest"].removeprefix("sha256:")).write_bytes(content)
+        (directory / "manifest.json").write_text(json.dumps(manifest))
+        plain = buildah.pull(f"dir:{directory}")
+    buildah.run("tag", plain, name)
+    return plain

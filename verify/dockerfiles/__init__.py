@@ -1,0 +1,1 @@
+"""Builds the same Dockerfiles with BuildKit and with buildah, and compares the images."""
