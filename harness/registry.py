@@ -28,6 +28,9 @@ def _handler(archive: str) -> type[BaseHTTPRequestHandler]:
     manifest = json.loads(files["index.json"])["manifests"][0]
 
     class Handler(BaseHTTPRequestHandler):
+        default_request_version = "HTTP/1.0"
+        """containerd falls back from TLS to plain HTTP only if the error response has a status line."""
+
         def do_HEAD(self) -> bytes:
             kind, reference = self.path.partition("?")[0].split("/")[-2:]
             digest = manifest["digest"] if kind == "manifests" else reference
