@@ -79,7 +79,7 @@ def one_by_one(server: ApiServer, data: bytes, token: str, count: int, stages: S
     extension, flow_control, date = server.extension, server._flow, encoding.DateHeader(server.clock.now)
     credentials = Credentials(None, token)
     for _ in range(count):
-        incoming = stages("the head, compared", known.match, data)
+        incoming = stages("the head, compared", known.match, data, len(data))
         assert incoming is not None
         request = stages("the request", incoming.request, None, connection)
         info = stages("what is asked for", request_info, request.method, request.path, request.query)
