@@ -57,6 +57,12 @@ class Client(asyncio.Transport):
 
     def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None: ...
 
+    def get_write_buffer_size(self) -> int:
+        return 0
+
+    def set_protocol(self, protocol: asyncio.BaseProtocol) -> None:
+        self.protocol = protocol
+
     def pause_reading(self) -> None: ...
 
     def resume_reading(self) -> None: ...
@@ -151,6 +157,23 @@ def test_pipelined_requests_wait_until_their_client_reads() -> None:
         assert world.served == 1
         await client.read(MIB)
         assert client.received.count(b"x") == 500_000
+
+    play(scenario)
+
+
+def test_a_connection_that_was_taken_over_knows_its_unsent_bytes_and_can_be_evicted() -> None:
+    async def scenario(world: World) -> None:
+        client = Client(world.server, b"")
+        _, writer = await client.connection.take()
+        writer.write(b"x" * (3 * MIB))
+        assert writer.transport.get_write_buffer_size() == 3 * MIB - len(client.received)
+        draining = asyncio.create_task(writer.drain())
+        await world.clock.advance(0.01)
+        assert not draining.done()
+        for _ in range(4):
+            await world.get(3 * MIB)
+        assert client.is_closed
+        draining.cancel()
 
     play(scenario)
 

@@ -110,6 +110,15 @@ class Outgoing(asyncio.WriteTransport):
     def is_closing(self) -> bool:
         return self._is_closing or self._on_change is None or self._transport.is_closing()
 
+    def get_write_buffer_size(self) -> int:
+        return self.queued - self._offset + self._transport.get_write_buffer_size()
+
+    def get_write_buffer_limits(self) -> tuple[int, int]:
+        return self._transport.get_write_buffer_limits()
+
+    def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
+        self._transport.set_write_buffer_limits(high, low)
+
     def can_write_eof(self) -> bool:
         return False
 
