@@ -240,6 +240,28 @@ def test_a_missing_keyring_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPa
         build_image(_write(tmp_path, 'name = "a"\npackages = ["nodejs"]'), None)
 
 
+def test_packages_keep_their_directories_in_run_and_those_for_manual_pages(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "mmdebstrap").write_text('#!/bin/sh\necho "E: $*" >&2; exit 25\n')
+    (tmp_path / "mmdebstrap").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    with pytest.raises(CommandError, match=r"--skip=cleanup/run .*exclude=/usr/share/man.*include=/usr/share/man/man"):
+        build_image(_write(tmp_path, 'name = "a"\npackages = ["jre"]'), None)
+
+
+def test_a_package_that_fails_is_named_with_its_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    printed = "Setting up jre ...\nno such directory\ndpkg: error processing package jre (--configure):\n status 1"
+    (tmp_path / "mmdebstrap").write_text(f"#!/bin/sh\necho '{printed}\nmore\nE: apt-get failed' >&2; exit 25\n")
+    (tmp_path / "mmdebstrap").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    with pytest.raises(CommandError) as failure:
+        build_image(_write(tmp_path, 'name = "a"\npackages = ["jre"]'), None)
+    assert str(failure.value).split("\n  ") == ["mmdebstrap could not install jre:", *printed.splitlines()]
+
+
 def test_a_definition_in_another_encoding_says_how_to_save_it(tmp_path: Path) -> None:
     path = _write(tmp_path, "")
     path.write_bytes(DEFINITION.encode("utf-16"))

@@ -7,7 +7,8 @@ import shutil
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from itertools import takewhile
 from pathlib import Path
 
 from kajitori.app.image.cache import cache_folder, mark_used, trim
@@ -70,11 +71,12 @@ def _packages_layer(definition: ImageDefinition, cache: Path) -> Path:
     staged = layer.with_suffix(f".{os.getpid()}.tar")
     command = [
         "mmdebstrap",
-        "--quiet",
+        "--skip=cleanup/run",  # packages such as PostgreSQL need their directories there
         "--variant=essential",
         *keyring_options(definition.suite),
         f"--include={','.join(definition.packages)}",
         *(f"--dpkgopt=path-exclude={pattern}" for pattern in _LEFT_OUT),
+        "--dpkgopt=path-include=/usr/share/man/man[0-9]",  # Java and others fail if they cannot put links there
         *(f"--customize-hook={_hook(number, line)}" for number, line in enumerate(definition.run)),
         definition.suite,
         str(staged),
@@ -104,7 +106,7 @@ def _hook(number: int, line: str) -> str:
 
 def _failure(definition: ImageDefinition, printed: str) -> str:
     """An error message made from mmdebstrap's output."""
-    lines = printed.splitlines()
+    lines = [line for line in printed.splitlines() if line.strip()]
     why = [line for line in lines if line.startswith("E:")] or lines[-1:]
     begun = [index for index, line in enumerate(lines) if line.startswith(_RUNNING)]
     if not begun and _NO_KEY.search(printed):
@@ -113,7 +115,18 @@ def _failure(definition: ImageDefinition, printed: str) -> str:
             "or upgrade the keyring (apt-get install debian-archive-keyring; on Fedora, dnf install debian-keyring)"
         )
     if not begun:
-        return f"mmdebstrap could not install {' '.join(definition.packages)}: {'; '.join(why)}"
+        details = "".join(f"\n  {line}" for line in _package_errors(lines)) or f" {'; '.join(why)}"
+        return f"mmdebstrap could not install {' '.join(definition.packages)}:{details}"
     command = definition.run[int(lines[begun[-1]].removeprefix(_RUNNING))]
-    said = [line for line in lines[begun[-1] + 1 :] if not line.startswith("E:")][-PRINTED_LINES_MAX:]
+    said = [line for line in lines[begun[-1] + 1 :] if not line.startswith(("E:", "I:", "W:"))][-PRINTED_LINES_MAX:]
     return f"image {definition.name}: `{command}` of `run` failed: {'; '.join(said) or 'it printed nothing'}"
+
+
+def _package_errors(lines: Sequence[str]) -> Sequence[str]:
+    """The first error of dpkg with the output of the package's script before it, or apt's list of conflicts."""
+    for index, line in enumerate(lines):
+        if line.startswith(("dpkg: error", "dpkg: unrecoverable")):
+            return lines[max(0, index - PRINTED_LINES_MAX) : index + 2]
+        if "have unmet dependencies" in line:
+            return list(takewhile(lambda each: not each.startswith("E:"), lines[index : index + PRINTED_LINES_MAX]))
+    return ()

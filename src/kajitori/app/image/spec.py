@@ -39,6 +39,8 @@ _STRING_OR_COMMENT = re.compile(
 _OTHER_BASE = re.compile(r"[=,\[]\s*(0x[0-9a-fA-F_]+|0o[0-7_]+|0b[01_]+)(?=[ \t]*(?:[,\]}]|$))", re.MULTILINE)
 """A hexadecimal, octal or binary value. The parser keeps only its number, while the image needs its text."""
 _IN_TOML: dict[type, str] = {str: 'text ("...")', list: 'a list (["...", "..."])', dict: "a table"}
+_LAYER_REVISION = "2"
+"""Changes when the same packages give another layer, so that a cached one is not used."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,7 +68,7 @@ class ImageDefinition:
     @property
     def packages_digest(self) -> str:
         """Names the layer of packages; images with the same packages share it."""
-        return _digest(self.suite, *sorted(self.packages), *self.run)
+        return _digest(_LAYER_REVISION, self.suite, *sorted(self.packages), *self.run)
 
     @property
     def digest(self) -> str:
