@@ -24,7 +24,7 @@ SHELL = "FROM scratch AS shell\nCOPY root /\n"
 @pytest.fixture
 def context(tmp_path, monkeypatch):
     """With this machine's shell in `root`."""
-    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "My cache"))
     (root := tmp_path / "context" / "root").mkdir(parents=True)
     libraries = [word for word in subprocess.check_output(("ldd", "/bin/sh"), text=True).split() if word[0] == "/"]
     subprocess.run(("cp", "-L", "--parents", "/bin/sh", *libraries, root), check=True)

@@ -10,7 +10,9 @@ from kajitori.app.image.dockerfile.errors import Rejected
 from kajitori.app.image.dockerfile.steps import Image
 from kajitori.app.image.local_images import LocalImages
 from kajitori.app.image.oci import CONFIG_TYPE, canonical_name, descriptor_of
+from kajitori.app.image.oci_layout import ImageLayout
 from kajitori.app.image.platforms import Platform
+from kajitori.cli.console import warn
 from kajitori.cli.interface import CommandError
 
 
@@ -19,7 +21,7 @@ def find_image(buildah: Buildah, local: LocalImages, written: str, platform: Pla
     name = canonical_name(written)
     try:
         if layout := local.find(name, platform):
-            image = buildah.image(layout.image_id) or buildah.image(buildah.pull(f"oci:{layout.directory}"))
+            image = buildah.image(layout.image_id) or buildah.image(_imported(buildah, layout))
         elif (image := buildah.image(name)) is None or not platform.accepts(Platform.of(image.document)):
             image = buildah.image(pull(buildah, name, platform))
     except CommandError as error:
@@ -27,9 +29,18 @@ def find_image(buildah: Buildah, local: LocalImages, written: str, platform: Pla
     if image is None:
         raise Rejected(f"buildah lost the image {name}: build again")
     if not platform.accepts(found := Platform.of(image.document)):
-        raise Rejected(f"{name} is for {found}, not {platform}: use `FROM --platform={found}`, or another image")
+        warn(f"{name} is for {found}, not for {platform}")
     config = image.document.get("config") or {}
     return Image(_plain(buildah, image.id), image.document) if config.get("Volumes") or config.get("OnBuild") else image
+
+
+def _imported(buildah: Buildah, layout: ImageLayout) -> str:
+    """`oci:` would name the image after its path, which fails for capital letters. `dir:` has another layout."""
+    with tempfile.TemporaryDirectory(dir=buildah.directory) as name:
+        for blob in layout.blob("sha256").iterdir():
+            Path(name, blob.name).symlink_to(blob)
+        Path(name, "manifest.json").symlink_to(layout.blob(layout.manifest_digest))
+        return buildah.pull(f"dir:{name}")
 
 
 def _plain(buildah: Buildah, image_id: str) -> str:

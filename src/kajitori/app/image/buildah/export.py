@@ -17,6 +17,7 @@ from kajitori.app.image.cache import mark_used
 from kajitori.app.image.oci import CONFIG_TYPE, Layer, descriptor_of, layer_descriptor, write_image
 
 _COMPRESSION_COST = 4
+_GZIP = b"\x1f\x8b"
 
 
 def export(buildah: Buildah, image_id: str, tags: Sequence[str], document: Object, archive: Path) -> None:
@@ -38,7 +39,7 @@ def export(buildah: Buildah, image_id: str, tags: Sequence[str], document: Objec
         blobs, manifest = pushed or _push_all(buildah, image_id, Path(name, "dir"))
         for layer, descriptor in zip(layers, manifest["layers"] or (), strict=True):
             if not layer.path.exists():
-                _uncompressed(blobs / _hex(descriptor["digest"]), descriptor["mediaType"]).replace(layer.path)
+                _uncompressed(blobs / _hex(descriptor["digest"])).replace(layer.path)
         built = json.loads((blobs / _hex(manifest["config"]["digest"])).read_bytes())
     config = json.dumps(
         document | {key: built[key] for key in ("created", "rootfs", "history") if key in built}
@@ -73,9 +74,11 @@ def _push_missing(buildah: Buildah, image_id: str, directory: Path, cached: set[
     return (blobs, manifest) if is_readable else None
 
 
-def _uncompressed(blob: Path, media_type: str) -> Path:
-    if not media_type.endswith("+gzip"):
-        return blob
+def _uncompressed(blob: Path) -> Path:
+    """The media type is no guide: buildah keeps that of a pulled layer even if it writes the layer uncompressed."""
+    with blob.open("rb") as file:
+        if file.read(len(_GZIP)) != _GZIP:
+            return blob
     plain = blob.with_suffix(".tar")
     with gzip.open(blob) as source, plain.open("wb") as target:
         shutil.copyfileobj(source, target)
