@@ -7,9 +7,12 @@ from collections.abc import Iterator
 import pytest
 
 from harness.cluster import Cluster, eventually
+from kajitori.app.image.oci_layout import unpack
+from kajitori.app.image.platforms import Platform
 from tests.support.cluster.one_node import IMAGE, busybox_archive
 from tests.support.cluster.own_namespace import Space, container, namespace, pod, state_of
 from tests.support.cluster.registry import PASSWORD, USER, hosts_file, registry
+from tests.support.multi_platform import multi_platform_archive
 
 pytestmark = pytest.mark.e2e
 
@@ -63,6 +66,19 @@ def test_a_dockerfile_is_built_replaced_saved_and_removed(space: Space, tmp_path
     assert name not in listed()
     cluster.run("sh", "-c", f"xz -0 < {tmp_path}/saved.tar | kajitori image load -")
     assert name in listed()
+
+
+def test_a_saved_multi_platform_image_loads_and_is_found_by_its_digest(space: Space, tmp_path) -> None:
+    layer = unpack(busybox_archive(), Platform.of_host(), tmp_path / "layout").layers[0].path.read_bytes()
+    own, name = Platform.of_host().architecture, "example.org/pinned:1"
+    digest = multi_platform_archive(tmp_path / "image.tar", name, layer, ["386", "arm", own], [own])
+    space.cluster.kajitori("image", "load", str(tmp_path / "image.tar"))
+    space.apply(
+        pod("pinned", container(image=f"{name}@{digest}", imagePullPolicy="Never")),
+        pod("mismatch", container(image=f"{name}@sha256:{'0' * 64}", imagePullPolicy="Never")),
+    )
+    space.ready("pinned")
+    eventually(lambda: "ErrImageNeverPull" in str(state_of(space.get("pod", "mismatch"))), "the rejected digest")
 
 
 def test_images_are_pulled_with_tls_with_a_password_and_from_a_mirror(space: Space, tmp_path, monkeypatch) -> None:

@@ -1,13 +1,16 @@
 """One application while its cluster's owner adds and removes nodes, during operation and after a stop."""
 
+import json
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from harness.cluster import Cluster, eventually
+from kajitori.kubelet.runtime.pause_image import host_architecture
 from tests.support.cluster.leftovers import NOTHING, traces
 from tests.support.cluster.one_node import IMAGE, busybox_archive
+from tests.support.multi_platform import multi_platform_archive
 
 pytestmark = pytest.mark.e2e
 
@@ -48,7 +51,11 @@ def test_nodes_come_and_go(free_host: None, tmp_path: Path) -> None:
     cluster = Cluster(tmp_path / "data")
     cluster.up()
     try:
-        cluster.kajitori("image", "load", str(busybox_archive()))
+        # The first of these images cannot be exported on a 64-bit machine, and must not keep the others from new nodes.
+        for name, present in {"narrow": ["386"], "whole": ["386", host_architecture()]}.items():
+            multi_platform_archive(tmp_path / name, f"example.org/{name}:1", bytes(1024), present, present)
+        extra = ("narrow", "whole") if host_architecture() == "amd64" else ("whole",)
+        cluster.kajitori("image", "load", str(busybox_archive()), *(str(tmp_path / name) for name in extra))
         cluster.kubectl("apply", "-f", "-", stdin=APPLICATION)
         eventually(lambda: serving(cluster, {"node-1"}), "the application on one node")
         cluster.down()
@@ -58,6 +65,8 @@ def test_nodes_come_and_go(free_host: None, tmp_path: Path) -> None:
         cluster.kajitori("node", "add")
         assert nodes(cluster) == {"node-1": True, "node-2": True, "node-3": True}
         # Images that were loaded before a node was added are on it too.
+        images = json.loads(cluster.kajitori("image", "list", "-o", "json").stdout)["images"]
+        assert [len(each["nodes"]) for each in images if each["name"] == "example.org/whole:1"] == [3]
         cluster.kubectl("rollout", "restart", "deployment/web")
         spread = eventually(lambda: _spread(cluster, before), "pods on every node")
         stay = {name: pod for name, pod in spread.items() if pod["spec"]["nodeName"] != "node-2"}

@@ -7,6 +7,7 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 
 from kajitori.api.core import NODE, POD, SERVICE
 from kajitori.api.errors import StatusError
@@ -19,6 +20,7 @@ from kajitori.kit.clock import Clock
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.csi.plugin import CsiPlugin
 from kajitori.kubelet.devices.manager import DeviceManager
+from kajitori.kubelet.images.loaded import find_loaded
 from kajitori.kubelet.images.puller import Copy, Images
 from kajitori.kubelet.metrics import AgentFigures, rejection
 from kajitori.kubelet.node.document import allocatable, pods_limits
@@ -201,12 +203,13 @@ class Kubelet:
 
     def _new_context(self, events: EventRecorder, machine: Machine, volumes: VolumeDuties) -> NodeContext:
         objects = self._objects
+        loaded = partial(find_loaded, self.config.containerd.socket) if self._containerd else None
         return NodeContext(
             config=self.config,
             client=self._client,
             runtime=self._runtime,
             clock=self._clock,
-            images=Images(self._runtime, self._clock, objects, self.config, self.figures, self._copy_image),
+            images=Images(self._runtime, self._clock, objects, self.config, self.figures, self._copy_image, loaded),
             objects=objects,
             contents=Contents(objects, self._clock),
             image_mounter=CtrImageMounter(

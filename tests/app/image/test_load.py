@@ -19,11 +19,14 @@ from kajitori.app.state.layout import Layout, NodeLayout
 from kajitori.app.state.record import ClusterRecord, write_record
 from kajitori.cli.interface import CommandError
 from kajitori.kubelet.runtime.ctr import ctr_command, major_version
+from tests.support.multi_platform import multi_platform_archive
 
 CTR = """#!/bin/sh
 case "$*" in
 --version) echo "ctr github.com/containerd/containerd/v2 $CTR_VERSION" ;;
 *--all-platforms*) [ -z "$ONE_PLATFORM" ] || { echo 'ctr: content digest sha256:1: not found' >&2; exit 1; } ;;
+*import*--platform=linux/*) ;;
+*import*) echo 'ctr: content digest sha256:386: not found' >&2; exit 1 ;;
 esac
 case "$*" in *"import --local"*) echo "unpacking $(cat) (sha256:2)...done" ;; esac
 """
@@ -90,6 +93,23 @@ def test_exports_of_containerd_2_avoid_the_transfer_service(
 def test_imports_unpack_for_the_snapshotter_of_the_node(tmp_path: Path) -> None:
     (tmp_path / "snapshotter").write_text("native")
     assert ctr_command(tmp_path / "containerd.sock", ("images", "import", "-"))[-3:] == ["--snapshotter", "native", "-"]
+
+
+@pytest.mark.parametrize(
+    ("name", "message"),
+    [("", "names no image"), ("web:1", "web:1 is for linux/s390x, but this")],
+)
+def test_an_archive_without_a_usable_image_is_rejected(tmp_path, name, message):
+    multi_platform_archive(tmp_path / "web.tar", name, b"", ["amd64", "s390x"], ["s390x"])
+    with pytest.raises(CommandError, match=message):
+        load.load_images(tmp_path, [tmp_path / "web.tar"])
+
+
+def test_an_image_for_another_platform_is_loaded_with_a_warning(tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr("kajitori.app.image.oci.architecture", lambda: "s390x")
+    write_archive(tmp_path / "web.tar", "web:1", [], {})
+    load.load_images(tmp_path, [tmp_path / "web.tar"])
+    assert capsys.readouterr().err.startswith("warning: docker.io/library/web:1 is for linux/s390x, but this machine")
 
 
 def zstd(content: bytes) -> bytes:

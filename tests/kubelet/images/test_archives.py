@@ -47,6 +47,14 @@ def test_other_images_stay_behind() -> None:
     assert only == {**manifest(WANTED), "annotations": {NAME: WANTED}}
 
 
+def test_a_digest_finds_the_image_under_a_tag_of_its_repository_only() -> None:
+    digest = f"sha256:{'b' * 64}"
+    pinned = f"{WANTED.rpartition(':')[0]}@{digest}"
+    assert pinned in taken(archive(**{INDEX: {"manifests": [manifest(WANTED, digest)]}}), pinned)[INDEX].decode()
+    with pytest.raises(ValueError, match="does not have"):
+        taken(archive(**{INDEX: {"manifests": [manifest("example.org/other:1", digest), manifest(WANTED)]}}), pinned)
+
+
 def test_an_image_that_is_wanted_by_digest_must_have_it() -> None:
     pinned = f"{WANTED}@sha256:bb"
     content = archive(**{INDEX: {"manifests": [manifest(pinned, "sha256:bb")]}})

@@ -15,7 +15,7 @@ from pathlib import Path
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
 from kajitori.kubelet.images.loaded import CtrFailed, ctr, loaded
-from kajitori.kubelet.runtime.ctr import ctr_command
+from kajitori.kubelet.runtime.ctr import ctr_command, own_platform
 
 logger = logging.getLogger(__name__)
 
@@ -32,8 +32,7 @@ async def take_over_images(source: Path, target: Path, clock: Clock) -> None:
         wanted = loaded(*await within(clock, ANSWER_LIMIT_S, _listed(source, clock)))
         present = set((await ctr(target, "images", "ls", "-q")).split())
         if missing := [name for name in wanted if name not in present]:
-            await _copy(source, target, missing)
-            logger.info("copied from the first node: %s", ", ".join(missing))
+            await _copy_each(source, target, missing)
     except (CtrFailed, TimeoutError, OSError) as error:
         logger.warning("images that were loaded into the other nodes are missing here: %s; load them again", error)
 
@@ -48,6 +47,19 @@ async def _listed(socket: Path, clock: Clock) -> tuple[str, str]:
             await clock.sleep(RETRY.delay_s(failures))
 
 
+async def _copy_each(source: Path, target: Path, names: Sequence[str]) -> None:
+    """One archive has shared layers only once. If it fails, an image that cannot be copied must not stop the others."""
+    try:
+        await _copy(source, target, names)
+        logger.info("copied from the first node: %s", ", ".join(names))
+    except CtrFailed as error:
+        if len(names) == 1:
+            logger.warning("%s could not be copied from the first node: %s; load it again", names[0], error)
+            return
+        await _copy_each(source, target, names[: len(names) // 2])
+        await _copy_each(source, target, names[len(names) // 2 :])
+
+
 async def _copy(source: Path, target: Path, names: Sequence[str]) -> None:
     reader, writer = os.pipe()
     with contextlib.suppress(OSError):
@@ -57,7 +69,7 @@ async def _copy(source: Path, target: Path, names: Sequence[str]) -> None:
             *ctr_command(source, ("images", "export", "-", *names)), stdout=writer, stderr=asyncio.subprocess.PIPE
         )
         taking = await asyncio.create_subprocess_exec(
-            *ctr_command(target, ("images", "import", "-")),
+            *ctr_command(target, ("images", "import", own_platform(), "-")),
             stdin=reader,
             stdout=asyncio.subprocess.DEVNULL,
             stderr=asyncio.subprocess.PIPE,

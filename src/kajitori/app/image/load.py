@@ -3,21 +3,25 @@
 import errno
 import os
 import subprocess
+import tarfile
 import tempfile
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
+from kajitori.app.image.archive_contents import UNREADABLE, ArchiveContents
 from kajitori.app.image.archive_input import plain_tar, shown, write_missing
 from kajitori.app.image.image_users import listed, nodes_having, pods_and_nodes, pods_with_old_image
 from kajitori.app.image.node_images import NodeImages, local_nodes
+from kajitori.app.image.platforms import Platform
 from kajitori.app.state.layout import Layout
 from kajitori.cli.console import progress, warn
 from kajitori.cli.interface import CommandError
-from kajitori.kubelet.runtime.ctr import ctr_command
+from kajitori.kubelet.runtime.ctr import ctr_command, own_platform
 
 LOADS_AT_ONCE = 2
+_32_BIT = {"amd64": "386", "arm64": "arm"}
 
 
 def nodes_to_load_into(data_dir: Path) -> list[NodeImages]:
@@ -35,11 +39,34 @@ def load_images(data_dir: Path, archives: Sequence[Path]) -> None:
     before = {image.name: image.digest for image in nodes[0].images()}
     with ExitStack() as stack:
         sources = {archive: plain_tar(archive, data_dir, stack) for archive in dict.fromkeys(archives)}
+        for archive, source in sources.items():
+            _check(archive, source)
         jobs = [(node, archive, source) for node in nodes for archive, source in sources.items()]
         pool = stack.enter_context(ThreadPoolExecutor(LOADS_AT_ONCE))
         for (node, archive, _), names in zip(jobs, pool.map(lambda job: _load(data_dir, *job), jobs), strict=True):
             progress(f"{node.node}: loaded {', '.join(names) or f'{shown(archive)}, which names no image'}")
     _report_replaced(Layout(data_dir), nodes, before)
+
+
+def _check(archive: Path, source: Path) -> None:
+    """Reject an archive that would add no usable image, before it replaces a tag. Warn about another platform."""
+    try:
+        with tarfile.open(source, "r:") as files:
+            images = ArchiveContents(files).images()
+    except UNREADABLE:
+        return  # containerd reports the fault
+    if not (named := [image for image in images if image.name]):
+        raise CommandError(f"{shown(archive)} names no image: save the image by its NAME:TAG, not by its ID")
+    host = Platform.of_host()
+    runnable = (host, Platform(host.os, _32_BIT.get(host.architecture, host.architecture)))
+    for image in named:
+        platforms = [variant.platform for variant in image.variants]
+        if not platforms or any(own.accepts(platform) for own in runnable for platform in platforms):
+            continue
+        problem = f"{image.name} is for {', '.join(map(str, platforms))}, but this machine is {host}"
+        if image.is_index:
+            raise CommandError(f"{shown(archive)} cannot be loaded: {problem}; build or pull it with --platform {host}")
+        warn(f"{problem}: without an emulator, its containers fail with `exec format error`")
 
 
 def _load(directory: Path, node: NodeImages, archive: Path, source: Path) -> list[str]:
@@ -64,8 +91,8 @@ def _import(node: NodeImages, source: Path) -> subprocess.CompletedProcess[str]:
             return subprocess.run(command, stdin=archive, capture_output=True, text=True, check=False)
 
     result = attempt("--all-platforms")
-    # Docker's containerd image store saves indexes that list platforms whose content is not in the archive.
-    return attempt() if result.returncode and "not found" in result.stderr else result
+    # `image save` and Docker's containerd image store write indexes that list platforms whose content is missing.
+    return attempt(own_platform()) if result.returncode and "not found" in result.stderr else result
 
 
 def _report_replaced(layout: Layout, local: Sequence[NodeImages], before: dict[str, str]) -> None:

@@ -2,20 +2,18 @@
 
 import hashlib
 import json
-import posixpath
 import shutil
 import tarfile
-from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
 
 from kajitori.api.meta import Object
+from kajitori.app.image.archive_contents import UNREADABLE, ArchiveContents
 from kajitori.app.image.oci import CONFIG_TYPE, MANIFEST_TYPE, Layer, descriptor_of, layer_descriptor
 from kajitori.app.image.platforms import Platform
 from kajitori.cli.interface import CommandError
 
-INDEX_DEPTH_MAX = 4
 _COMPRESSIONS = {b"\x1f\x8b": "+gzip", b"\x28\xb5\x2f\xfd": "+zstd"}
 
 
@@ -58,60 +56,22 @@ def unpack(archive: Path, platform: Platform, directory: Path) -> ImageLayout:
     layout.blob("sha256").mkdir(parents=True)
     try:
         with tarfile.open(archive, "r:") as source:
-            files = _Files(source)
-            images = list(files.images())
-            if not images:
+            files = ArchiveContents(source)
+            if not (variants := [variant for image in files.images() for variant in image.variants]):
                 raise ValueError("it has no complete image")
-            config, layers = next(
-                (each for each in images if platform.accepts(Platform.of(files.json(each[0])))), images[0]
-            )
+            chosen = next((variant for variant in variants if platform.accepts(variant.platform)), variants[0])
             manifest = {
                 "schemaVersion": 2,
                 "mediaType": MANIFEST_TYPE,
-                "config": _stored(layout, CONFIG_TYPE, files.open(config).read()),
-                "layers": [_stored_layer(layout, files.open(name)) for name in layers],
+                "config": _stored(layout, CONFIG_TYPE, files.open(chosen.config).read()),
+                "layers": [_stored_layer(layout, files.open(name)) for name in chosen.layers],
             }
-    except (tarfile.TarError, ValueError, KeyError, TypeError) as error:
+    except UNREADABLE as error:
         raise CommandError(f"the image archive {archive} cannot be read: {error}") from error
     index = {"schemaVersion": 2, "manifests": [_stored(layout, MANIFEST_TYPE, json.dumps(manifest).encode())]}
     (directory / "oci-layout").write_text('{"imageLayoutVersion":"1.0.0"}')
     (directory / "index.json").write_text(json.dumps(index))
     return layout
-
-
-class _Files:
-    def __init__(self, archive: tarfile.TarFile) -> None:
-        self._archive = archive
-        self._members = {posixpath.normpath(member.name): member for member in archive}
-
-    def open(self, name: str) -> IO[bytes]:
-        if (file := self._archive.extractfile(self._members[name])) is None:
-            raise ValueError(f"{name} is not a file")
-        return file
-
-    def json(self, name: str) -> Object:
-        document: Object = json.load(self.open(name))
-        return document
-
-    def images(self) -> Iterator[tuple[str, list[str]]]:
-        """The files of the configuration and of the layers, for each image whose content is complete."""
-        if "index.json" in self._members:
-            found = list(self._images_of(self.json("index.json"), 0))
-        else:
-            found = [(each["Config"], each["Layers"] or []) for each in json.load(self.open("manifest.json"))]
-        return ((config, layers) for config, layers in found if {config, *layers} <= self._members.keys())
-
-    def _images_of(self, document: Object, depth: int) -> Iterator[tuple[str, list[str]]]:
-        if "config" in document:
-            yield _file(document["config"]), [_file(each) for each in document.get("layers") or ()]
-        for entry in document.get("manifests", ()) if depth < INDEX_DEPTH_MAX else ():
-            is_attestation = Platform.of(entry.get("platform") or {}).os == "unknown"
-            if _file(entry) in self._members and not is_attestation:
-                yield from self._images_of(self.json(_file(entry)), depth + 1)
-
-
-def _file(descriptor: Object) -> str:
-    return "blobs/" + str(descriptor["digest"]).replace(":", "/")
 
 
 def _stored(layout: ImageLayout, media_type: str, content: bytes) -> Object:

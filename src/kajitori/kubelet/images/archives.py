@@ -6,7 +6,7 @@ import posixpath
 from io import BytesIO
 from typing import IO, Any
 
-from kajitori.kubelet.images.loaded import PIECE_BYTES
+from kajitori.kubelet.images.loaded import PIECE_BYTES, is_pinned_by
 
 INDEX, LAYOUT, BLOBS = "index.json", "oci-layout", "blobs/"
 NAME = "io.containerd.image.name"
@@ -55,7 +55,8 @@ def _only(index: Any, image: str) -> Any:
     manifests = [
         {**each, "annotations": {NAME: image}}
         for each in index["manifests"]
-        if (each.get("annotations") or {}).get(NAME) == image and digest in ("", each["digest"])
+        if digest in ("", each["digest"])
+        and ((name := (each.get("annotations") or {}).get(NAME, "")) == image or is_pinned_by(image, name, digest))
     ]
     if not manifests:
         raise ValueError(f"the archive does not have {image}")

@@ -23,7 +23,7 @@ from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.images.archives import pass_on
 from kajitori.kubelet.images.loaded import LIMIT_S
-from kajitori.kubelet.runtime.ctr import ctr_command
+from kajitori.kubelet.runtime.ctr import ctr_command, own_platform
 
 logger = logging.getLogger(__name__)
 
@@ -130,7 +130,7 @@ class ImagesElsewhere:
 
     def _import(self, archive: IO[bytes], image: str) -> None:
         """An archive that breaks off is not imported: `ctr` ends before it has seen the end."""
-        command = ctr_command(self._socket, ("images", "import", "-"))
+        command = ctr_command(self._socket, ("images", "import", own_platform(), "-"))
         with subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE
         ) as taking:

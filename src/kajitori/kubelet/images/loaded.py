@@ -5,6 +5,7 @@ import contextlib
 from collections.abc import AsyncGenerator
 from pathlib import Path
 
+from kajitori.api.images import parse_image
 from kajitori.kubelet.runtime.ctr import ctr_command
 
 PIECE_BYTES = 1 << 18
@@ -20,9 +21,15 @@ class CtrFailed(Exception):
 
 def loaded(images: str, content: str) -> list[str]:
     """Names of images from archives, found in the output of `ctr images ls` and `ctr content ls`."""
+    return list(_digests_of_loaded(images, content))
+
+
+def _digests_of_loaded(images: str, content: str) -> dict[str, str]:
     pulled = {line.split()[0] for line in content.splitlines() if _PULLED in line}
     rows = (line.split() for line in images.splitlines()[1:])
-    return [row[0] for row in rows if len(row) > 2 and row[2] not in pulled and not row[0].startswith("sha256:")]
+    return {
+        row[0]: row[2] for row in rows if len(row) > 2 and row[2] not in pulled and not row[0].startswith("sha256:")
+    }
 
 
 async def ctr(socket: Path, *arguments: str) -> str:
@@ -36,9 +43,19 @@ async def ctr(socket: Path, *arguments: str) -> str:
     return output.decode(errors="replace")
 
 
-async def list_loaded(socket: Path) -> list[str]:
-    """Raises CtrFailed."""
-    return loaded(await ctr(socket, "images", "ls"), await ctr(socket, "content", "ls"))
+async def find_loaded(socket: Path, name: str) -> str | None:
+    """The name under which an image was loaded. One with a digest may have any tag of its repository, because an import
+    adds no name with the digest. Raises CtrFailed."""
+    digests = _digests_of_loaded(await ctr(socket, "images", "ls"), await ctr(socket, "content", "ls"))
+    if name in digests:
+        return name
+    return next((each for each, digest in digests.items() if is_pinned_by(name, each, digest)), None)
+
+
+def is_pinned_by(pinned: str, name: str, digest: str) -> bool:
+    """Whether `pinned` has a digest, and refers to the image with this name and digest."""
+    wanted, found = parse_image(pinned), parse_image(name)
+    return bool(digest and wanted and found and (wanted.repository, wanted.digest) == (found.repository, digest))
 
 
 async def exported(socket: Path, name: str) -> AsyncGenerator[bytes]:

@@ -14,6 +14,7 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.immutable import immutable
 from kajitori.kit.token_bucket import TokenBucket
 from kajitori.kubelet.config import KubeletConfig
+from kajitori.kubelet.images.loaded import CtrFailed
 from kajitori.kubelet.images.pull_records import PullRecords
 from kajitori.kubelet.images.pull_turns import PullTurns, pulls_at_once
 from kajitori.kubelet.metrics import AgentFigures, image_size
@@ -48,6 +49,9 @@ _TOLD_REASONS = {
 Copy = Callable[[str, bool], Awaitable[bool]]
 """Copies an image from a server that has loaded it, or with True from any other node. Returns whether there was one.
 Registries come after servers and before other nodes, because no node may choose what others run."""
+
+FindLoaded = Callable[[str], Awaitable[str | None]]
+"""Returns the tag of the loaded image that a name with a digest refers to. Raises CtrFailed."""
 
 Tell = Callable[[str, str, str], None]
 """Type, reason and message of an event about the container that wants the image."""
@@ -97,9 +101,11 @@ class Images:
         config: KubeletConfig,
         figures: AgentFigures,
         copy: Copy | None = None,
+        find_loaded: FindLoaded | None = None,
     ) -> None:
         """The agent's directory holds the records of pulls, and perhaps the node's own `config.json`."""
         self._copy = copy
+        self._find_loaded = find_loaded
         self._runtime = runtime
         self._clock = clock
         self._objects = objects
@@ -132,6 +138,10 @@ class Images:
             raise ImageProblem("InvalidImageName", message, PULL_BACKOFF.max_s) from None
         policy = policy or default_pull_policy(image)
         record = await self._runtime.image(name)
+        if record is None and policy != "Always" and (tag := await self._loaded_tag(name)):
+            loaded = await self._runtime.image(tag)
+            if loaded is not None and self.records.is_open(loaded.id, repository_of(name)):
+                return tag, self._present(image, loaded, tell)
         if record is None and policy != "Always":
             record = await self._copied(uid_of(pod), name, from_any=policy == "Never")
         if record is None and policy == "Never":
@@ -146,6 +156,12 @@ class Images:
                 raise self._never(image, tell)
         return name, await self._pull(uid_of(pod), image, name, credentials, tell, may_copy=policy != "Always")
 
+    async def _loaded_tag(self, name: str) -> str | None:
+        try:
+            return await self._find_loaded(name) if self._find_loaded and "@" in name else None
+        except (CtrFailed, OSError) as error:
+            raise RuntimeFailure(f"the loaded images cannot be listed: {error}") from error
+
     async def _copied(self, pod_uid: str, name: str, *, from_any: bool) -> ImageRecord | None:
         """An image that was loaded into another node; None without one, and during the back-off after a failed pull."""
         failed = self._failures.get((pod_uid, name))
@@ -155,7 +171,9 @@ class Images:
             return await self._runtime.image(name) or await self._copy_now(name, from_any=from_any)
 
     async def _copy_now(self, name: str, *, from_any: bool) -> ImageRecord | None:
-        if self._copy is None or not await self._copy(name, from_any):
+        # The runtime looks up a name with a digest without its tag.
+        pinned = f"{repository_of(name)}@{name.partition('@')[2]}" if "@" in name else name
+        if self._copy is None or not await self._copy(pinned, from_any):
             return None
         until_s = self._clock.monotonic() + _SEEN_S
         while (record := await self._runtime.image(name)) is None and self._clock.monotonic() < until_s:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from kajitori.kubelet.runtime.containerd_config import CRI_NAMESPACE, snapshotter_file
+from kajitori.kubelet.runtime.pause_image import host_architecture
 
 
 @functools.cache
@@ -18,6 +19,12 @@ def major_version(program: str) -> int:
         return 0
     match = re.search(r"\sv?(\d+)\.\d+", output)
     return int(match[1]) if match else 0
+
+
+def own_platform() -> str:
+    """The option with which `ctr images import` takes only this machine's variant of an image. Without it, the import
+    also needs the 32-bit variant if the index lists one, although `ctr images export` leaves that out."""
+    return f"--platform=linux/{host_architecture()}"
 
 
 def ctr_command(socket: Path, arguments: Sequence[str]) -> list[str]:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.http_messages import ChunkedBody, Failure, Request
-from kajitori.kubelet.images.loaded import LIMIT_S, CtrFailed, exported, list_loaded
+from kajitori.kubelet.images.loaded import LIMIT_S, CtrFailed, exported, find_loaded
 
 PATH = "loadedImages"
 AT_ONCE = 2
@@ -35,9 +35,9 @@ class LoadedImages:
             )
         self._given += 1
         try:
-            if name not in await list_loaded(self._socket):
+            if (found := await find_loaded(self._socket, name)) is None:
                 raise Failure(HTTPStatus.NOT_FOUND, f"no image {name!r} was loaded here")
-            await within(self._clock, LIMIT_S, self._give(name, writer))
+            await within(self._clock, LIMIT_S, self._give(found, writer))
         except CtrFailed as error:
             raise Failure(HTTPStatus.INTERNAL_SERVER_ERROR, str(error)) from None
         except TimeoutError:
