@@ -80,7 +80,8 @@ END""",
 def test_copies_have_the_files_owners_and_modes_of_docker(context):
     archive = built(
         context,
-        "FROM scratch\nWORKDIR /app\nCOPY --chown=5 . .\nCOPY --chmod=700 <<END /new/file\n$PATH\nEND\n",
+        "FROM scratch AS one\nWORKDIR /app\nCOPY --chown=5 . .\nCOPY --chmod=700 <<END /new/file\n$PATH\nEND\n"
+        "FROM one\nCOPY --from=one /optional* /",
         {".dockerignore": "**\n!**/*.go\n**/*_test.go", "cmd/[id].go": "", "cmd/a_test.go": ""},
     )
     files = files_of(archive)

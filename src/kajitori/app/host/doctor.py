@@ -106,7 +106,7 @@ def _image_builder() -> Finding:
 def _dockerfile_builder() -> Finding:
     if path := _which("buildah"):
         return Finding("buildah", path)
-    return Finding("buildah", "not found", f"{install_command('buildah')} (only to build Dockerfiles)")
+    return Finding("buildah", "not found", f"{install_command('buildah')} (only to build Dockerfiles without BuildKit)")
 
 
 def _program(name: str, command: tuple[str, ...], at_least: tuple[int, ...], package: str) -> Finding:

@@ -22,8 +22,7 @@ _FROM_FILES = f"COPY --from={FILES}"
 class _Source(NamedTuple):
     command: str
     path: str
-    is_directory: bool | None
-    """None if it is not known."""
+    is_directory: bool
     is_archive: bool = False
     """`--chmod` does not apply to what is unpacked."""
 
@@ -32,17 +31,14 @@ def add_copy(script: Script, step: Copy, context: Context, origin: str | None) -
     """`origin` is the image ID of `--from`. Raises CommandError, Rejected and OSError."""
     chmod = "" if is_symbolic(step.chmod) else step.chmod
     given = {"chown": step.chown, "chmod": chmod, "checksum": step.checksum}
-    if origin:
-        sources = [_Source(f"COPY --from={origin}", clean(f"/{source}"), None) for source in step.sources]
-    else:
-        sources = list(_from_context(script, step, context))
+    sources = _from_image(script.workspace, step, origin) if origin else list(_from_context(script, step, context))
     for name, content in step.documents:
         file = script.workspace.new_directory() / posixpath.basename(name)
         file.write_text(content, encoding="utf-8", errors="surrogateescape")
         file.chmod(0o644)
         sources.append(_staged(script, step, file))
     if sources and not sources[0].is_archive and chmod and int(chmod, 8) != 0o755:
-        _create_directories(script, step, sources[0], origin)
+        _create_directories(script, step, sources[0])
     # Docker copies one source after the other, whereas buildah takes the destination of several for a directory.
     size = SOURCES_PER_LINE_MAX if step.destination.endswith("/") else 1
     groups = groupby(enumerate(sources), lambda each: (each[1].command, each[1].is_archive, each[0] // size))
@@ -55,12 +51,10 @@ def _add(script: Script, step: Copy, words: Sequence[str], sources: Sequence[str
     script.add(" ".join((*words, exec_form([*map(quoted, sources), quoted(destination)]))), step.instruction)
 
 
-def _create_directories(script: Script, step: Copy, source: _Source, origin: str | None) -> None:
+def _create_directories(script: Script, step: Copy, source: _Source) -> None:
     """Docker applies `--chmod` also to the directories of the destination that it creates."""
     workspace, destination = script.workspace, PurePosixPath(step.destination)
     is_directory = step.destination.endswith("/") or source.is_directory
-    if origin and not is_directory:
-        is_directory = workspace.buildah.existing_paths(origin, [source.path]).get(source.path)
     wanted = [str(path) for path in (*reversed(destination.parents), *([destination] if is_directory else ()))]
     existing = script.existing_paths(wanted)
     if missing := [path for path in wanted if path not in existing]:
@@ -68,6 +62,15 @@ def _create_directories(script: Script, step: Copy, source: _Source, origin: str
         (directory / posixpath.relpath(missing[-1], parent)).mkdir(parents=True)
         flags = [flag(name, value) for name, value in (("chown", step.chown), ("chmod", step.chmod)) if value]
         _add(script, step, (_FROM_FILES, *flags), [workspace.source(directory)], parent)
+
+
+def _from_image(workspace: Workspace, step: Copy, image: str) -> list[_Source]:
+    """A wildcard without a match is left out, because it is an error for buildah."""
+    paths = [clean(f"/{source}") for source in step.sources]
+    must_inspect = step.chmod or any(map(has_wildcards, paths))
+    existing = workspace.buildah.existing_paths(image, paths, wildcards=True) if must_inspect else {}
+    kept = (path for path in paths if path in existing or not has_wildcards(path))
+    return [_Source(f"COPY --from={image}", path, existing.get(path, False)) for path in kept]
 
 
 def _from_context(script: Script, step: Copy, context: Context) -> Iterator[_Source]:

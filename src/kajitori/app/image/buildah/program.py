@@ -1,6 +1,7 @@
 """Runs buildah with a storage of Kajitori's own, apart from the user's Podman images."""
 
 import fcntl
+import glob
 import json
 import os
 import re
@@ -24,9 +25,11 @@ VERSION_MIN = (1, 27)
 """The first version with `--build-context`."""
 _LINE_BYTES_MAX = 1 << 20
 _EXISTING = """
-import os, sys
+import glob, os, sys
 os.chroot(os.environ["ROOT"])
-print(*("directory" if os.path.isdir(path) else "file" if os.path.lexists(path) else "none" for path in sys.argv[1:]))
+for pattern in sys.argv[1:]:
+    paths = glob.glob(pattern, include_hidden=True)
+    print("none" if not paths else "directory" if os.path.isdir(paths[0]) else "file")
 """
 
 
@@ -82,10 +85,11 @@ class Buildah:
         finally:
             self.run("rm", name)
 
-    def existing_paths(self, image_id: str, paths: Sequence[str]) -> dict[str, bool]:
-        """Those of the absolute paths that the image has, and whether each is a directory."""
+    def existing_paths(self, image_id: str, paths: Sequence[str], *, wildcards: bool = False) -> dict[str, bool]:
+        """Those of the absolute paths that the image has, and whether each is a directory. The `wildcards` are Go's."""
+        patterns = [_python_pattern(path) if wildcards else glob.escape(path) for path in paths]
         with self.container(image_id) as name:
-            check = (sys.executable, "-I", "-S", "-c", _EXISTING, *paths)
+            check = (sys.executable, "-I", "-S", "-c", _EXISTING, *patterns)
             if os.geteuid():
                 found = self.run("unshare", f"--mount=ROOT={name}", "--", *check)
             else:
@@ -120,6 +124,10 @@ class Buildah:
         if sum(layer.get("diff-size", 0) for layer in self._layers()) > KEPT_BYTES_MAX:
             progress(f"the build cache exceeds {KEPT_BYTES_MAX >> 30} GiB and is emptied")
             self.run("rmi", "--all", "--force")
+
+
+def _python_pattern(pattern: str) -> str:
+    return re.sub(r"\\(.)|\[\^", lambda found: glob.escape(found[1]) if found[1] else "[!", pattern)
 
 
 def _limits() -> Iterator[str]:
