@@ -25,6 +25,7 @@ esac""",
 'buildx version') [ -n "$BUILDX" ] || { echo 'docker: unknown command: docker buildx' >&2; exit 1; } ;;
 'buildx inspect') echo "$BUILDX" ;;
 'buildx build') printf '%s\\n' "$@" > "$HERE/arguments" ;;
+load*) tar -xOf "${3#--input=}" manifest.json > "$HERE/loaded" ;;
 save*) cp "$HERE/built.tar" "${2#--output=}"
 esac""",
 }
@@ -105,6 +106,10 @@ def test_the_image_of_docker_engine_is_saved_and_becomes_an_oci_archive(tmp_path
     archive = build(tmp_path / "none", tmp_path, DockerfileOptions(("web:1",)), None, load=False)
     assert {"--load", "--tag=docker.io/library/web:1"} < set((tmp_path / "arguments").read_text().splitlines())
     assert (list(files_of(archive)), configuration_of(archive)["User"]) == (["built"], "7")
+    (tmp_path / "Dockerfile").write_text("FROM web:1")
+    build(tmp_path / "none", tmp_path, DockerfileOptions(("next:1",)), None, load=False)
+    (copy,) = json.loads((tmp_path / "loaded").read_text())[0]["RepoTags"]
+    assert f"--build-context=web:1=docker-image://{copy}" in (tmp_path / "arguments").read_text().splitlines()
 
 
 @pytest.mark.parametrize(

@@ -1,8 +1,12 @@
 """Builds a Dockerfile with BuildKit, through `buildctl` or `docker buildx`. BuildKit reads the files unchanged."""
 
+import contextlib
+import hashlib
+import json
 import re
 import subprocess
 import sys
+import tarfile
 import tempfile
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -11,7 +15,7 @@ from pathlib import Path
 from kajitori.app.image.build_request import BuildRequest
 from kajitori.app.image.buildah.registries import hosts_directory
 from kajitori.app.image.local_images import LocalImages
-from kajitori.app.image.oci import canonical_name, write_image
+from kajitori.app.image.oci import canonical_name
 from kajitori.app.image.oci_layout import ImageLayout, unpack
 from kajitori.app.image.platforms import Platform
 from kajitori.cli.console import warn
@@ -50,10 +54,7 @@ class _BuildKit:
                 if subprocess.run(command, stdin=subprocess.DEVNULL, stdout=2, check=False).returncode:
                     raise CommandError(f"the build of {request.context} failed: see BuildKit's message above")
             layout = unpack(job.output, request.platform or Platform.of_host(), directory / "layout")
-            manifest, config = (
-                layout.blob(each).read_bytes() for each in (layout.manifest_digest, f"sha256:{layout.image_id}")
-            )
-            write_image(archive, request.tags, manifest, config, layout.layers)
+            layout.write_archive(archive, request.tags)
 
     def _commands(self, job: _Job) -> Iterator[Sequence[str]]:
         raise NotImplementedError
@@ -109,16 +110,34 @@ class Buildx(_BuildKit):
         options = {"file": job.dockerfile, "target": request.target, "platform": request.platform or Platform.of_host()}
         flags = [f"--{name}={value}" for name, value in options.items() if value]
         flags += (f"--build-arg={name}={value}" for name, value in request.build_args.items())
-        flags += (
-            f"--build-context={name}=oci-layout://{base.directory}@{base.manifest_digest}"
-            for name, base in job.bases.items()
-        )
+        for name, base in job.bases.items():
+            source = f"oci-layout://{base.directory}@{base.manifest_digest}"
+            if self._is_engine:  # with its classic image store, it cannot read a layout
+                copy = f"kajitori.invalid/base:{hashlib.sha256(name.encode()).hexdigest()[:32]}"
+                source = f"docker-image://{copy}"
+                yield from _load_into_engine(base, copy, job.output.with_name("base.tar"))
+            flags.append(f"--build-context={name}={source}")
         build = ("docker", "buildx", "build", *flags, *_common_flags(request))
         if self._is_engine:  # Docker Engine's own builder cannot always write an archive
             yield (*build, *(f"--tag={tag}" for tag in request.tags), "--load", str(request.context.absolute()))
             yield ("docker", "save", f"--output={job.output}", request.tags[0])
         else:
             yield (*build, _output(job), str(request.context.absolute()))
+
+
+def _load_into_engine(base: ImageLayout, name: str, archive: Path) -> Iterator[Sequence[str]]:
+    """The command that gives Docker Engine the image under this name, unless it already has it."""
+    with contextlib.suppress(Unusable):
+        known = _probe("docker", "image", "inspect", "--format={{.Id}}", name).strip()
+        if known in (f"sha256:{base.image_id}", base.manifest_digest):
+            return
+    base.write_archive(archive, [name])
+    layers = [f"blobs/sha256/{layer.digest}" for layer in base.layers]
+    listing = archive.with_name("manifest.json")
+    listing.write_text(json.dumps([{"Config": f"blobs/sha256/{base.image_id}", "RepoTags": [name], "Layers": layers}]))
+    with tarfile.open(archive, "a") as files:
+        files.add(listing, listing.name)
+    yield ("docker", "load", "--quiet", f"--input={archive}")
 
 
 def _probe(*command: str) -> str:

@@ -4,13 +4,14 @@ import hashlib
 import json
 import shutil
 import tarfile
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
 
 from kajitori.api.meta import Object
 from kajitori.app.image.archive_contents import UNREADABLE, ArchiveContents
-from kajitori.app.image.oci import CONFIG_TYPE, MANIFEST_TYPE, Layer, descriptor_of, layer_descriptor
+from kajitori.app.image.oci import CONFIG_TYPE, MANIFEST_TYPE, Layer, descriptor_of, layer_descriptor, write_image
 from kajitori.app.image.platforms import Platform
 from kajitori.cli.interface import CommandError
 
@@ -48,6 +49,10 @@ class ImageLayout:
         return [
             Layer(self.blob(each["digest"]), each["digest"].removeprefix("sha256:")) for each in self.manifest["layers"]
         ]
+
+    def write_archive(self, archive: Path, names: Sequence[str]) -> None:
+        manifest, config = self.blob(self.manifest_digest), self.blob(f"sha256:{self.image_id}")
+        write_image(archive, names, manifest.read_bytes(), config.read_bytes(), self.layers)
 
 
 def unpack(archive: Path, platform: Platform, directory: Path) -> ImageLayout:
