@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import socket
 import subprocess
 import time
@@ -18,6 +19,7 @@ _KERNEL = (
     "root=/dev/vda rw console=ttyS0 quiet mitigations=off nowatchdog no_timer_check tsc=reliable clocksource=tsc "
     "norandmaps cryptomgr.notests fsck.mode=skip panic=-1"
 )
+_PATCHING_RACE = re.compile(r"Oops: int3.*Kernel panic", re.DOTALL)
 _ENVIRONMENT = "export PATH=/opt/kajitori/bin:$PATH KUBECONFIG=/var/lib/kajitori/kubeconfig; set -eo pipefail\n"
 
 
@@ -56,6 +58,17 @@ class Guest:
         return ["ssh", "-F/dev/null", *words, f"-i{self._base / 'key'}", f"-p{self._port}", "root@127.0.0.1"]
 
     def boot(self) -> None:
+        """In emulation, a CPU can execute stale code while the other patches the kernel, which then panics early in
+        the boot. Only that failure is retried."""
+        for is_last in (False, False, True):
+            try:
+                return self._boot()
+            except VmError:
+                if is_last or has_kvm() or not _PATCHING_RACE.search(self.console.read_text(errors="replace")):
+                    raise
+                print("the emulated kernel panicked while it patched itself; booting again ... ", end="", flush=True)
+
+    def _boot(self) -> None:
         processor = (
             ("-accel", "kvm", "-cpu", "host") if has_kvm() else ("-accel", "tcg,tb-size=1024", "-cpu", "Nehalem")
         )
