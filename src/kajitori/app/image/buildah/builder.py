@@ -57,6 +57,11 @@ class BuildahBuilder:
                 )
             finally:
                 shutil.rmtree(directory, ignore_errors=True)
+            if (buildah.directory / "storage" / "vfs").exists():
+                warn(
+                    "buildah uses the storage driver vfs, which misses a change that keeps a file's size and time: "
+                    "set XDG_CACHE_HOME to a file system that supports overlayfs, or use BuildKit"
+                )
             export(buildah, image_id, request.tags, _document(stage, request.platform), archive)
 
 
