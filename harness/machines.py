@@ -33,6 +33,8 @@ SHARED = ("/var/lib", "/var/log")
 takes away what other machines have mounted on it."""
 OWN = ("/var/lib/kajitori", "/var/lib/cni", "/var/lib/kubelet", "/var/lib/etcd", "/var/log/pods", "/var/log/containers")
 """Folders that every machine has for itself."""
+BOOT_MOUNTS = Path("/run/boot-mounts")
+"""On a machine: /proc/mounts after its boot, with its own disk and the copies of what was mounted on the host."""
 
 INIT = """\
 set -e
@@ -51,6 +53,7 @@ for folder in {own}; do mkdir -p $folder {disk}$folder; mount --bind {disk}$fold
 for file in machine-id hosts resolv.conf hostname; do mount --bind {disk}/$file $(readlink -f /etc/$file); done
 mount -t tmpfs tmpfs /run; mkdir -p /run/lock /run/netns
 {cgroups}
+cat /proc/mounts > {boot_mounts}
 ip link set lo up
 touch {disk}/ready
 trap 'exit 0' TERM
@@ -119,9 +122,8 @@ class Machine:
         remounts = "\n".join(
             f"umount {p}; mount -t {kind} {'-o ' + o if o else ''} {kind} {p}" for p, kind, o in _controllers()
         )
-        script = INIT.format(
-            name=self.name, disk=self.disk, shared=" ".join(SHARED), own=" ".join(OWN), cgroups=remounts
-        )
+        folders = {"shared": " ".join(SHARED), "own": " ".join(OWN)}
+        script = INIT.format(name=self.name, disk=self.disk, cgroups=remounts, boot_mounts=BOOT_MOUNTS, **folders)
         with (self.disk / "init.log").open("ab") as log:
             outer = subprocess.Popen(
                 ("unshare", "--net", "--mount", "--uts", "--pid", "--cgroup", "--ipc", "--fork", "bash", "-c", script),

@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 from harness.cluster import ROOT
-from harness.machines import CGROUPS, GROUP, OWN, SHARED, Machine
+from harness.machines import BOOT_MOUNTS, CGROUPS, GROUP, Machine
 
 NOTHING = {"processes": [], "mounts": [], "links": [], "tables": [], "namespaces": [], "cgroups": []}
 
@@ -39,9 +39,10 @@ def traces_on(machine: Machine, *data_dirs: str) -> dict[str, list[str]]:
 
 
 def _mounts() -> list[str]:
-    """This machine's mounts, without its own disk if it is one of `machines` itself."""
-    mounts = Path("/proc/mounts").read_text().splitlines()
-    return [mount for mount in mounts if mount.split()[1] not in (*SHARED, *OWN)]
+    """This machine's mounts. One of `machines` boots with the mounts of a cluster that runs on the host meanwhile."""
+    at_boot = BOOT_MOUNTS.read_text().splitlines() if BOOT_MOUNTS.exists() else []
+    inherited = {tuple(mount.split()[:2]) for mount in at_boot}
+    return [m for m in Path("/proc/mounts").read_text().splitlines() if tuple(m.split()[:2]) not in inherited]
 
 
 def _commands() -> list[str]:
