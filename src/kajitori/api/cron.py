@@ -4,10 +4,10 @@ The messages are those of the library upstream uses, because kubectl shows them.
 """
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from datetime import datetime, timedelta
 
 from kajitori.api.go_durations import duration_ns
-from kajitori.kit.immutable import immutable
 
 _MONTHS = {
     name: i
@@ -31,7 +31,7 @@ class InvalidSchedule(ValueError):
     """The message is for the user."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Bounds:
     least: int
     most: int
@@ -47,7 +47,7 @@ _BOUNDS = (
 )
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class CronSchedule:
     """The minutes, hours, days of the month, months and weekdays (Sunday is 0) of a schedule. When both kinds of day
     are restricted, a day needs to match only one."""
@@ -87,7 +87,7 @@ class CronSchedule:
         return of_month and of_week if self.any_day or self.any_weekday else of_month or of_week
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Interval:
     """`@every 90m`: a fixed time after the last run, whatever the clocks say. Whole seconds, at least one."""
 

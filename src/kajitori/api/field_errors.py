@@ -2,14 +2,13 @@
 
 import re
 from collections.abc import Iterable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, TypeVar
 
 import orjson
 
 from kajitori.api.go_text import quoted
 from kajitori.api.meta import Object
-from kajitori.kit.immutable import immutable
 
 # reason of the cause -> the words its message begins with
 _WORDS = {
@@ -41,7 +40,7 @@ OMITTED = Verbatim()
 """The value of an error that shows none."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class FieldError:
     """`reason` is a metav1.CauseType, `field` a path such as `spec.containers[0].image`."""
 

@@ -11,12 +11,11 @@ from kajitori.api.meta import Object
 from kajitori.api.subresource import Subresource as Subresource
 from kajitori.api.subresource import ValidateUpdate, completed
 from kajitori.api.write_rules import CUSTOM_WRITES, ORDINARY_DELETES, ORDINARY_WRITES, Deletes, Writes
-from kajitori.kit.immutable import immutable
 
 ALL_VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch")
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Column:
     """A column of a server-side table. `cell(object, now_s)` gives a string, number or None; priority 1: only wide."""
 
@@ -28,7 +27,7 @@ class Column:
     description: str = ""
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ScalePaths:
     """Where a kind keeps what `scale` shows. `selector` may be a metav1.LabelSelector, a map or a string."""
 

@@ -4,12 +4,11 @@
 """
 
 from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import cache
 
 from kajitori.api.field_errors import FieldError
 from kajitori.api.meta import Object
-from kajitori.kit.immutable import immutable
 
 ValidateUpdate = Callable[[Object, Object], list[FieldError]]
 Merge = Callable[[Object, Object], Object]
@@ -22,7 +21,7 @@ METADATA = ("labels", "annotations", "finalizers", "ownerReferences")
 _READ_AND_CHANGE = ("get", "patch", "update")
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Subresource:
     """`name` as in the path. Group, version and kind are what travels there; empty means the parent's own.
 

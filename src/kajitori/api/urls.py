@@ -5,10 +5,10 @@ Source: RFC 3986, and the documentation of `net/url` (Parse, ParseRequestURI). P
 
 import ipaddress
 import re
+from dataclasses import dataclass
 from urllib.parse import quote, unquote_to_bytes
 
 from kajitori.api.go_text import quoted
-from kajitori.kit.immutable import immutable
 
 _SCHEME = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*")
 _CONTROL = re.compile(r"[\x00-\x1f\x7f]")
@@ -27,7 +27,7 @@ class BadUrl(ValueError):
     """The message names the text and the reason."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Url:
     """`user` is None where there is no `@`, `path` without escapes as it was written, `opaque` what follows a scheme
     without a slash."""

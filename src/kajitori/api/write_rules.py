@@ -1,13 +1,12 @@
 """How writes and deletions of one kind differ from those of most others. The generic verbs ask these values."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from kajitori.api.meta import Object
-from kajitori.kit.immutable import immutable
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Writes:
     """Creates, updates and patches. The values are those of upstream's `strategy.go` for the kind."""
 
@@ -38,7 +37,7 @@ class Writes:
     """The part of upstream's storage key between root and namespace, which some rejections show. Empty: the plural."""
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Deletes:
     """Deletions. A kind that never goes at once has `Resource.begin_deletion` too."""
 

@@ -5,7 +5,7 @@ configured, a request goes straight to its handler.
 """
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 from urllib.parse import urlencode
@@ -26,14 +26,13 @@ from kajitori.apiserver.rest.options import write_options
 from kajitori.apiserver.rest.unstored import is_dry_run, read_posted
 from kajitori.apiserver.serviceaccounts.token_requests import TOKEN_REQUEST, TOKENS, default_token_request
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 
 
 def _kind(group: str, version: str, kind: str) -> Resource:
     return Resource(group=group, version=version, kind=kind, plural=kind.lower())
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Posted:
     """`keep` are fields of the metadata that only the server says elsewhere, and that say here what is meant."""
 
@@ -73,7 +72,7 @@ CONNECTED: Mapping[HandlerKey, Resource] = {
 Settle = Callable[[RequestContext, Object], Awaitable[Object]]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class SpecialRequests:
     """`plugins` in their order."""
 

@@ -1,7 +1,7 @@
 """The server's extension points: authorization, admission, and endpoints outside the generic path."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from kajitori.apiserver.aggregation.aggregator import Aggregation
 from kajitori.apiserver.audit.auditor import Auditor
@@ -19,7 +19,6 @@ from kajitori.apiserver.requests.types import Handler, HandlerKey
 from kajitori.apiserver.rest.backend import HookTable
 from kajitori.kit.exposition import Family
 from kajitori.kit.health import Check
-from kajitori.kit.immutable import immutable
 
 ADMIN = User("kubernetes-admin", ("system:masters", "system:authenticated"))
 
@@ -39,7 +38,7 @@ class EverythingIsAllowed:
         return Verdict.ALLOW, ""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Extension:
     """`handlers` answer a subresource, or a resource's own verbs with subresource "". `path_handlers` answer a path and
     everything below it; the longest path wins. `group_handlers` answer all paths of an aggregated group's version."""

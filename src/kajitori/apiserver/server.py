@@ -13,7 +13,7 @@ import socket
 import ssl
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import field
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import cast
@@ -66,7 +66,6 @@ from kajitori.kit import process_metrics
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.exposition import Family, exposed
 from kajitori.kit.health import ENDPOINTS, Health
-from kajitori.kit.immutable import immutable
 from kajitori.kit.randomness import BlockRandom
 from kajitori.kit.version import VERSION, version_document
 from kajitori.serving import profiles
@@ -82,7 +81,7 @@ _PATHS = (
 )  # fmt: skip
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ApiServerConfig:
     limits: Limits = field(default_factory=Limits)
     reading_max: int = 400

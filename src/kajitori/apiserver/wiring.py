@@ -86,7 +86,6 @@ from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Family
 from kajitori.kit.health import Check
-from kajitori.kit.immutable import immutable
 from kajitori.kit.randomness import BlockRandom
 
 log = logging.getLogger(__name__)
@@ -103,7 +102,7 @@ class Simulation(SimulatedStreams, Measuring, Protocol):
         """Checks of the objects that configure it."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class SecurityConfig:
     """`advertised_address` is where pods reach this server, never a loopback address."""
 

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
-
-from kajitori.kit.immutable import immutable
 
 if TYPE_CHECKING:
     from kajitori.cli import reports
@@ -29,7 +27,7 @@ class CannotRun(CommandError):
         self.exit_code = 127 if isinstance(error, FileNotFoundError) else 126
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class UpOptions:
     """The options of `kajitori up`."""
 
@@ -44,7 +42,7 @@ class UpOptions:
     """Whether the cluster gets the secure defaults; None: only if it is new."""
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class LabOptions:
     """The options of `kajitori lab run`. None leaves a choice to the experiment file."""
 
@@ -58,7 +56,7 @@ class LabOptions:
     jobs: int | None = None
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class JoinOptions:
     """The options of `kajitori join`. `server` is HOST:PORT; empty to start a machine that has already joined."""
 
@@ -78,7 +76,7 @@ class JoinOptions:
     wait: bool = False
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ComponentOptions:
     """The options of a component's process. The supervisor passes `data_dir`; users may pass a `kubeconfig`."""
 
@@ -105,7 +103,7 @@ class ComponentOptions:
         return bool(self.kubeconfig or self.master)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class WhyOptions:
     """Empty values are taken from the kubeconfig. An explicit data directory takes precedence over $KUBECONFIG."""
 
@@ -117,7 +115,7 @@ class WhyOptions:
     namespace: str
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class HistoryQuery:
     """The changes of an object after the revision `since`, up to and including `until`; 0 sets no bound."""
 
@@ -129,7 +127,7 @@ class HistoryQuery:
     with_status: bool
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class DockerfileOptions:
     """The options of `image build` that apply only to Dockerfiles."""
 

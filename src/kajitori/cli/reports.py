@@ -1,12 +1,10 @@
 """The values that commands return. Their field names are the keys of `-o json`, which scripts depend on."""
 
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 
-from kajitori.kit.immutable import immutable
 
-
-@immutable
+@dataclass(frozen=True, slots=True)
 class ComponentStatus:
     """The state of one process. `since` is in seconds since the epoch."""
 
@@ -17,7 +15,7 @@ class ComponentStatus:
     restarts: int
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ClusterStatus:
     """`api`, `disk` and each node are "ok" or "Ready", or describe the fault."""
 
@@ -44,7 +42,7 @@ class ClusterStatus:
         )
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Finding:
     """The result of one check of `doctor`. `remedy` is empty if it passed; a fatal one prevents nodes from running."""
 
@@ -56,7 +54,7 @@ class Finding:
     """The version of the program that was checked, if it is known."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class CertificateStatus:
     """One certificate. Times are in seconds since the epoch."""
 
@@ -74,7 +72,7 @@ class CertificateStatus:
     fault: str
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Token:
     """A bootstrap token. `expires` is an RFC 3339 time, or None if it never expires."""
 
@@ -84,7 +82,7 @@ class Token:
     description: str
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class JoinCommand:
     """A new bootstrap token, and the command that uses it."""
 
@@ -95,7 +93,7 @@ class JoinCommand:
     expires: str | None
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class NodeSummary:
     """A Node. `type` is local (this machine runs it), remote or simulated."""
 
@@ -107,7 +105,7 @@ class NodeSummary:
     version: str
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ImageSummary:
     """An image, and the local nodes that have it."""
 
@@ -117,7 +115,7 @@ class ImageSummary:
     nodes: list[str]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ObjectChange:
     """An object that differs between two revisions. `change` is created, changed or deleted."""
 
@@ -127,7 +125,7 @@ class ObjectChange:
     diff: str
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Stopped:
     """The result of `down`."""
 
@@ -137,7 +135,7 @@ class Stopped:
     """Files in the data directory that do not belong to Kajitori."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class MergedContext:
     """The result of `kubeconfig --merge`."""
 
@@ -146,7 +144,7 @@ class MergedContext:
     is_current: bool
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class LabOutcome:
     """`finished` and `total` count runs. `failures` has the first failure of each policy."""
 

@@ -8,6 +8,7 @@ import asyncio
 from collections.abc import AsyncIterator, Mapping
 from contextlib import AbstractAsyncContextManager, suppress
 from contextvars import ContextVar
+from dataclasses import dataclass
 
 from kajitori.api.core import SERVICE_ACCOUNT
 from kajitori.api.errors import AlreadyExists, NotFound
@@ -15,7 +16,6 @@ from kajitori.api.times import parse_timestamp
 from kajitori.client.interface import Client
 from kajitori.client.wire import Answer, Wire
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 
 ACTING: ContextVar[str] = ContextVar("acting", default="")
 """A service account of kube-system; empty for the client's own identity."""
@@ -26,7 +26,7 @@ _RENEWED_AFTER = 0.8
 """The share of a token's life after which it is renewed."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Token:
     text: str
     until_s: float

@@ -6,14 +6,13 @@ import ssl
 from collections import deque
 from collections.abc import AsyncIterator, Mapping
 from contextlib import suppress
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import cast
 
 import httptools
 
 from kajitori.client.interface import Disconnected
 from kajitori.kit.addresses import with_port
-from kajitori.kit.immutable import immutable
 
 # Body bytes held for a slow reader before the socket is no longer read: TCP then holds back the server.
 BUFFER_BYTES_MAX = 1 << 20
@@ -22,7 +21,7 @@ HEADER_BYTES_MAX = 64 << 10
 KEEPALIVE = ((socket.TCP_KEEPIDLE, 15), (socket.TCP_KEEPINTVL, 5), (socket.TCP_KEEPCNT, 3))
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Address:
     """The server to connect to. With `tls` None the connection is plain HTTP; `server_name` is the name that the
     certificate must have. `socket` is a Unix socket of the same server, tried first and without TLS; `greeting`

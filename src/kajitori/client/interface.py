@@ -1,12 +1,12 @@
 """The client interface that all components use. It raises `kajitori.api.errors.StatusError` and `Disconnected`."""
 
 from collections.abc import AsyncIterator
+from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any, Protocol
 
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
-from kajitori.kit.immutable import immutable
 
 
 class Disconnected(Exception):
@@ -27,13 +27,13 @@ class WatchEventType(StrEnum):
     BOOKMARK = "BOOKMARK"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class WatchEvent:
     type: WatchEventType
     object: Object
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ObjectList:
     """Items carry apiVersion and kind. `continue_token` is empty on the last page."""
 

@@ -6,7 +6,7 @@ The format is the API reference's `Config (v1)` of client configuration.
 import base64
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from itertools import chain
 from pathlib import Path
 from typing import Any
@@ -15,7 +15,6 @@ from kajitori.api.yaml_documents import dump_yaml
 from kajitori.client.exec_plugin import run_plugin
 from kajitori.configuration.section import BadConfiguration, Section, read_file
 from kajitori.kit.files import replace_file
-from kajitori.kit.immutable import immutable
 
 _CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 """Characters that are not allowed in headers."""
@@ -25,7 +24,7 @@ class KubeconfigError(Exception):
     """A kubeconfig that cannot be used; the message names the file, the reason and the remedy."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Impersonation:
     """The user that requests are made for: `as`, `as-uid`, `as-groups` and `as-user-extra` of a kubeconfig's user."""
 
@@ -36,7 +35,7 @@ class Impersonation:
     """Pairs of a name and its values."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Origin:
     """The kubeconfig that an access was read from, with the files that it names, and the context."""
 
@@ -44,7 +43,7 @@ class Origin:
     context: str
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterAccess:
     """A server's address and one identity. Certificates and keys are PEM; `token_file` is read again, because its token
     may be rotated."""

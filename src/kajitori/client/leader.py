@@ -9,6 +9,7 @@ import asyncio
 import logging
 import random
 from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
 
 from kajitori.api.coordination import LEASE
 from kajitori.api.errors import NotFound, StatusError
@@ -16,7 +17,6 @@ from kajitori.api.meta import Object
 from kajitori.api.times import micro_timestamp
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.clock import Clock, within
-from kajitori.kit.immutable import immutable
 
 logger = logging.getLogger(__name__)
 
@@ -33,7 +33,7 @@ class LeaseHeld(Exception):
         self.holder = holder
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class LeaseTiming:
     """`duration_s` is the lease duration, `renew_s` the deadline for a renewal, and `retry_s` the interval between
     attempts."""

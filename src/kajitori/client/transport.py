@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Mapping
 from contextlib import asynccontextmanager
+from dataclasses import dataclass
 from typing import TypeVar
 from urllib.parse import urlsplit
 
@@ -16,7 +17,6 @@ from kajitori.client.renewed_tls import RenewedAddress
 from kajitori.client.wire import Answer
 from kajitori.kit.clock import Clock
 from kajitori.kit.deadlines import Deadlines
-from kajitori.kit.immutable import immutable
 
 T = TypeVar("T")
 
@@ -26,7 +26,7 @@ _HEADS_MAX = 128
 """Each controller has a token of its own, and sends a few types of bodies."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class TransportSettings:
     """`connections` limits concurrent requests (further ones wait their turn, within `timeout_s`); watches are not
     counted."""

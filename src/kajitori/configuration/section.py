@@ -8,12 +8,12 @@ import base64
 import binascii
 import logging
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from kajitori.api.go_durations import duration_ns
 from kajitori.api.meta import Object
-from kajitori.kit.immutable import immutable
 from kajitori.kit.syntax_errors import literal
 
 log = logging.getLogger("kajitori.configuration")
@@ -51,7 +51,7 @@ def _further_kinds(data: bytes) -> list[str]:
     return [str(each.get("kind", "a mapping")) if isinstance(each, dict) else "a value" for each in others]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Section:
     """One mapping of a configuration file, with its place in the file."""
 

@@ -1,9 +1,8 @@
 """The three classes of everything that a user can write, and the tables that list them in the manual."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from enum import StrEnum
-
-from kajitori.kit.immutable import immutable
 
 
 class Support(StrEnum):
@@ -14,7 +13,7 @@ class Support(StrEnum):
     """Causes an error or, where nobody waits for one, fails closed with an event."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Entry:
     """The class of a field or directive. The note appears in the manual and in the message to the user."""
 

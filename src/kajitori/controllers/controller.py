@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import logging
 from collections.abc import Callable, Hashable, Iterable
+from dataclasses import dataclass
 from typing import Any, ClassVar, Generic, TypeVar
 
 from kajitori.api.errors import AlreadyExists, Conflict, Forbidden, NotFound, StatusError
@@ -13,7 +14,6 @@ from kajitori.client.informer import Handler, Trait
 from kajitori.client.interface import Disconnected, WatchEventType
 from kajitori.controllers.context import Context
 from kajitori.kit.backoff import Backoff
-from kajitori.kit.immutable import immutable
 from kajitori.kit.workqueue import WorkQueue
 
 K = TypeVar("K", bound=Hashable)
@@ -23,7 +23,7 @@ log = logging.getLogger("kajitori.controllers")
 Keys = Callable[[Object], Iterable[ObjectKey]]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Source:
     """A watched kind, and the keys to reconcile for each of its objects. `changed(new, old)` can filter out irrelevant
     updates. `only` is a trait without which an object has no keys; it saves the calls for all others."""

@@ -1,6 +1,7 @@
 """Writes the status of PodDisruptionBudgets: how many pods may be evicted now. The eviction endpoint counts it down."""
 
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 
 from kajitori.api.apps import DEPLOYMENT, REPLICA_SET, STATEFUL_SET
 from kajitori.api.core import POD, REPLICATION_CONTROLLER
@@ -24,7 +25,6 @@ from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own
 from kajitori.controllers.replicas import replicas_of, resolve
-from kajitori.kit.immutable import immutable
 
 # An eviction that was granted no longer counts if the pod's deletion has not begun within this time.
 EVICTION_PENDING_MAX_S = 120.0
@@ -46,7 +46,7 @@ class UnknownScale(Exception):
     """The number of pods that a controller wants is unknown; the message is for the condition and the event."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Budget:
     expected: int
     desired_healthy: int

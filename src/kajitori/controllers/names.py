@@ -3,9 +3,7 @@ themselves are in `catalogue` or in the API server.
 """
 
 from collections.abc import Iterable
-from dataclasses import field
-
-from kajitori.kit.immutable import immutable
+from dataclasses import dataclass, field
 
 ALIASES = {
     "bootstrap-signer-controller": "bootstrapsigner",
@@ -122,7 +120,7 @@ class UnknownController(ValueError):
     """`--controllers` names an unknown loop; the message is upstream's."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Choice:
     """The value of `--controllers`: `*` for all that run by default, `NAME`, `-NAME`. Raises UnknownController."""
 

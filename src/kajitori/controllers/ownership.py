@@ -1,6 +1,7 @@
 """Adopts matching objects without a controller, releases those that no longer match (upstream's rules)."""
 
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 
 from kajitori.api.errors import Conflict, Invalid, NotFound
 from kajitori.api.meta import (
@@ -18,13 +19,12 @@ from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector
 from kajitori.client.informer import Informer
 from kajitori.controllers.context import BY_CONTROLLER, Context, orphans_of
-from kajitori.kit.immutable import immutable
 
 SelectorOf = Callable[[Object], LabelSelector]
 Test = Callable[[Object], bool]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Claim:
     """The objects that an owner keeps, adopts, and releases."""
 

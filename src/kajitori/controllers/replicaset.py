@@ -18,7 +18,6 @@ from kajitori.controllers.ownership import adopters, claim
 from kajitori.controllers.pods import deletion_order, is_available, next_available_s, pod_from_template
 from kajitori.controllers.replicas import replicas_of
 from kajitori.controllers.writes import revision_of
-from kajitori.kit.immutable import immutable
 
 # Upstream's burst limit: a large scale-up is spread over several rounds.
 WRITES_PER_ROUND_MAX = 500
@@ -28,7 +27,7 @@ PAUSE_IN_WRITES, PAUSE_MAX_S = 6, 0.5
 """While pods become ready, status writes are this many times their own latency apart: a busy server gets fewer."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Plan:
     create: int
     delete: list[Object]

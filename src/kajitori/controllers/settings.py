@@ -1,14 +1,12 @@
 """Settings of the controllers for their cluster. The defaults are upstream's."""
 
 from collections.abc import Mapping
-from dataclasses import field
-
-from kajitori.kit.immutable import immutable
+from dataclasses import dataclass, field
 
 STABILIZATION_S = 300.0
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Starting:
     """Rules for pods that are starting: the CPU that they use then says nothing about their load."""
 
@@ -18,7 +16,7 @@ class Starting:
     """A pod whose unready condition dates from within this time after its start has never been ready."""
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class AutoscalingSettings:
     period_s: float = 15.0
     stabilization_s: float = STABILIZATION_S
@@ -29,7 +27,7 @@ class AutoscalingSettings:
     starting: Starting = field(default_factory=Starting)
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class EvictionRates:
     """Rates in nodes per second."""
 
@@ -41,7 +39,7 @@ class EvictionRates:
     unhealthy_share: float = 0.55
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Settings:
     root_ca_pem: str = ""
     """The CA that signs the API server's certificate; published to every namespace. Empty: not published."""

@@ -1,11 +1,10 @@
 """Delays that grow after each failure, up to a limit."""
 
 import random
+from dataclasses import dataclass
 
-from kajitori.kit.immutable import immutable
 
-
-@immutable
+@dataclass(frozen=True, slots=True)
 class Backoff:
     """Delays that grow from `initial_s` by `factor` to `max_s`; `jitter` adds up to that share at random."""
 

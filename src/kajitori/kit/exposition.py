@@ -1,16 +1,15 @@
 """Metrics in Prometheus' text format, or in OpenMetrics when the scraper asks for that."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from typing import Literal
-
-from kajitori.kit.immutable import immutable
 
 Labels = dict[str, str]
 TEXT = "text/plain; version=0.0.4; charset=utf-8"
 OPEN_METRICS = "application/openmetrics-text; version=1.0.0; charset=utf-8"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Distribution:
     """`counts[i]` observations were at most `bounds[i]` and above the bound before it; the last count is of those above
     every bound."""
@@ -20,7 +19,7 @@ class Distribution:
     sum: float
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Timed:
     """A value measured at `at_s`, in seconds since the epoch, rather than now."""
 
@@ -31,7 +30,7 @@ class Timed:
 Sample = tuple[Labels, float | Distribution | Timed]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Family:
     """A metric, and the function that reads its values at each scrape. Counters are named `..._total`, except for some
     of upstream's oldest, which get that suffix only in OpenMetrics."""

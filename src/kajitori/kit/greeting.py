@@ -4,16 +4,14 @@ The server responds with 204, or closes the connection; the client then uses TLS
 """
 
 from base64 import b64decode, b64encode
-from dataclasses import field
-
-from kajitori.kit.immutable import immutable
+from dataclasses import dataclass, field
 
 START = b"\0"
 """No HTTP request begins with this byte."""
 END = b"\n"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Greeting:
     """`address` is the client's source IP over TCP. The certificate and its key are PEM."""
 

@@ -6,8 +6,6 @@ from dataclasses import dataclass, field
 from http import HTTPStatus
 from urllib.parse import parse_qs, urlsplit
 
-from kajitori.kit.immutable import immutable
-
 HEAD_BYTES_MAX = 64 * 1024
 
 
@@ -15,7 +13,7 @@ class BadMessage(Exception):
     """Not HTTP, or larger than allowed."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Request:
     method: str
     path: str
@@ -50,7 +48,7 @@ class Failure(Exception):
     message: str
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Answer:
     body: bytes
     content_type: str = "text/plain; charset=utf-8"

@@ -2,14 +2,13 @@
 compared."""
 
 import json
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from kajitori.kit.files import replace_file
-from kajitori.kit.immutable import immutable
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ProcessIdentity:
     pid: int
     start_ticks: int

@@ -2,12 +2,11 @@
 
 import hashlib
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import StrEnum
 from pathlib import Path
 
 from kajitori.api.pods import CRITICAL_PRIORITY
-from kajitori.kit.immutable import immutable
 from kajitori.kit.version import VERSION
 from kajitori.kubelet.runtime.cgroup_names import slice_of
 from kajitori.kubelet.runtime.containerd_config import CDI_DIR, ContainerdConfig
@@ -22,7 +21,7 @@ class Verification(StrEnum):
     ALL = "AlwaysVerify"
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class KubeletConfig:
     node_name: str
     node_ips: tuple[str, ...]

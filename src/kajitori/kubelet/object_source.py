@@ -1,13 +1,13 @@
 """The source of the contents of volumes: API objects and tokens, behind one narrow interface."""
 
+from dataclasses import dataclass
 from typing import Protocol
 
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
-from kajitori.kit.immutable import immutable
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Token:
     text: str
     expires_s: float

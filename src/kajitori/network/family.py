@@ -1,6 +1,7 @@
 """The two address families as values: rules, routes and addresses of both are made by the same code."""
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from ipaddress import (
     IPv4Network,
     collapse_addresses,
@@ -12,10 +13,9 @@ from socket import AF_INET, AF_INET6, inet_ntop, inet_pton
 from typing import Any, cast
 
 from kajitori.kit.addresses import Network
-from kajitori.kit.immutable import immutable
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class IPFamily:
     number: int
     """4 or 6."""

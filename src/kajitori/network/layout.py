@@ -2,10 +2,9 @@
 record."""
 
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from ipaddress import ip_network
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.family import family_of
 
 NETNS_PREFIX = "kajitori-node-"
@@ -22,7 +21,7 @@ USUAL_SERVICES: Mapping[int, str] = {4: "10.96.0.0/16", 6: "fd00:10:96::/112"}
 USUAL_NODES: Mapping[int, str] = {4: "10.89.0.0/24", 6: "fd00:10:89::/64"}
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ClusterNetwork:
     """The nodes of the machine that began the cluster share `node_cidr` on one bridge of the host, which is the first
     node and the others' gateway. A joined machine is one node, and its bridge has no address.

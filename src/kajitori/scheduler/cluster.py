@@ -9,7 +9,6 @@ from typing import Any, ClassVar, TypeVar
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector
-from kajitori.kit.immutable import immutable
 from kajitori.scheduler.match_counts import MatchCounts
 from kajitori.scheduler.node_table import NodeTable
 from kajitori.scheduler.nominations import Nominations
@@ -38,7 +37,7 @@ class Change(Flag):
     ANY = NODE | POD_LEFT | POD_CAME | STORAGE | DEVICES | OTHER
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Event:
     """A change, and where it happened if that is known."""
 

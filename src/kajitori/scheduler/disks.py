@@ -1,12 +1,12 @@
 """Disks that pods name directly: which of them cannot be used twice on one node."""
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 
 from kajitori.api.meta import Object
-from kajitori.kit.immutable import immutable
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Disk:
     """`servers` tell disks apart that only those servers know by name; read-only pods may share a `shareable` disk."""
 

@@ -16,14 +16,13 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.transport import Transport, TransportSettings
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 from kajitori.scheduler.framework import SCORE_MAX, Handle
 from kajitori.scheduler.pod_view import PodView
 
 EXTENDER_SCORE_MAX = 10
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ExtenderSettings:
     """`access` has the URL to which verbs are appended; an extender is not asked for a verb that is empty."""
 

@@ -20,7 +20,7 @@ import logging
 import random
 from collections import Counter
 from collections.abc import Awaitable, Callable, Hashable, Iterable, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from types import TracebackType
 from typing import ClassVar, Protocol
 
@@ -30,7 +30,6 @@ from numpy.typing import NDArray
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 from kajitori.scheduler.cluster import Change as Change
 from kajitori.scheduler.cluster import Cluster as Cluster
 from kajitori.scheduler.cluster import Event as Event
@@ -217,7 +216,7 @@ def scaled(raw: Scores, feasible: Mask, *, reverse: bool = False) -> Scores:
     return SCORE_MAX - result if reverse else result
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Decision:
     """`node` is empty when no node is feasible; `message` then says why, and `plugins` names those that rejected."""
 
@@ -257,7 +256,7 @@ class Filtering(Protocol):
         """The reasons why one node is not feasible."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Remedy:
     """The result of a PostFilter. `message` joins the reasons why the pod does not fit."""
 
@@ -294,7 +293,7 @@ class Reserve(Plugin):
         raise NotImplementedError
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Handle:
     """Tools for the asynchronous steps."""
 

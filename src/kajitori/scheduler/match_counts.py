@@ -5,11 +5,11 @@ on the nodes (their anti-affinity keeps other pods away) are counted in the same
 """
 
 from collections.abc import Hashable, Iterator, Mapping
+from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 import numpy as np
 
-from kajitori.kit.immutable import immutable
 from kajitori.scheduler.label_sets import LabelSets
 from kajitori.scheduler.node_table import ABSENT, Column, NodeTable
 from kajitori.scheduler.pod_view import AffinityTerm, PodView
@@ -30,7 +30,7 @@ def per_domain(counts: Column, domains: Column) -> Column:
     return result
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Domains:
     sums: Column
     revision: int

@@ -1,8 +1,8 @@
 """The pods for which capacity is reserved on a node. A burst of preemptions has one for almost every node."""
 
 from collections.abc import Container, Hashable, Iterator, MutableMapping
+from dataclasses import dataclass
 
-from kajitori.kit.immutable import immutable
 from kajitori.scheduler.node_table import Column, NodeTable
 from kajitori.scheduler.pod_view import PodView
 
@@ -10,7 +10,7 @@ _RESOURCES_MAX = 32
 """Resources whose sums are kept. Beyond this number all are dropped, and added up again when they are asked for."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Nomination:
     """A pod that preempted others on a node. The capacity that they free is reserved for it."""
 
@@ -20,7 +20,7 @@ class Nomination:
     """The UIDs of the pods that this scheduler evicts for it."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Elsewhere:
     by_uid: dict[str, Nomination]
     node: str

@@ -1,13 +1,12 @@
 """A pod as the scheduler needs it: parsed once, compared often."""
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any
 
 from kajitori.api.meta import Object, is_deleting, labels_of, name_of, namespace_of, uid_of
 from kajitori.api.pods import Amounts, HostPort
 from kajitori.api.selectors import LabelSelector, from_label_selector
-from kajitori.kit.immutable import immutable
 from kajitori.kit.once import once
 from kajitori.scheduler.disks import Disk
 from kajitori.scheduler.spec_view import Needs, needs_follow_status, needs_of, spec_view
@@ -16,7 +15,7 @@ DEFAULT_SCHEDULER = "default-scheduler"
 """The scheduler of pods that name none."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class AffinityTerm:
     """Pods in these namespaces that match the selector, counted per domain of a label. Equal terms share counts.
 
@@ -51,7 +50,7 @@ class AffinityTerm:
         return self.selector.matches(pod.labels)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class SpreadConstraint:
     """One entry of `topologySpreadConstraints`; `term` counts the pods that it spreads."""
 

@@ -1,9 +1,9 @@
 """Limits the share of the scheduler's time that the queries of `kajitori why` take. No pod is scheduled during one."""
 
-from kajitori.kit.immutable import immutable
+from dataclasses import dataclass
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Allowance:
     """A share of the time, of which `burst_s` can be saved up."""
 

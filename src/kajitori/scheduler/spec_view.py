@@ -1,6 +1,7 @@
 """The parts of a `PodView` that follow from the spec alone. Pods with equal specs share them."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from functools import lru_cache
 
 import orjson
@@ -16,7 +17,6 @@ from kajitori.api.pods import (
     spec_in_force,
 )
 from kajitori.api.remembering import keep
-from kajitori.kit.immutable import immutable
 from kajitori.kit.once import once
 from kajitori.scheduler.disks import Disk, disks_of
 
@@ -91,7 +91,7 @@ def spec_view(spec: Object) -> SpecView:
     return view
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Needs:
     requests: Amounts
     on_node: Amounts

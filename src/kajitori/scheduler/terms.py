@@ -1,10 +1,10 @@
 """Finds those of many terms that select a pod, without matching each of them."""
 
 from collections.abc import Hashable, Iterator, Mapping
+from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from kajitori.api.selectors import IN
-from kajitori.kit.immutable import immutable
 from kajitori.scheduler.pod_view import AffinityTerm, PodView
 
 K = TypeVar("K", bound=Hashable)
@@ -13,7 +13,7 @@ Anchor = tuple[str, str, str]
 ANYWHERE: Anchor = ("", "", "")
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class AllOf:
     """Selects the pods that every one of the terms selects."""
 

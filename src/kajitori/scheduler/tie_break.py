@@ -1,16 +1,16 @@
 """Chooses among nodes with equal scores. The choice depends on no UID, so unrelated objects change no placement."""
 
 import random
+from dataclasses import dataclass
 from hashlib import blake2b
 from typing import Literal, get_args
 
-from kajitori.kit.immutable import immutable
 from kajitori.scheduler.pod_view import PodView
 
 Rule = Literal["random", "first"]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class TieBreak:
     """`random` draws by the seed and the pod's namespace and name; `first` takes the node that was added first."""
 

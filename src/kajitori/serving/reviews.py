@@ -6,7 +6,7 @@ Its responses are cached for a while, so that a scraper costs a question now and
 import json
 import ssl
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from hashlib import sha256
 from typing import Any, Generic, TypeVar
 
@@ -17,7 +17,6 @@ from kajitori.api.resource import Resource
 from kajitori.client.interface import Client
 from kajitori.kit.ciphers import STRONG
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 
 T = TypeVar("T")
 
@@ -26,7 +25,7 @@ ANSWERS_MAX = 1024
 """Cached answers; the oldest make room for new ones."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Caller:
     name: str
     groups: tuple[str, ...] = ()
@@ -57,7 +56,7 @@ def certified(certificate: Mapping[str, Any] | None) -> Caller | None:
     return Caller(name, groups) if name else None
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class AnswerLives:
     """How long answers are cached: the owner of a token, a permission, a rejection."""
 

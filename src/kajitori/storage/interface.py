@@ -19,8 +19,6 @@ from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
-from kajitori.kit.immutable import immutable
-
 Key = str
 Revision = int
 
@@ -85,7 +83,7 @@ class Record:
     modified: Revision
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Page:
     """Records in key order at `revision`. `more` says whether others follow; `remaining` counts them."""
 

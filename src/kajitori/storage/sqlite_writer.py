@@ -14,7 +14,6 @@ from pathlib import Path
 
 import apsw
 
-from kajitori.kit.immutable import immutable
 from kajitori.storage.interface import (
     ABSENT,
     Change,
@@ -50,7 +49,7 @@ class Commit:
     expect: Revision | None
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Compact:
     before: Revision
 

@@ -1,11 +1,10 @@
 """The variables, functions and types that an expression may use."""
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from kajitori.api.cel.functions import Library, Overload
 from kajitori.api.cel.types import SIMPLE, Declared, Objects, Type
-from kajitori.kit.immutable import immutable
 
 _WRITTEN = {
     **{name: each for name, each in SIMPLE.items() if name not in ("dyn", "null", "timestamp", "duration")},
@@ -20,7 +19,7 @@ _WRITTEN = {
 }
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Environment:
     """Everything an expression may refer to. Made once and shared by many expressions."""
 

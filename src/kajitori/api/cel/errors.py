@@ -7,7 +7,7 @@ CelError
     └── CostExceeded   the evaluation exceeded its cost limit
 """
 
-from kajitori.kit.immutable import immutable
+from dataclasses import dataclass
 
 _SNIPPET_MAX = 16384
 _ISSUES_MAX = 100
@@ -17,7 +17,7 @@ class CelError(Exception):
     """Base class of all errors of expressions."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Issue:
     """One mistake. `line` counts from 1, `column` from 0 and in characters."""
 

@@ -4,6 +4,8 @@ A rule whose estimate exceeds the limit is rejected when it is written, because 
 Sizes and costs are ranges of the least and the most.
 """
 
+from dataclasses import dataclass
+
 from kajitori.api.cel.ast import (
     ACCUMULATOR,
     OPTIONAL,
@@ -24,10 +26,9 @@ from kajitori.api.cel.functions import Overload
 from kajitori.api.cel.ranges import MOST, NOT_YET, NOTHING, ONE, UNKNOWN, Range, exactly
 from kajitori.api.cel.types import ANY, SCALAR_KINDS, Declared, Type, optional_inside
 from kajitori.api.cel.values import UInt
-from kajitori.kit.immutable import immutable
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Entries:
     """Sizes of the keys and values in a list or map."""
 
@@ -38,7 +39,7 @@ class Entries:
         return None if other is None else Entries(self.key.either(other.key), self.value.either(other.value))
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Local:
     """A variable of a loop: the path of its values in the data, and their size."""
 

@@ -6,7 +6,6 @@ from typing import Any
 
 from kajitori.api.cel.types import SIMPLE, Type, parse
 from kajitori.api.cel.values import Optional, type_of
-from kajitori.kit.immutable import immutable
 
 Implementation = Callable[..., Any]
 
@@ -66,7 +65,7 @@ def member(function: str, signature: str, run: Implementation, id: str = "", *, 
     return _overload(function, signature, run, True, id, open)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Library:
     """Functions by name, and the opaque types that can be named in expressions."""
 

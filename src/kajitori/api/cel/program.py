@@ -17,10 +17,9 @@ from kajitori.api.cel.frames import Frame, Plan
 from kajitori.api.cel.parser import parse
 from kajitori.api.cel.planner import plan
 from kajitori.api.cel.types import Type
-from kajitori.kit.immutable import immutable
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Result:
     """The outcome of an evaluation. If `error` is set, `value` means nothing, but `cost` still counts."""
 

@@ -1,5 +1,7 @@
 """Compiles the rules (`x-kubernetes-validations`) at one place of a schema. `self` has the type of that place."""
 
+from dataclasses import dataclass
+
 from kajitori.api.cel.environment import Environment
 from kajitori.api.cel.errors import CompileError, InstantiationError
 from kajitori.api.cel.estimates import estimate
@@ -9,13 +11,12 @@ from kajitori.api.cel.program import Program, compile
 from kajitori.api.cel.types import BOOL, STRING, Declared, optional_of
 from kajitori.api.meta import Object
 from kajitori.api.schema.rules import RULES
-from kajitori.kit.immutable import immutable
 
 SELF, OLD_SELF = "self", "oldSelf"
 SELF_TYPE = "selfType"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Rule:
     """A compiled rule. `error` and `message_error` say what could not be compiled; the program is then None."""
 

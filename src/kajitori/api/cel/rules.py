@@ -22,7 +22,6 @@ from kajitori.api.cel.values import NONE, Optional
 from kajitori.api.field_errors import OMITTED, FieldError, invalid
 from kajitori.api.meta import Object
 from kajitori.api.schema.rules import RULES
-from kajitori.kit.immutable import immutable
 
 _MESSAGE_BYTES_MAX = 5 * 1024
 _EMBEDDED = "x-kubernetes-embedded-resource"
@@ -99,7 +98,7 @@ class _Spent(Exception):
     """The budget is used up; the remaining rules are not checked."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Place:
     """A value and its old value, or None for a new one. `compared` are the nearest two, here or above,
     that are known to be the same thing."""

@@ -9,14 +9,12 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from kajitori.kit.immutable import immutable
-
 # Sizes are counted in JSON text, and no document is larger than a request. Upstream uses this constant for its
 # estimates.
 REQUEST_BYTES_MAX = 3 * 1024 * 1024
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Type:
     """`kind` is one of: dyn any error null bool int uint double string bytes timestamp duration type list map opaque
     object param. `name` distinguishes opaque types, objects and parameters."""
@@ -71,7 +69,7 @@ def param(name: str) -> Type:
     return Type("param", name)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Field:
     """`key` is the field's name in the document, which differs from its name in expressions if that had to be
     escaped."""

@@ -17,7 +17,6 @@ from typing import Any, ClassVar
 from kajitori.api.cel import types
 from kajitori.api.cel.errors import CostExceeded, EvaluationError, no_overload
 from kajitori.api.cel.types import Type
-from kajitori.kit.immutable import immutable
 
 INT_MIN, INT_MAX = -(2**63), 2**63 - 1
 UINT_MAX = 2**64 - 1
@@ -47,7 +46,7 @@ class Duration:
     ns: int
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Optional:
     """An optional value; it is empty if `present` is False."""
 

@@ -7,6 +7,7 @@ import hashlib
 import pathlib
 from collections import OrderedDict
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import cache, lru_cache
 from operator import is_not
 from typing import TYPE_CHECKING
@@ -16,7 +17,6 @@ import orjson
 from kajitori.api.meta import Object
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
-from kajitori.kit.immutable import immutable
 
 if TYPE_CHECKING:
     from kajitori.api.openapi.operations import Path
@@ -26,7 +26,7 @@ DOCUMENTS_MAX = 4
 """The number of documents kept in memory; the least recently requested one is dropped."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Document:
     """An encoded document (JSON or protobuf) with its ETag, which is unquoted."""
 

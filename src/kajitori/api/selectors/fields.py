@@ -2,15 +2,14 @@
 
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 
 from kajitori.api.errors import BadRequest
 from kajitori.api.selectors.many import MANY, Together
-from kajitori.kit.immutable import immutable
 from kajitori.kit.text_cache import text_cache
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class FieldRequirement:
     """`field` equals `value`, or differs from it if `equal` is False."""
 
@@ -23,7 +22,7 @@ class FieldRequirement:
         return f"{self.field}{'=' if self.equal else '!='}{escaped}"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class FieldSelector:
     """A conjunction of requirements. An absent field counts as the empty string."""
 

@@ -2,18 +2,17 @@
 by them."""
 
 from collections.abc import Iterable, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from kajitori.api.field_errors import invalid
 from kajitori.api.selectors.label_syntax import label_value_errors
 from kajitori.api.selectors.many import MANY, Together, integer
-from kajitori.kit.immutable import immutable
 
 IN, NOT_IN, EXISTS, DOES_NOT_EXIST = "In", "NotIn", "Exists", "DoesNotExist"
 GREATER_THAN, LESS_THAN = "Gt", "Lt"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Requirement:
     """One requirement on one label. `values` are sorted and distinct."""
 
@@ -51,7 +50,7 @@ class Requirement:
         return f"{self.key} {'in' if self.operator == IN else 'notin'} ({','.join(self.values)})"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class LabelSelector:
     """A conjunction of requirements; without any, it selects everything. `nothing` selects no object at all."""
 

@@ -1,7 +1,7 @@
 """Containers: ports, environment, mounts, probes, handlers, security."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from kajitori.api.field_errors import duplicate, forbidden, invalid, not_found, required
 from kajitori.api.formats import (
@@ -34,7 +34,6 @@ from kajitori.api.validation.checks import (
 from kajitori.api.validation.downward import env_field_reference, resource_field_reference
 from kajitori.api.validation.resources import requirements
 from kajitori.api.validation.security import container_security
-from kajitori.kit.immutable import immutable
 
 _PROTOCOLS = ("SCTP", "TCP", "UDP")
 _PULL_POLICIES = ("Always", "IfNotPresent", "Never")
@@ -44,7 +43,7 @@ _ENV_SOURCES = ("fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef
 _PROPAGATIONS = ("Bidirectional", "HostToContainer", "None")
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class PodContext:
     """Facts about a pod that the checks of its containers need. Volume names include those of a StatefulSet's
     claims."""

@@ -1,7 +1,7 @@
 """Checks schemas of CustomResourceDefinitions: keywords, list and map types, rules (KEP-95, KEP-1155, KEP-2876)."""
 
 from collections.abc import Iterator
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any
 
 from kajitori.api.field_errors import first_errors, forbidden, invalid, required
@@ -10,7 +10,6 @@ from kajitori.api.remembering import same_json
 from kajitori.api.schema.rules import RULES, has_rules
 from kajitori.api.validation.checks import Errors, each, one_of
 from kajitori.api.validation.structural_schemas import default_errors, structural_errors, unusable_keyword
-from kajitori.kit.immutable import immutable
 
 _TYPES = ("array", "boolean", "integer", "number", "object", "string")
 _FORBIDDEN_KEYWORDS = ("id", "additionalItems", "patternProperties", "definitions", "dependencies", "$ref")
@@ -48,7 +47,7 @@ def root_schema(path: str, schema: Object, judged: list[Object | None], *, statu
         yield from rule_errors(schema, path, unsound)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Place:
     """The context of a schema. `in_metadata` says that it is for apiVersion, kind or metadata of an object."""
 

@@ -4,18 +4,19 @@ has ended does not begin again, and its counts do not decrease.
 Most rules apply only if what they are about has changed, so that a Job that breaks one already can go on.
 """
 
+from dataclasses import dataclass
+
 from kajitori.api.field_errors import OMITTED, FieldError, InOrder, duplicate, invalid, required
 from kajitori.api.job_indexes import index_ranges
 from kajitori.api.meta import Object
 from kajitori.api.validation.checks import Errors, not_negative
-from kajitori.kit.immutable import immutable
 
 _COUNTS = ("active", "succeeded", "failed", "ready", "terminating")
 _COMPLETE, _FAILED, _FAILING, _SUCCEEDING = "Complete", "Failed", "FailureTarget", "SuccessCriteriaMet"
 _ENDED = {_COMPLETE, _FAILED}
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Change:
     """`holds` and `held` are the conditions that are true in the new status and in the old one."""
 

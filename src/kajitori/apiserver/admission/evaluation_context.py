@@ -15,10 +15,9 @@ from kajitori.apiserver.admission.webhook_review import admission_request
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Authorizer, Objects, Operation
 from kajitori.apiserver.siblings import Siblings
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Surroundings:
     """The parts of the server that webhooks and policies use. `versions` and `registry` have the same kinds."""
 

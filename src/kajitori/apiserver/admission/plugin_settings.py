@@ -5,7 +5,7 @@ Upstream is strict about the document and the settings of PodSecurity and of web
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +14,6 @@ from kajitori.api.selectors.label_syntax import label_key_errors, label_value_er
 from kajitori.apiserver.admission.pod_security_standards import BASELINE, PRIVILEGED, RESTRICTED
 from kajitori.apiserver.admission.webhook_users import WebhookUsers
 from kajitori.configuration.section import BadConfiguration, Section
-from kajitori.kit.immutable import immutable
 
 DEFAULT_SELECTOR = "clusterDefaultNodeSelector"
 _LIMIT_TYPES = ("Server", "Namespace", "User", "SourceAndObject")
@@ -26,7 +25,7 @@ _UNVERSIONED = {"ImagePolicyWebhook": "imagePolicy", "PodNodeSelector": "podNode
 """Plugins for which the whole file may be their settings, and the key that identifies these."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class EventLimit:
     type: str
     qps: int
@@ -34,7 +33,7 @@ class EventLimit:
     buckets_max: int = _BUCKETS_MAX
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Tolerations:
     """Tolerations for pods of namespaces without settings: those that are added, and the only ones allowed."""
 
@@ -42,7 +41,7 @@ class Tolerations:
     allowed: tuple[Object, ...] = ()
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ImagePolicy:
     """The webhook for ImageReviews, how long answers are cached, and whether pods are admitted if it does not
     answer."""
@@ -53,7 +52,7 @@ class ImagePolicy:
     default_allow: bool
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class PodSecuritySettings:
     """Settings of PodSecurity and its exemptions. `defaults` apply to namespaces that do not have these labels."""
 
@@ -63,7 +62,7 @@ class PodSecuritySettings:
     runtime_classes: frozenset[str] = frozenset()
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class PluginSettings:
     event_limits: tuple[EventLimit, ...] = ()
     node_selectors: Mapping[str, str] = field(default_factory=dict)

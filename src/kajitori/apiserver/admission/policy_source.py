@@ -5,6 +5,7 @@ A policy is compiled when it first matches, and again after it has changed.
 
 import asyncio
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 import orjson
@@ -15,7 +16,6 @@ from kajitori.apiserver.admission.evaluation_context import Surroundings
 from kajitori.apiserver.admission.matching import Criteria
 from kajitori.apiserver.admission.plugin import kind_of
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
-from kajitori.kit.immutable import immutable
 
 T = TypeVar("T")
 
@@ -41,7 +41,7 @@ def is_outside(request: AdmissionRequest) -> bool:
     return kind_of(request) in _OUTSIDE
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Binding:
     """A binding of a policy. Its `criteria` further narrow those of the policy."""
 

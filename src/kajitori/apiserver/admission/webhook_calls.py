@@ -2,6 +2,7 @@
 patch."""
 
 import uuid
+from dataclasses import dataclass
 from typing import Any, Protocol
 
 import orjson
@@ -22,7 +23,6 @@ from kajitori.apiserver.admission.webhook_review import (
 from kajitori.apiserver.admission.webhook_users import WebhookUsers
 from kajitori.configuration.section import duration_s
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 
 _REQUEST_S = 34.0
 """The longest time that a write may take, whatever the client allows. Upstream has the same limit."""
@@ -63,7 +63,7 @@ class Deadline:
         return timeout_s if left_s >= timeout_s else max(left_s, 0.001)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Answer:
     """A webhook's response. `patch` is empty for a validating webhook."""
 

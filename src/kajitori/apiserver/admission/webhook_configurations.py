@@ -1,6 +1,7 @@
 """The configured webhooks, in the order in which they are called, prepared for matching."""
 
 from collections import Counter
+from dataclasses import dataclass
 from itertools import chain
 
 from kajitori.api import admissionregistration
@@ -9,14 +10,13 @@ from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.conditions import Conditions
 from kajitori.apiserver.admission.evaluation_context import Surroundings
 from kajitori.apiserver.admission.matching import Criteria
-from kajitori.kit.immutable import immutable
 
 MUTATING = admissionregistration.MUTATING_WEBHOOK_CONFIGURATION
 VALIDATING = admissionregistration.VALIDATING_WEBHOOK_CONFIGURATION
 _TIMEOUT_S = 10
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Hook:
     """One webhook of a configuration. `uid` is unique, even among webhooks with the same name."""
 

@@ -1,6 +1,7 @@
 """One audit event as JSON (audit.k8s.io/v1 Event), or as the legacy line of text. Pure: facts go in, bytes come out."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
 import orjson
@@ -10,7 +11,6 @@ from kajitori.api.times import micro_timestamp
 from kajitori.apiserver.audit.policy import SHOWN, Decision, Level
 from kajitori.apiserver.authn.user_info import user_info
 from kajitori.apiserver.requests.interfaces import Attributes, User
-from kajitori.kit.immutable import immutable
 
 _AGENT_MAX = 1024
 _NOT_ACCEPTABLE = 406
@@ -20,7 +20,7 @@ _OF_CONTENT = "patch.webhook.admission.k8s.io/"
 """Prefix of annotations that show content of the request, and so are left out below the level Request."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Facts:
     """Everything known of a request when one of its stages is written. Bodies are the bytes as sent, parsed only
     here."""
@@ -39,7 +39,7 @@ class Facts:
     content_type: str = ""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Stage:
     """A stage of a request; `status` 0 means that it has not been answered."""
 

@@ -9,12 +9,12 @@ import sys
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, suppress
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO
 
 from kajitori.configuration.section import BadConfiguration
-from kajitori.kit.immutable import immutable
 
 log = logging.getLogger(__name__)
 
@@ -26,7 +26,7 @@ _STAMP = "%Y-%m-%dT%H-%M-%S.%f"
 Lock = Callable[[], AbstractContextManager[None]]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Rotation:
     """Zero backups or days keep all files; zero megabytes never rotate. `compress` packs the rotated files."""
 

@@ -1,12 +1,12 @@
 """The audit policy: which requests are logged, and in how much detail. The first rule that fits decides."""
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from enum import IntEnum
 from pathlib import Path
 
 from kajitori.apiserver.requests.interfaces import Attributes
 from kajitori.configuration.section import Section
-from kajitori.kit.immutable import immutable
 
 STAGES = ("RequestReceived", "ResponseStarted", "ResponseComplete", "Panic")
 RECEIVED, STARTED, COMPLETE, PANIC = STAGES
@@ -30,7 +30,7 @@ NAMES = {
 SHOWN = {level: name for name, level in NAMES.items()}
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Decision:
     level: Level
     omitted: frozenset[str] = frozenset()
@@ -38,7 +38,7 @@ class Decision:
     omit_managed_fields: bool = False
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Resources:
     """Resources of one group (`*`: any). `plurals` may be `pods`, `pods/log`, `pods/*`, `*/scale` or `*`; empty:
     all."""
@@ -63,7 +63,7 @@ class Resources:
         return not wide.isdisjoint(self.plurals)
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Rule:
     decision: Decision
     users: frozenset[str] = frozenset()
@@ -114,7 +114,7 @@ def _path_fits(pattern: str, path: str) -> bool:
     return pattern in ("*", path) or (pattern.endswith("*") and path.startswith(pattern.rstrip("*")))
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Policy:
     rules: Sequence[Rule]
     otherwise: Decision = Decision(Level.NONE)  # frozen

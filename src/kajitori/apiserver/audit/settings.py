@@ -1,7 +1,7 @@
 """The settings of the audit log, and the auditor that is built from them."""
 
 from collections.abc import Callable
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from kajitori.api.meta import Object
@@ -13,14 +13,13 @@ from kajitori.apiserver.audit.sinks import Batches, BatchFile, BlockingFile, Sin
 from kajitori.apiserver.audit.truncation import NO_LIMITS, Limits
 from kajitori.apiserver.outside.remote import ReviewCaller
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 
 BATCH, BLOCKING, STRICT = "batch", "blocking", "blocking-strict"
 MODES = (BATCH, BLOCKING, STRICT)
 FORMATS: dict[str, Callable[[Object], bytes]] = {"json": json_line, "legacy": legacy_line}
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class AuditSettings:
     """`log_path` is "-" for the standard output, empty for no file."""
 

@@ -9,6 +9,7 @@ import logging
 import threading
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Protocol
 
 from kajitori.api.meta import Object
@@ -17,7 +18,6 @@ from kajitori.apiserver.audit.log_file import LogFile
 from kajitori.apiserver.audit.truncation import NO_LIMITS, TOO_LARGE, Limits
 from kajitori.apiserver.outside.remote import Unanswered
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 
 log = logging.getLogger(__name__)
 
@@ -31,7 +31,7 @@ GATHERED_S = 0.1
 _COMPLAIN_EVERY_S = 60.0
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Entry:
     """A stage of a request, not yet converted to JSON."""
 
@@ -181,7 +181,7 @@ class Caller(Protocol):
     async def close(self) -> None: ...
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Batches:
     """How many events are sent together, how long the first of them waits for others, how many may wait."""
 

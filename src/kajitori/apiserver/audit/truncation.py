@@ -4,17 +4,17 @@ Source: the API server's reference, `--audit-log-truncate-*` and `--audit-webhoo
 """
 
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 
 import orjson
 
 from kajitori.api.meta import Object
-from kajitori.kit.immutable import immutable
 
 _OBJECTS = ("requestObject", "responseObject")
 _MARK = {"audit.k8s.io/truncated": "true"}
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Limits:
     """The size limits of one sink; zero means no limit."""
 

@@ -6,16 +6,16 @@ otherwise they are ignored. The pipeline removes them from every request before 
 
 from collections import OrderedDict
 from collections.abc import Mapping
+from dataclasses import dataclass
 from urllib.parse import unquote
 
 from kajitori.apiserver.authn.anchors import Anchors, Period
 from kajitori.apiserver.authn.x509 import REMEMBERED_MAX, client_name
 from kajitori.apiserver.requests.interfaces import Credentials, User
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class HeaderNames:
     """Names of the headers that carry a user. For the user name and the uid the first header with a value counts;
     groups and extra values are collected from all. A header that was sent several times has one value per line."""

@@ -4,6 +4,7 @@
 """
 
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
 
@@ -11,8 +12,6 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
-
-from kajitori.kit.immutable import immutable
 
 AUTHORITY_DAYS = 3650
 CERTIFICATE_DAYS = 365
@@ -29,7 +28,7 @@ class PkiError(Exception):
     """A file of the PKI is unusable. The message names the file and the remedy."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Pair:
     """A certificate and its private key, both PEM."""
 

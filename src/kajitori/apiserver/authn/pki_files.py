@@ -5,6 +5,7 @@ certificate.
 """
 
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -29,10 +30,9 @@ from kajitori.apiserver.authn.pki import (
     subject_of,
 )
 from kajitori.kit.files import replace_file
-from kajitori.kit.immutable import immutable
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Pki:
     """The certificates and keys of an API server, PEM. `directory` has them as files, for processes that need paths."""
 

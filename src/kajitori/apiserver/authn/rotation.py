@@ -9,6 +9,7 @@ old CA also signs the new one's key (`NAME-cross.crt`), so that clients that kno
 servers. The replaced key stands in `NAME-before.key` until the last step.
 """
 
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import IntEnum
 from pathlib import Path
@@ -19,7 +20,6 @@ from cryptography.hazmat.primitives import serialization
 from kajitori.apiserver.authn.pki import Pair, common_name, create_authority, cross_signed
 from kajitori.apiserver.authn.pki_files import read_pair, write_pair, write_secret
 from kajitori.apiserver.authn.token_keys import TokenKeys
-from kajitori.kit.immutable import immutable
 
 
 class Step(IntEnum):
@@ -31,7 +31,7 @@ class Step(IntEnum):
     """The new CA signs."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Rotation:
     """The rotation of the CA in `directory`/`name`.crt."""
 

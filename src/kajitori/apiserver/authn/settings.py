@@ -1,7 +1,7 @@
 """Authentication settings from flags or an AuthenticationConfiguration. `authenticator` makes the chain from them."""
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -10,7 +10,6 @@ from kajitori.apiserver.authn.static_tokens import StaticTokens
 from kajitori.apiserver.authn.trust import TrustSettings
 from kajitori.configuration.section import BadConfiguration, Section, read_file
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 
 Compile = Callable[[str, Sequence[str]], Callable[[Mapping[str, Any]], Any]]
 """Compiles a CEL expression over these variables. Raises ValueError."""
@@ -18,7 +17,7 @@ Compile = Callable[[str, Sequence[str]], Callable[[Mapping[str, Any]], Any]]
 GROUP, VERSIONS = "apiserver.config.k8s.io", ("v1", "v1beta1", "v1alpha1")
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class AuthenticationSettings:
     """The settings of all authenticators. `issuers` are `oidc.tokens.Issuer`s, whose module is imported only if there
     are any."""
@@ -160,7 +159,7 @@ def https_url(section: Section, name: str) -> str:
     return url
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class OidcFlags:
     """The values of the --oidc-* options."""
 

@@ -5,6 +5,7 @@ ended; the line `Until: TIME` before it in `sa.pub` says when that is.
 """
 
 import re
+from dataclasses import dataclass
 from pathlib import Path
 
 from cryptography.hazmat.primitives.serialization import load_pem_public_key
@@ -13,14 +14,13 @@ from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.apiserver.authn.keyring import SigningKey, VerifyingKey, read_signing_key, read_verifying_keys
 from kajitori.apiserver.authn.pki import create_signing_key, public_key
 from kajitori.apiserver.authn.pki_files import write_secret
-from kajitori.kit.immutable import immutable
 
 TOKEN_LIFE_S = 366 * 86400.0
 """The longest life of a token that ends: those of pods are accepted for a year."""
 _KEY = re.compile(rb"(?:^Until: (\S+)\n)?(^-----BEGIN .*?^-----END [^\n]*\n?)", re.MULTILINE | re.DOTALL)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class TokenKeys:
     directory: Path
 

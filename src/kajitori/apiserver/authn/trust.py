@@ -1,14 +1,14 @@
 """The CAs that are trusted for client certificates of users, and for those of authenticating proxies."""
 
+from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.apiserver.authn.anchors import Anchors
 from kajitori.apiserver.authn.front_proxy import STANDARD, HeaderNames
 from kajitori.apiserver.authn.pki_files import FRONT_PROXY_CLIENT
-from kajitori.kit.immutable import immutable
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class TrustSettings:
     """The values of --client-ca-file and --requestheader-*."""
 

@@ -5,12 +5,12 @@ that most requests cost a single lookup.
 """
 
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 
 from kajitori.api import rbac
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.apiserver.authz.rules import Rule, rules_of
 from kajitori.apiserver.requests.interfaces import Attributes, Objects, User, Verdict
-from kajitori.kit.immutable import immutable
 
 # The number of cached decisions. When the cache is full, it is cleared.
 _REMEMBERED_MAX = 65536
@@ -22,7 +22,7 @@ _Answers = tuple[Sequence[tuple[frozenset[str], _Answer]], _Answer]
 """The answers for certain object names, in order, and the answer for all other names."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Grant:
     """A role bound to a subject. `namespace` is empty for a ClusterRoleBinding."""
 

@@ -4,11 +4,11 @@ Semantics: the RBAC reference of the Kubernetes documentation ("Referring to res
 """
 
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from functools import lru_cache
 
 from kajitori.api.meta import Object
 from kajitori.apiserver.requests.interfaces import Attributes
-from kajitori.kit.immutable import immutable
 
 ALL = "*"
 _LISTS = ("verbs", "apiGroups", "resources", "resourceNames", "nonResourceURLs")
@@ -20,7 +20,7 @@ def _set_of(words: tuple[str, ...]) -> frozenset[str]:
     return frozenset(words)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Rule:
     verbs: frozenset[str]
     groups: frozenset[str] = frozenset()

@@ -1,7 +1,7 @@
 """The authorizers and their order, from flags or an AuthorizationConfiguration."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from kajitori.apiserver.authn.settings import GROUP, VERSIONS, Compile
@@ -12,7 +12,6 @@ from kajitori.apiserver.outside.remote import ReviewCaller
 from kajitori.apiserver.requests.interfaces import Authorizer, User, Verdict
 from kajitori.configuration.section import BadConfiguration, Section
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 
 NODE, RBAC, WEBHOOK, ALLOW, DENY = "Node", "RBAC", "Webhook", "AlwaysAllow", "AlwaysDeny"
 PARTS = "parts of a node"
@@ -22,7 +21,7 @@ NO_RULES = "webhook authorizer does not support user rule resolution"
 _ALWAYS = {ALLOW: Always(Verdict.ALLOW), DENY: Always(Verdict.NO_OPINION, "Everything is forbidden.")}
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Webhook:
     """A SubjectAccessReview webhook: its kubeconfig, timeout and policy."""
 
@@ -35,7 +34,7 @@ Step = str | Webhook
 """One of MODES except Webhook, or a webhook."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class AuthorizationSettings:
     steps: tuple[Step, ...] = (NODE, RBAC)
 

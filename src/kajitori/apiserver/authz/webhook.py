@@ -5,6 +5,7 @@
 
 import logging
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from typing import Protocol
 
 from kajitori.api.errors import StatusError
@@ -13,7 +14,6 @@ from kajitori.api.selectors import parse_field_selector, parse_label_selector
 from kajitori.apiserver.outside.remote import Answers, Unanswered
 from kajitori.apiserver.requests.interfaces import Attributes, Verdict
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 
 log = logging.getLogger(__name__)
 
@@ -32,7 +32,7 @@ Condition = Callable[[Object], bool]
 """A match condition over a SubjectAccessReview's spec. Raises ValueError if it cannot be evaluated."""
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class WebhookPolicy:
     """`on_failure` is the verdict if the webhook does not respond. Zero seconds disable caching."""
 

@@ -1,13 +1,13 @@
 """The cluster's own objects: namespaces, classes, the `kubernetes` Service."""
 
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from ipaddress import ip_address
 
 from kajitori.api import core, local_path, networking, scheduling, storage
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.apiserver.bootstrap.joining import JoiningFacts, joining
-from kajitori.kit.immutable import immutable
 
 NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
 _PRIORITY_CLASSES = (
@@ -30,7 +30,7 @@ _INGRESS_CLASS: Object = {
 }
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ClusterFacts:
     """Facts about this cluster for its objects. `address` is where pods reach the API server; a loopback address is not
     published."""

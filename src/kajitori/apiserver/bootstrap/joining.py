@@ -6,6 +6,7 @@ those that `kubeadm init` leaves behind. The permissions are in the notation of 
 
 import base64
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from kajitori.api import core
@@ -13,7 +14,6 @@ from kajitori.api.gateway import kinds as gateway
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.yaml_documents import dump_yaml
-from kajitori.kit.immutable import immutable
 from kajitori.kit.version import VERSION
 
 CLUSTER = "kajitori-cluster"
@@ -73,7 +73,7 @@ ROLE_BINDINGS: Table = {
 }
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class JoiningFacts:
     """Facts of the cluster for a joining machine. `reached_at` is HOST:PORT of this server for other machines."""
 

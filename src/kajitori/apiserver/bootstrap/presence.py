@@ -14,6 +14,7 @@ import math
 import random
 import uuid
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from kajitori.api import core
 from kajitori.api.coordination import LEASE
@@ -34,7 +35,6 @@ from kajitori.client.servers import (
 )
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
-from kajitori.kit.immutable import immutable
 from kajitori.storage.interface import StorageError
 
 ENDPOINT = "kajitori.io/endpoint"
@@ -52,7 +52,7 @@ AGAIN = Backoff(initial_s=0.2, max_s=5.0)
 log = logging.getLogger(__name__)
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Place:
     """Where this server is. `server` returns the `HOST:PORT` for other machines, or nothing while it is not known;
     `endpoint` is the address for pods, empty for a server that they cannot reach."""

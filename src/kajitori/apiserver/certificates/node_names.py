@@ -4,6 +4,8 @@ That certificate reads the Secrets of the node's pods. Upstream approves it for 
 kubeadm on the joining machine.
 """
 
+from dataclasses import dataclass
+
 from kajitori.api import core
 from kajitori.api.coordination import LEASE
 from kajitori.api.machines import CONTROL_PLANE_LABEL, NODE_IS_ALIVE, OF_FIRST_MACHINE, machine_addresses
@@ -11,12 +13,11 @@ from kajitori.api.meta import Object, condition_is, labels_of
 from kajitori.api.times import parse_timestamp
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.client.servers import NAMESPACE, host_and_port, servers_of
-from kajitori.kit.immutable import immutable
 
 _NODE_LEASES, _LEASE_S = "kube-node-lease", 40
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Denial:
     """The reason and message of the condition `Denied`."""
 

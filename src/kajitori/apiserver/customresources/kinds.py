@@ -5,6 +5,7 @@ Source: the "Custom Resource Definition" task pages and the API reference of api
 
 import re
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from functools import cached_property
 from itertools import takewhile
 from typing import Any, overload
@@ -26,7 +27,6 @@ from kajitori.apiserver.customresources.json_path import compile_path
 from kajitori.apiserver.customresources.validation import CustomValidation
 from kajitori.apiserver.discovery.groups import version_rank
 from kajitori.apiserver.store.documents import STORED_BYTES_MAX
-from kajitori.kit.immutable import immutable
 
 _AGE: Object = {
     "name": "Age",
@@ -41,7 +41,7 @@ _COLUMN_WEIGHS = 32
 """One column can be as much work as this many bytes of an object."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Kinds:
     """The kinds of a definition: the stored version, which may be unserved, and all served versions."""
 

@@ -1,12 +1,12 @@
 """EncryptionConfiguration (apiserver.config.k8s.io/v1): which resources are encrypted, and by which providers."""
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.apiserver.encryption.providers import KEYED, CannotSeal, Identity, Provider, WrongKey
 from kajitori.apiserver.store.documents import SEALED
 from kajitori.configuration.section import BadConfiguration, Section
-from kajitori.kit.immutable import immutable
 
 _CORE = "core"
 _KMS = SEALED + b"kms:v2:"
@@ -20,7 +20,7 @@ class Unreadable(Exception):
     """None of the configured keys decrypts a stored value; the message names the record, the key and the remedy."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class KmsSettings:
     """The settings of a KMS plugin; `address` is in gRPC's notation."""
 
@@ -49,7 +49,7 @@ class Planned:
         return True
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Transformer:
     """The providers for some resources: the first encrypts, all of them decrypt."""
 
@@ -117,7 +117,7 @@ def sealed_with(stored: bytes) -> str:
     return f'{kind}, {"plugin" if kind == "kms" else "key"} "{parts[4].decode(errors="replace")}",'
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Encryption:
     """Resource patterns and their transformers, in the order of the file: the first that fits a resource decides."""
 

@@ -1,10 +1,11 @@
 """Limits on the time and memory that a client can use before its request is complete."""
 
+from dataclasses import dataclass
+
 from kajitori.apiserver.memory_budget import DEFAULT_BYTES
-from kajitori.kit.immutable import immutable
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Limits:
     """A client that exceeds a limit gets a response (431, 413, 408) where that still makes sense, and is then
     disconnected."""

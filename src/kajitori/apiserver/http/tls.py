@@ -7,7 +7,7 @@ A client certificate that is expired or has an unknown CA is accepted here, and 
 
 import ssl
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -15,13 +15,12 @@ from kajitori.apiserver.http.ciphers import openssl_names
 from kajitori.apiserver.http.server_names import ServerNames
 from kajitori.apiserver.http.unverified_clients import admit_any_certificate
 from kajitori.kit.ciphers import STRONG
-from kajitori.kit.immutable import immutable
 
 # X509_V_FLAG_NO_CHECK_TIME of OpenSSL, for which Python's ssl has no name: authentication checks the times itself.
 _TIMES_UNCHECKED = 0x200000
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class KeyPair:
     """Files with a certificate and its chain, and with its key."""
 
@@ -29,7 +28,7 @@ class KeyPair:
     key: Path
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class TlsSettings:
     """`shown` is the usual certificate; `named` are for clients that ask for these server names. `authorities` sign
     client certificates of any purpose."""

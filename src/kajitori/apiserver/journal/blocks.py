@@ -5,7 +5,6 @@ from dataclasses import dataclass, field
 from typing import Literal, NamedTuple
 
 from kajitori.apiserver.store.documents import ROOT
-from kajitori.kit.immutable import immutable
 
 
 class Lane(NamedTuple):
@@ -79,7 +78,7 @@ class Gap(NamedTuple):
     name: str = ""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Scope:
     """The objects of a query. `floors` has the kinds, each with the revision after which the user may see it."""
 

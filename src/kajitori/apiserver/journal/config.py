@@ -1,13 +1,12 @@
 """The place and the bounds of a journal."""
 
+from dataclasses import dataclass
 from pathlib import Path
-
-from kajitori.kit.immutable import immutable
 
 IN_MEMORY_BYTES_MAX = 16 << 20
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class JournalConfig:
     """Without a `path` the journal is in memory and needs no thread, so it also works in virtual time."""
 

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
 import orjson
@@ -14,7 +15,6 @@ from kajitori.apiserver.journal.drafts import EXCLUDED, WITH_HEARTBEATS
 from kajitori.apiserver.journal.recorder import Journal
 from kajitori.apiserver.store.documents import ROOT
 from kajitori.apiserver.watch_cache.cache import WatchCache
-from kajitori.kit.immutable import immutable
 
 RESPONSE_BYTES_MAX = 16 << 20
 """The states that one response is made from."""
@@ -22,7 +22,7 @@ RESPONSE_BYTES_MAX = 16 << 20
 Detail = Literal["none", "changes", "states"]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Window:
     """The revisions are exclusive."""
 

@@ -9,10 +9,9 @@ from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.origin import Origin
 from kajitori.apiserver.requests.reinvocation import Rounds
-from kajitori.kit.immutable import immutable
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class User:
     """The sender of a request, as authentication established it."""
 
@@ -25,7 +24,7 @@ class User:
 ANONYMOUS = User("system:anonymous", ("system:unauthenticated",))
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Credentials:
     """Proofs of identity that a connection and a request bring. `certificate` is the client's in DER, `chain` how TLS
     verified it, itself first, and empty where it could not. `headers` may name the user, from an authenticating

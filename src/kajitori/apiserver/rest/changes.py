@@ -7,10 +7,9 @@ from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
 from kajitori.apiserver.rest.options import WriteOptions
-from kajitori.kit.immutable import immutable
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Facade:
     """The document that admission sees in place of the object: a Scale.
 

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 import orjson
 
@@ -31,7 +31,6 @@ from kajitori.apiserver.rest.deletion_options import DeleteOptions
 from kajitori.apiserver.rest.graceful_deletion import mark
 from kajitori.apiserver.rest.identity import precondition_failed
 from kajitori.apiserver.store.documents import key_in_store, stored_resource, with_revision
-from kajitori.kit.immutable import immutable
 from kajitori.storage import interface as stores
 
 PARALLEL_DELETES = 16
@@ -40,7 +39,7 @@ PARALLEL_DELETES = 16
 Admit = Callable[[Object], Awaitable[None]]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Deleted:
     """`body` is the last state when the object is `gone`, otherwise the state that is stored now."""
 
@@ -48,7 +47,7 @@ class Deleted:
     gone: bool
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Deletion:
     """The deletion of one object. `admit(old)` runs admission; None for the server's own deletions."""
 

@@ -1,5 +1,6 @@
 """DeleteOptions: a body of any group's version, or query parameters."""
 
+from dataclasses import dataclass
 from typing import Any
 
 from kajitori.api.errors import BadRequest, Invalid
@@ -10,7 +11,6 @@ from kajitori.api.schema import Undecodable, conform_definition
 from kajitori.apiserver.requests.negotiation import decode_body
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.rest.options import dry_run_errors, integer_of
-from kajitori.kit.immutable import immutable
 from kajitori.kit.syntax_errors import literal, not_an_object
 
 _KIND, _API_VERSION, _INTERNAL = "DeleteOptions", "meta.k8s.io/v1", "meta.k8s.io/__internal"
@@ -29,7 +29,7 @@ _OF_THIS_VERSION = frozenset(
 """Other kinds that upstream knows in the version of DeleteOptions."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class DeleteOptions:
     """`policy` "" leaves the choice to the kind."""
 

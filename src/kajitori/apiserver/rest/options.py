@@ -1,19 +1,19 @@
 """CreateOptions, UpdateOptions, PatchOptions and ListOptions, out of query parameters."""
 
 import re
+from dataclasses import dataclass
 
 from kajitori.api.errors import BadRequest, Invalid
 from kajitori.api.field_errors import FieldError, forbidden, not_supported, required
 from kajitori.api.meta import Object
 from kajitori.api.metadata import field_manager_errors
 from kajitori.apiserver.requests.query import Query
-from kajitori.kit.immutable import immutable
 
 STRICT, WARN, IGNORE = "Strict", "Warn", "Ignore"
 _VALIDATIONS = (IGNORE, WARN, STRICT)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class WriteOptions:
     """`manager` will own the fields that this write sets. `validation_asked` is "" where the client left the treatment
     of unknown fields to the server."""
@@ -73,7 +73,7 @@ def dry_run_errors(values: list[str]) -> list[FieldError]:
     return []
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ListOptions:
     label_selector: str = ""
     field_selector: str = ""

@@ -1,6 +1,7 @@
 """Renders an object or a list in the requested form: as stored, as a table, or as metadata only."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from functools import partial
 
 import orjson
@@ -16,7 +17,6 @@ from kajitori.apiserver.rest.table import check_included, table_of
 from kajitori.apiserver.store.documents import head_of, stored_resource
 from kajitori.apiserver.watch_cache.broadcast import Line
 from kajitori.apiserver.watch_cache.entry import CachedEvent, event_line
-from kajitori.kit.immutable import immutable
 
 
 def body_in_version(resource: Resource, body: bytes) -> bytes:
@@ -208,7 +208,7 @@ def event_form(
     return lambda body: body_in_version(resource, body)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _ObjectLine:
     """Encodes events as objects. It is equal for all watches of one version, so that they share one audience."""
 
@@ -221,7 +221,7 @@ class _ObjectLine:
         return event_line(type, body_in_version(resource, event.body(type)))
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _MetadataLine:
     version: str
 

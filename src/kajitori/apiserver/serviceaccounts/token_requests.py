@@ -2,6 +2,7 @@
 
 import uuid
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 
 from kajitori.api import core
 from kajitori.api.errors import BadRequest, Conflict, Invalid, NotFound
@@ -17,7 +18,6 @@ from kajitori.apiserver.rest.metadata import SYSTEM_FIELDS
 from kajitori.apiserver.rest.unstored import answer, only, read_posted
 from kajitori.apiserver.serviceaccounts.node_tokens import ANOTHER_UID, NodeTokens
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 
 TOKENS: HandlerKey = ("", "serviceaccounts", "token")
 _GROUP = "authentication.k8s.io"
@@ -37,7 +37,7 @@ _PROJECTED_S, _EXTENDED_S = 3607, 365 * 24 * 3600
 _BOUND_KINDS = {"Pod": core.POD, "Secret": core.SECRET, "Node": core.NODE}
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class TokenLifetimes:
     """`most_s` is the longest lifetime; requests for more get this. With `extended`, a pod's own token is valid for a
     year (or `most_s`), whatever its volume asks for."""

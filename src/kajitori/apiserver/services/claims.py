@@ -9,6 +9,7 @@ in between, `run` finds the abandoned claim a minute later; it also finds Servic
 import asyncio
 import logging
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from functools import partial
 from ipaddress import ip_address
 
@@ -21,7 +22,6 @@ from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.siblings import Siblings
 from kajitori.kit.addresses import Address
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 from kajitori.storage.interface import StorageError
 
 log = logging.getLogger(__name__)
@@ -39,7 +39,7 @@ _MANAGED_BY = "ipaddress.kubernetes.io/managed-by"
 _MANAGER = "ipallocator.k8s.io"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Numbers:
     """The numbers that one Service holds."""
 
@@ -56,7 +56,7 @@ class Numbers:
             yield Claim(SERVICE_NODE_PORT, port)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Claim:
     resource: Resource
     number: int | Address

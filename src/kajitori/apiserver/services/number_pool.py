@@ -7,8 +7,7 @@ until that write is committed or rolled back.
 
 import random
 from collections.abc import Iterable, Sequence
-
-from kajitori.kit.immutable import immutable
+from dataclasses import dataclass
 
 
 class Exhausted(Exception):
@@ -22,7 +21,7 @@ class Taken(Exception):
 _FOREIGN = "another server"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Span:
     """Numbers `first` to `first + size - 1`."""
 

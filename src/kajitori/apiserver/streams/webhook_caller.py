@@ -9,7 +9,7 @@
 import zlib
 from collections.abc import Mapping
 from copy import copy
-from dataclasses import field
+from dataclasses import dataclass, field
 from functools import partial
 from posixpath import normpath
 from urllib.parse import urlsplit
@@ -29,7 +29,6 @@ from kajitori.client.idle_connections import IdleConnections
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.kit.clock import Clock, within
-from kajitori.kit.immutable import immutable
 
 ANSWER_BYTES_MAX = 3 << 20
 IDLE_MAX = 64
@@ -127,7 +126,7 @@ class WebhookCaller:
         return status, headers, answer
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Role:
     addresses: ServiceAddresses
     authorization: Authorization | None = None

@@ -1,10 +1,9 @@
 """Selects the objects for a list or a watch."""
 
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from kajitori.api.selectors import EVERYTHING, FieldSelector, LabelSelector
 from kajitori.apiserver.watch_cache.entry import ADDED, DELETED, MODIFIED, CachedEvent, Entry
-from kajitori.kit.immutable import immutable
 
 Trigger = tuple[str, str]
 """A field and the value that it must have."""
@@ -16,7 +15,7 @@ TRIGGER_FIELDS = ("metadata.name", "spec.nodeName", "metadata.namespace")
 ALL_FIELDS = FieldSelector()
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Selection:
     """The objects that a list or a watch asks for. An empty `namespace` means all."""
 

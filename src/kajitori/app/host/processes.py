@@ -6,7 +6,7 @@ import json
 import os
 import signal
 from collections.abc import Iterable
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from kajitori.app.state.flags import Flags
@@ -14,7 +14,6 @@ from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.files import replace_file
-from kajitori.kit.immutable import immutable
 from kajitori.kit.interpreter import module_command
 from kajitori.kit.linux import pidfd_open, pidfd_send_signal
 
@@ -28,7 +27,7 @@ STOP_LIMIT_S = 15.0
 """The limit for a stop, in addition to the time that the API server was configured to continue serving."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Part:
     """A process that the supervisor keeps running."""
 
@@ -36,7 +35,7 @@ class Part:
     arguments: tuple[str, ...]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class PartState:
     """The supervisor's notes about a process that it started. `started` is in seconds since the epoch."""
 

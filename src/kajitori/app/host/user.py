@@ -4,12 +4,11 @@ import os
 import pwd
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.kit.immutable import immutable
 
-
-@immutable
+@dataclass(frozen=True, slots=True)
 class User:
     uid: int
     gid: int

@@ -3,15 +3,14 @@
 import json
 import os
 import signal
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 
 from kajitori.app.host.readiness import end_with_parent
-from kajitori.kit.immutable import immutable
 
 _VARIABLE = "KAJITORI_APISERVER_WORKER"
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Worker:
     """`flags` and `log_level` are those on the main process's command line."""
 

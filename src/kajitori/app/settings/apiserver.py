@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Callable, Sequence
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from kajitori.apiserver.admission.plugin_settings import PluginSettings, read_plugin_settings, refuse_unconfigured
@@ -34,13 +34,12 @@ from kajitori.app.settings.runtime_config import ServedVersions, read_runtime_co
 from kajitori.app.state.flags import Flags
 from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration
-from kajitori.kit.immutable import immutable
 
 _TOKEN_LIFETIME_S = (3600.0, float(1 << 32))
 """The allowed range of --service-account-max-token-expiration, as upstream has it."""
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ServerSettings:
     """The values of all options."""
 

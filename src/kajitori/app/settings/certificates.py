@@ -1,6 +1,7 @@
 """Options about certificates: the CAs of clients, this server's own certificates, and its TLS settings."""
 
 import ssl
+from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.apiserver.authn.front_proxy import HeaderNames
@@ -10,12 +11,11 @@ from kajitori.apiserver.http.tls import KeyPair, TlsSettings
 from kajitori.app.state.flags import Flags
 from kajitori.app.state.layout import Layout
 from kajitori.configuration.section import BadConfiguration
-from kajitori.kit.immutable import immutable
 
 _VERSIONS = {"VersionTLS12": ssl.TLSVersion.TLSv1_2, "VersionTLS13": ssl.TLSVersion.TLSv1_3}
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class TlsOptions:
     """If `shown` is None, the server presents the cluster's own certificate."""
 

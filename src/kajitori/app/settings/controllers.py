@@ -2,6 +2,7 @@
 
 import logging
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from kajitori.app.settings.component import lease_of, port_of
 from kajitori.app.settings.controllers_choice import choice_of, server_loops
@@ -16,12 +17,11 @@ from kajitori.configuration.feature_gates import GENERIC_WORKLOAD, HPA_TOLERANCE
 from kajitori.configuration.section import BadConfiguration
 from kajitori.controllers.names import Choice
 from kajitori.controllers.settings import AutoscalingSettings, EvictionRates, Settings, Starting
-from kajitori.kit.immutable import immutable
 
 log = logging.getLogger("kajitori.app")
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ControllersSettings:
     choice: Choice
     loops: Settings

@@ -1,12 +1,12 @@
 """Those options of the controllers that concern the API server too, because it runs some of these loops."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.app.state.flags import Flags
 from kajitori.configuration.section import BadConfiguration
 from kajitori.controllers.names import IN_API_SERVER, Choice, UnknownController
-from kajitori.kit.immutable import immutable
 
 SIGNERS = {
     "kubelet-serving": "kubernetes.io/kubelet-serving",
@@ -17,7 +17,7 @@ SIGNERS = {
 _YEAR_S = 365 * 86400.0
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ServerLoops:
     others_do: frozenset[str]
     """Loops of the API server, by its own names, that it must not run."""

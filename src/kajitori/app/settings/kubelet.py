@@ -6,7 +6,7 @@ fields are ignored with a warning. `kubelet_table` says which fields are impleme
 
 import json
 from collections.abc import Iterator, Mapping
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -16,7 +16,6 @@ from kajitori.app.settings.kubelet_table import DEFAULTS, FIELDS, SETTINGS, ZERO
 from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration, Section
 from kajitori.configuration.support import Support
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.config import KubeletConfig, Verification
 from kajitori.kubelet.devices.cpu_topology import format_cpus, read_topology
 from kajitori.kubelet.node.document import allocatable, capacity
@@ -26,7 +25,7 @@ from kajitori.network.dns.zone_config import CLUSTER_DOMAIN
 KIND, GROUP, VERSIONS = "KubeletConfiguration", "kubelet.config.k8s.io", ("v1beta1",)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class KubeletSettings:
     fields: Mapping[str, Any] = field(default_factory=dict)
     """The values by field names of `KubeletConfig`."""

@@ -1,17 +1,17 @@
 """Reads the options of the Service proxy: texts `--name=value` become values once."""
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from kajitori.app.state.flags import Flags
 from kajitori.cli.interface import CommandError
 from kajitori.configuration.section import BadConfiguration
-from kajitori.kit.immutable import immutable
 from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.kernel.sysctl import ConnectionTracking
 from kajitori.network.proxy.node_ports import node_port_ranges
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ProxySettings:
     node_port_addresses: tuple[str, ...]
     """The ranges as given, already checked."""

@@ -1,13 +1,12 @@
 """Reads `--runtime-config`, which turns API versions on and off in servers for tests."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from kajitori.api.meta import Object
 from kajitori.api.registry import BUILTIN
 from kajitori.api.resource import Resource
 from kajitori.configuration.section import BadConfiguration
-from kajitori.kit.immutable import immutable
 
 _BETAS = {
     "admissionregistration.k8s.io/v1beta1": ("mutatingadmissionpolicies", "mutatingadmissionpolicybindings"),
@@ -24,7 +23,7 @@ _METRICS = "metrics.k8s.io/v1beta1"
 _VALUES = {"": True, "true": True, "false": False}
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ServedVersions:
     resources: tuple[Resource, ...] = BUILTIN
     ignored: tuple[str, ...] = ()

@@ -7,7 +7,7 @@ on. Paths in the data directory are written with {data-dir}, because it may be m
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from kajitori.app.settings import audit_policy
@@ -18,14 +18,13 @@ from kajitori.cli.interface import CommandError
 from kajitori.cli.options.option import renewed
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.files import replace_file
-from kajitori.kit.immutable import immutable
 
 _HERE = "{data-dir}"
 ENCRYPTION = "encryption.yaml"
 _KUBELET_FILE = "kubelet.yaml"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Default:
     """Options that belong together, the file that they name, and the users' options that replace them."""
 

@@ -5,17 +5,17 @@ that an option leaves out gets its default.
 """
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from ipaddress import ip_network
 
 from kajitori.cli.interface import CommandError
-from kajitori.kit.immutable import immutable
 from kajitori.network.family import family_of
 from kajitori.network.layout import USUAL_NODES, USUAL_PODS, USUAL_SERVICES
 
 NODES, SERVICES, PODS = "--node-network", "--service-cluster-ip-range", "--cluster-cidr"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Ranges:
     """The ranges of one family."""
 

@@ -2,12 +2,11 @@
 
 import hashlib
 import re
+from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.kit.immutable import immutable
 
-
-@immutable
+@dataclass(frozen=True, slots=True)
 class NodeLayout:
     """One node's part of the data directory."""
 
@@ -28,7 +27,7 @@ class NodeLayout:
         return self.root / "ingress" / "envoy.log"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class EtcdLayout:
     """The part of the data directory that belongs to this server's etcd member."""
 
@@ -74,7 +73,7 @@ _COPIES = (".bak", ".old", ".orig", ".tar", ".gz", ".tgz", ".xz", ".zst", ".zip"
 """Endings of the copies that users make."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Layout:
     """The data directory of one cluster."""
 

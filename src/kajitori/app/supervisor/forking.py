@@ -16,12 +16,12 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import NoReturn, Protocol
 
 from kajitori.app.host.processes import NOTIFY
 from kajitori.app.host.readiness import end_with_parent
-from kajitori.kit.immutable import immutable
 from kajitori.kit.interpreter import module_command
 
 _PR_SET_MM, _PR_SET_MM_MAP = 35, 14
@@ -47,7 +47,7 @@ Launch = Callable[[Sequence[str], int, int], Process]
 """`execute_command` or `fork_command`."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Child:
     """A child process that is known only by its id."""
 

@@ -10,7 +10,7 @@ import math
 import os
 import signal
 import time
-from dataclasses import astuple
+from dataclasses import astuple, dataclass
 from typing import Any
 
 from kajitori.app.host.processes import (
@@ -30,7 +30,6 @@ from kajitori.app.supervisor.progress import Event, Reporter
 from kajitori.app.supervisor.renewal_schedule import CertificateUpkeep, renew_in_process
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import SystemClock
-from kajitori.kit.immutable import immutable
 from kajitori.kit.linux import pidfd_open
 
 NOTE_AGAIN_S = 5.0
@@ -41,7 +40,7 @@ STABLE_AFTER_S = 10.0
 logger = logging.getLogger("kajitori.supervisor")
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Patience:
     """Limits after which the start of a cluster counts as failed. Other components are restarted forever."""
 

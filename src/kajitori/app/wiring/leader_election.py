@@ -8,7 +8,7 @@ import logging
 import socket
 import uuid
 from collections.abc import Awaitable, Callable
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import read_record
@@ -17,7 +17,6 @@ from kajitori.client.interface import Client
 from kajitori.client.leader import LeaderElection, LeadershipLost, LeaseTiming
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Figures
-from kajitori.kit.immutable import immutable
 from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER
 
 log = logging.getLogger("kajitori.app")
@@ -26,7 +25,7 @@ CONTROLLER_MANAGER = "kube-controller-manager"
 """The name of the controller manager's lease in kube-system."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class LeaseSettings:
     name: str
     namespace: str = "kube-system"

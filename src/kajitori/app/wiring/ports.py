@@ -3,11 +3,11 @@
 import errno
 import socket
 from collections.abc import Iterable
+from dataclasses import dataclass
 
 from kajitori.app.etcd.member import CLIENT_PORT, METRICS_PORT, PEER_PORT
 from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
-from kajitori.kit.immutable import immutable
 from kajitori.network.family import IPV6, family_of
 
 EVERY_ADDRESS = "0.0.0.0"  # noqa: S104
@@ -18,7 +18,7 @@ KUBELET_PORT = 10250
 _OTHER_ETCD = "stop that process (for Debian's etcd service: `systemctl disable --now etcd`)"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Claim:
     """An address that a component listens on; `option` is the option that changes its port, if there is one. `remedy`
     is for a port that is always the same."""

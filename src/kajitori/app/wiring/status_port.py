@@ -6,7 +6,7 @@ import os
 import ssl
 import tempfile
 from collections.abc import Callable
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from kajitori.api.meta import Object
@@ -22,7 +22,6 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Figures
 from kajitori.kit.health import Health
 from kajitori.kit.http_messages import Answer, Request
-from kajitori.kit.immutable import immutable
 from kajitori.kit.version import VERSION, build_info
 from kajitori.serving.about import About
 from kajitori.serving.guard import OPEN_PATHS, Guard
@@ -32,7 +31,7 @@ from kajitori.serving.renewed_tls import renewed_context
 from kajitori.serving.reviews import asks_for_certificates
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class PortSettings:
     """The port for a component's health and metrics; 0 for none. Missing values are generated, or taken from the
     cluster."""
@@ -45,7 +44,7 @@ class PortSettings:
     open_paths: tuple[str, ...] = OPEN_PATHS
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Status:
     """A component's health, metrics and pages. The component adds its own checks and metrics before they are served."""
 

@@ -4,12 +4,11 @@ One field of `ClusterOptions` declares an option with its type, default, scope a
 `up --config`, the stored cluster configuration and the reference in the manual all follow from it.
 """
 
-from dataclasses import field, fields, replace
+from dataclasses import dataclass, field, fields, replace
 from enum import Flag, auto
 from typing import Any, TypeVar
 
 from kajitori.cli.options.option import Kind, Option
-from kajitori.kit.immutable import immutable
 
 T = TypeVar("T")
 
@@ -45,7 +44,7 @@ def _flags(scope: Scope) -> tuple[str, ...]:
 _ALL_SERVERS = Scope.SERVER | Scope.SHARED
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterOptions:
     """The values of the stored options. The field `http_port` is the option `--http-port`."""
 

@@ -1,9 +1,8 @@
 """The declaration of an option. Standard library only, because the supervisor imports it."""
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Literal
-
-from kajitori.kit.immutable import immutable
 
 Kind = Literal[
     "text", "file", "flag", "number", "integer", "share", "list", "repeated", "repeated-file", "number-or-file"
@@ -12,7 +11,7 @@ Kind = Literal[
 A list is repeatable and split at commas; the repeated kinds are not split."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Option:
     """One command-line option. `name` and `alias` have no leading dashes."""
 

@@ -7,7 +7,6 @@ from dataclasses import dataclass, field, replace
 from kajitori.api import quantity
 from kajitori.api.meta import Object
 from kajitori.controllers.settings import STABILIZATION_S
-from kajitori.kit.immutable import immutable
 
 _UP: Object = {
     "stabilizationWindowSeconds": 0,
@@ -56,7 +55,7 @@ class Memory:
         self.changes = [(at, size) for at, size in self.changes if at > now_s - _PERIOD_S_MAX] + [(now_s, change)]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Decision:
     """`stabilized` and `limited` are reason and message for AbleToScale and ScalingLimited."""
 

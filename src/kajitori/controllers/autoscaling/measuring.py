@@ -18,13 +18,12 @@ from kajitori.controllers.autoscaling.replicas import (
     by_value_per_pod,
 )
 from kajitori.controllers.autoscaling.sources import MetricSources
-from kajitori.kit.immutable import immutable
 
 FindKind = Callable[[str, str], Resource | None]
 """Finds a kind by its group and name."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Asked:
     """The pods to measure. `selector` finds the target's pods; `running` is the number that the target reports."""
 
@@ -34,7 +33,7 @@ class Asked:
     scene: Scene
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Measured:
     """`status` is a MetricStatus; `name` describes the metric in messages."""
 
@@ -52,7 +51,7 @@ class Unmeasured(Exception):
     summary: str
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Measuring:
     sources: MetricSources
     find_kind: FindKind

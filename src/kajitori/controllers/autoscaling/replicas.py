@@ -6,14 +6,13 @@ such a way that they never reinforce the change of size that the others ask for.
 
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from kajitori.api import quantity
 from kajitori.api.meta import Object, condition_of, is_deleting, name_of
 from kajitori.api.pods import is_ready, is_sidecar, phase
 from kajitori.api.times import parse_timestamp
 from kajitori.controllers.settings import Starting
-from kajitori.kit.immutable import immutable
 
 REPLICAS_MAX = (1 << 31) - 1
 
@@ -22,7 +21,7 @@ class NoMetrics(Exception):
     """No number can be computed; the message is for the condition."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Sample:
     """A pod's usage, averaged over the `window_s` before `at_s` (epoch seconds)."""
 
@@ -35,7 +34,7 @@ Samples = Mapping[str, Sample]
 """Maps a pod's name to its sample."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Tolerances:
     """Relative deviations from the target within which the size stays."""
 
@@ -46,7 +45,7 @@ class Tolerances:
         return 1 - self.down <= ratio <= 1 + self.up
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Scene:
     """The input of a proposal, apart from the metric. `pods` are those that the target's selector finds."""
 
@@ -57,7 +56,7 @@ class Scene:
     starting: Starting = field(default_factory=Starting)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Proposal:
     """The number of replicas that a metric asks for, its present average, and the same in percent of the requests."""
 

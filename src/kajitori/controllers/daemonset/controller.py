@@ -1,6 +1,7 @@
 """Carries out a DaemonSet's plan."""
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 
 from kajitori.api.apps import CONTROLLER_REVISION, DAEMON_SET
 from kajitori.api.core import NODE, POD
@@ -17,7 +18,6 @@ from kajitori.controllers.history import POD_HASH_LABEL, History, pod_hash
 from kajitori.controllers.ownership import adopters, claim
 from kajitori.controllers.pods import next_available_s
 from kajitori.kit.backoff import Backoff
-from kajitori.kit.immutable import immutable
 
 GENERATION_ANNOTATION = "deprecated.daemonset.template.generation"
 GENERATION_LABEL = "pod-template-generation"
@@ -27,7 +27,7 @@ CALM_AFTER_S = 1800.0
 """After this time without a failure on a node its back-off starts again, as upstream's does."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Failures:
     """The number of failures on a node, the time until which the last failed pod stays, and its set's generation."""
 

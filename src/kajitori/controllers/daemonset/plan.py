@@ -9,7 +9,6 @@ from kajitori.controllers.daemonset.placement import by_node, fit
 from kajitori.controllers.history import POD_HASH_LABEL
 from kajitori.controllers.pods import is_available
 from kajitori.controllers.replicas import resolve
-from kajitori.kit.immutable import immutable
 
 # Upstream's burst limit.
 WRITES_PER_ROUND_MAX = 250
@@ -110,7 +109,7 @@ def _superfluous(daemonset: Object, running: list[Object], digest: str, now_s: f
     return [*old[1:], *new[1:]]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class State:
     """One node as an update sees it, with at most one new and one old pod."""
 

@@ -2,17 +2,17 @@
 
 import math
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from kajitori.api.meta import Object, annotations_of, name_of
 from kajitori.controllers.replicas import replicas_of, resolve
-from kajitori.kit.immutable import immutable
 from kajitori.kit.numbers import unsigned
 
 DESIRED_REPLICAS = "deployment.kubernetes.io/desired-replicas"
 MAX_REPLICAS = "deployment.kubernetes.io/max-replicas"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Resize:
     replica_set: Object
     replicas: int

@@ -5,12 +5,12 @@ Progressing has two times: `lastUpdateTime` changes with every sign of progress 
 """
 
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 
 from kajitori.api.meta import Object, condition_of, name_of
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.deployment.scaling import available_of, max_unavailable, total_replicas
 from kajitori.controllers.replicas import replicas_of
-from kajitori.kit.immutable import immutable
 
 # The largest int32 as `progressDeadlineSeconds` means that there is no deadline.
 _NO_DEADLINE_S = 2**31 - 1
@@ -25,7 +25,7 @@ FAILED_CREATE, TIMED_OUT = "ReplicaSetCreateError", "ProgressDeadlineExceeded"
 PAUSED, RESUMED = "DeploymentPaused", "DeploymentResumed"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Rollout:
     """The input of a Deployment's status."""
 

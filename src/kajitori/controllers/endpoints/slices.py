@@ -2,18 +2,17 @@
 
 import copy
 from collections.abc import Iterable, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from kajitori.api.meta import Object, annotations_of, labels_of, name_of, owner_reference
 from kajitori.controllers.endpoints.trigger_times import ANNOTATION as TRIGGER_TIME
-from kajitori.kit.immutable import immutable
 
 SERVICE_NAME_LABEL = "kubernetes.io/service-name"
 MANAGED_BY_LABEL = "endpointslice.kubernetes.io/managed-by"
 ENDPOINTS_PER_SLICE_MAX = 100
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Group:
     """Endpoints with equal ports and address type, which can therefore share slices."""
 
@@ -22,14 +21,14 @@ class Group:
     endpoints: list[Object] = field(default_factory=list)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Plan:
     create: list[Object]
     update: list[Object]
     delete: list[Object]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Dress:
     """The parts of one owner's slices other than endpoints. `prefix` begins a generated name."""
 

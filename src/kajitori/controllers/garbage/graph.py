@@ -5,12 +5,12 @@ asks the server before it treats an owner as absent.
 """
 
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from functools import lru_cache
 from typing import NamedTuple
 
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, uid_of
 from kajitori.api.resource import Resource
-from kajitori.kit.immutable import immutable
 
 Uid = str
 
@@ -137,19 +137,19 @@ class Graph:
         return {o.uid for o in owners if o.uid in self._nodes and self._nodes[o.uid].waits_for_dependents}
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Keep:
     """Leave the object as it is."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class DropOwners:
     """Other owners keep the object: remove the references to those that are gone."""
 
     uids: frozenset[Uid]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Delete:
     """Delete the object. `unblock` breaks a cycle of objects that wait for each other."""
 

@@ -4,11 +4,11 @@ A deleted pod counts as failed, as it does upstream.
 """
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 
 from kajitori.api.meta import Object
 from kajitori.controllers.job.pods import finished_at_s
 from kajitori.kit.backoff import Backoff
-from kajitori.kit.immutable import immutable
 
 BACKOFF = Backoff(initial_s=10.0, max_s=600.0)
 
@@ -18,7 +18,7 @@ def wait_s(failures: int, last_s: float, now_s: float) -> float:
     return max(0.0, last_s + BACKOFF.delay_s(failures) - now_s) if failures else 0.0
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Failures:
     """The number of failures since the last success, and the time of the last one."""
 

@@ -25,7 +25,6 @@ from kajitori.controllers.job.pods import (
 from kajitori.controllers.job.policies import early_success
 from kajitori.controllers.job.tracking import Count, observe, track
 from kajitori.controllers.pods import by_progress
-from kajitori.kit.immutable import immutable
 
 WRITES_PER_ROUND_MAX = 500
 COMPLETED = "Reached expected number of succeeded pods"
@@ -47,7 +46,7 @@ class Plan:
     """Input of the next round, once the status is written."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class End:
     """The reason why a Job ends: first an interim condition, then the final one, when no pod is left to wait for."""
 

@@ -2,15 +2,15 @@
 
 from bisect import bisect_right
 from collections.abc import Iterable
+from dataclasses import dataclass
 
 from kajitori.api.job_indexes import index_ranges
 from kajitori.api.meta import Object, condition_of, key_of
-from kajitori.kit.immutable import immutable
 
 COUNT, IGNORE, FAIL_JOB, FAIL_INDEX = "Count", "Ignore", "FailJob", "FailIndex"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class FailureMatch:
     action: str
     message: str = ""

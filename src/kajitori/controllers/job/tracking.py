@@ -5,6 +5,7 @@ removed, the counter increases. A successful index is recorded by itself, and ne
 """
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from kajitori.api.meta import Object, uid_of
 from kajitori.api.pods import is_active, phase
@@ -21,13 +22,12 @@ from kajitori.controllers.job.pods import (
     is_tracked,
 )
 from kajitori.controllers.job.policies import FAIL_INDEX, FAIL_JOB, IGNORE, judge_failure
-from kajitori.kit.immutable import immutable
 
 UNCOUNTED_MAX = 500
 """Pods counted in one round, which bounds the size of the status; the others wait for the next round."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Count:
     """The pods that have ended so far, including those that still have their finalizer."""
 
@@ -123,7 +123,7 @@ def _generation(pod: Object) -> tuple[int, float]:
     return all_failures_of(pod), finished_at_s(pod)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Tracked:
     """`release`: pods that may lose their finalizer once the status is written; `complete`: whether these are all."""
 

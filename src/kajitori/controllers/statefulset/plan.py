@@ -14,16 +14,15 @@ from kajitori.controllers.history import POD_HASH_LABEL
 from kajitori.controllers.pods import is_available
 from kajitori.controllers.replicas import replicas_of, resolve
 from kajitori.controllers.statefulset.identity import first_ordinal, ordinal_of
-from kajitori.kit.immutable import immutable
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Create:
     ordinal: int
     revision: str
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Delete:
     pod: Object
 
@@ -37,7 +36,7 @@ class Plan:
     condemned: list[Object] = field(default_factory=list)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Revisions:
     current: str
     update: str

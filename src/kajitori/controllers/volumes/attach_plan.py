@@ -5,13 +5,12 @@ from dataclasses import dataclass, field
 
 from kajitori.api.csi import OUT_OF_SERVICE, VolumeId, names_in_use
 from kajitori.api.meta import Object, condition_is, is_deleting
-from kajitori.kit.immutable import immutable
 
 UNMOUNT_TIMEOUT_S = 360.0
 """How long an unhealthy node has to unmount a volume before it is detached anyway."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Observed:
     """All mappings are by node name."""
 

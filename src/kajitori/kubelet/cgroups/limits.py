@@ -1,6 +1,7 @@
 """Turns resource requests and limits into cgroup settings, by upstream's formulas."""
 
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 
 from kajitori.api.meta import Object
 from kajitori.api.pods import (
@@ -17,7 +18,6 @@ from kajitori.api.pods import (
     qos_class,
 )
 from kajitori.api.quantity import milli, value
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.runtime.cgroup_names import child
 from kajitori.kubelet.runtime.interface import Resources
 
@@ -29,7 +29,7 @@ OOM_GUARANTEED, OOM_BEST_EFFORT = -997, 1000
 HUGE_PAGES = "hugepages-"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class CgroupTraits:
     """Properties of the machine that the settings of containers depend on."""
 

@@ -6,9 +6,8 @@ kernel does not count are left out.
 
 import os
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from pathlib import Path
-
-from kajitori.kit.immutable import immutable
 
 Figure = tuple[str, Mapping[str, str], float]
 """A metric's name without `container_`, its labels, its value."""
@@ -43,7 +42,7 @@ def _limit(value: int | None) -> int:
     return 0 if value is None or value >= UNLIMITED_MIN or value < 0 else value
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Swap:
     used_bytes: int
     limit_bytes: int | None = None

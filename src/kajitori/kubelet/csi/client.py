@@ -1,12 +1,11 @@
 """Calls a driver's Node service. Every method raises CallFailed."""
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import Any
 
 from kajitori.api.meta import Object
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.plugins.interface import CallFailed, Endpoint
 
 TIMEOUT_S = 120.0
@@ -26,14 +25,14 @@ class Capability(IntEnum):
     MOUNT_GROUP = 6
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class NodeInfo:
     node_id: str
     max_volumes: int = 0
     topology: Mapping[str, str] = field(default_factory=dict)
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Access:
     """How a volume is used: the VolumeCapability of the specification."""
 

@@ -8,7 +8,6 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.runtime.interface import ImageRecord, Runtime
 from kajitori.kubelet.runtime.pause_image import sandbox_image
 
@@ -17,7 +16,7 @@ logger = logging.getLogger(__name__)
 NEVER = float("-inf")
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ImageLimits:
     """When the disk is fuller than `high_percent`, images are removed until it is at `low_percent`. With `max_age_s` 0,
     no image is removed for its age alone."""

@@ -2,6 +2,7 @@
 
 import logging
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.core import SECRET
@@ -11,7 +12,6 @@ from kajitori.api.meta import Object, namespace_of, uid_of
 from kajitori.client.interface import Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 from kajitori.kit.token_bucket import TokenBucket
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.images.loaded import CtrFailed
@@ -57,7 +57,7 @@ Tell = Callable[[str, str, str], None]
 """Type, reason and message of an event about the container that wants the image."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Failure:
     count: int
     retry_at_s: float

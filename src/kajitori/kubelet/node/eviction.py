@@ -7,12 +7,12 @@ neither flutters.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from enum import StrEnum
 
 from kajitori.api.meta import Object, uid_of
 from kajitori.api.pods import BEST_EFFORT, is_critical, pod_requests, qos_class
 from kajitori.api.quantity import from_value, value
-from kajitori.kit.immutable import immutable
 
 
 class Signal(StrEnum):
@@ -35,7 +35,7 @@ _RESOURCES = {
 DISK_SIGNALS = frozenset(signal for signal, name in _RESOURCES.items() if name in ("ephemeral-storage", "inodes"))
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Room:
     """The free amount of a resource, and its total."""
 
@@ -46,7 +46,7 @@ class Room:
 Headroom = Mapping[Signal, Room]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Pressure:
     """The conditions that the node reports."""
 
@@ -60,7 +60,7 @@ class Pressure:
         return [name for name, pressed in found.items() if pressed]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Mark:
     """A threshold. `at` are amounts or shares such as `10%`; the least of them counts. `grace_s` is None for a hard
     mark."""

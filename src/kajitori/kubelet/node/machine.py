@@ -4,16 +4,15 @@ import os
 import platform
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.runtime.pause_image import host_architecture
 
 OOM_SCORE_ADJ = -999
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Machine:
     cpus: int
     memory_bytes: int

@@ -3,7 +3,7 @@
 import asyncio
 import logging
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from kajitori.api.coordination import LEASE
 from kajitori.api.core import NODE
@@ -12,7 +12,6 @@ from kajitori.api.meta import Object, labels_of
 from kajitori.client.interface import Client, Disconnected, PatchType
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.devices.device_plugins import DevicePlugins
 from kajitori.kubelet.node.document import (
@@ -41,7 +40,7 @@ RUNTIME_AWAY_MAX_S = 30.0
 """A runtime that is away for a shorter time (a restart) does not make the node unready."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Seen:
     """The runtime's last answers."""
 

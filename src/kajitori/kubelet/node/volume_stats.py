@@ -3,6 +3,7 @@
 import asyncio
 import os
 from collections.abc import Container, Iterator, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.local_path import is_local_path, is_sized
@@ -10,7 +11,6 @@ from kajitori.api.meta import Object, namespace_of
 from kajitori.api.pod_claims import CLAIMS, claim_name
 from kajitori.api.times import timestamp
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.volumes.pod_volumes import MountedVolume
 
 HOLDS_MIN_S = 60.0
@@ -20,7 +20,7 @@ _NOT_OURS = ("hostPath", "image")
 """Volumes whose files are the host's or an image's."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Measured:
     until_s: float
     volumes: list[Object]

@@ -1,10 +1,9 @@
 """A registered plugin, the connection to it, and the handler for each plugin type."""
 
 from collections.abc import AsyncIterator
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol, TypeVar
-
-from kajitori.kit.immutable import immutable
 
 CSI_PLUGIN, DRA_PLUGIN, DEVICE_PLUGIN = "CSIPlugin", "DRAPlugin", "DevicePlugin"
 
@@ -34,7 +33,7 @@ class Endpoint(Protocol):
         """The messages of a server-side stream. Raises CallFailed."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Plugin:
     type: str
     name: str

@@ -1,28 +1,29 @@
 """The actions that `lifecycle.decide` asks the worker to perform. `key` names the object of an action; for each key,
 only one runs at a time."""
 
+from dataclasses import dataclass
+
 from kajitori.api.pods import ContainerKind
-from kajitori.kit.immutable import immutable
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class MountVolumes:
     key = "volumes"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class CreateSandbox:
     attempt: int
     key = "sandbox"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class StopSandbox:
     sandbox_id: str
     key = "sandbox"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class RemoveSandbox:
     """Remove a sandbox that has been replaced, with the remains of its containers."""
 
@@ -33,7 +34,7 @@ class RemoveSandbox:
         return f"remove {self.sandbox_id}"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class StartContainer:
     """Pull the image if need be, create, start, and run the postStart hook."""
 
@@ -46,7 +47,7 @@ class StartContainer:
         return f"container {self.name}"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class PreStop:
     """Run the preStop hook of a container that is to end, for `limit_s` at most."""
 
@@ -59,7 +60,7 @@ class PreStop:
         return f"preStop {self.container_id}"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class StopContainer:
     """Send SIGTERM, and SIGKILL after `grace_s`. A deadline that has moved makes it another action."""
 
@@ -73,7 +74,7 @@ class StopContainer:
         return f"stop {self.container_id} {self.deadline_s:.1f}"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ResizeContainer:
     """Give a running container the CPU and memory that its pod now asks for."""
 
@@ -85,7 +86,7 @@ class ResizeContainer:
         return f"resize {self.container_id}"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class RemoveContainer:
     container_id: str
 
@@ -94,7 +95,7 @@ class RemoveContainer:
         return f"remove {self.container_id}"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class TearDown:
     """Unmount, and remove every container and sandbox when the pod leaves the node."""
 
@@ -102,14 +103,14 @@ class TearDown:
     key = "teardown"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Finish:
     """Tell the API that the pod is gone."""
 
     key = "finish"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Report:
     """An event about the pod, or about one of its containers when `container` is given."""
 

@@ -3,12 +3,11 @@
 import hashlib
 import json
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import TypeVar
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.pods import ContainerKind
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.devices.edits import ContainerEdits
 from kajitori.kubelet.pods.resizing import note
 from kajitori.kubelet.probes.expansion import expand
@@ -26,7 +25,7 @@ from kajitori.kubelet.runtime.interface import (
 Placed = TypeVar("Placed", Mount, Device)
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Resolved:
     """The values that are found out for a container before it is made."""
 

@@ -1,12 +1,12 @@
 """Values and functions that all pod workers of a node share."""
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 
 from kajitori.api.meta import Object
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.cgroups.limits import CgroupTraits
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.devices.manager import DeviceManager
@@ -23,7 +23,7 @@ Guard = Callable[[Object, Sequence[str]], Awaitable[str]]
 """Called with a pod and its addresses before one of its containers starts. Returns why it must not start yet, or ""."""
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class NodeContext:
     config: KubeletConfig
     client: Client

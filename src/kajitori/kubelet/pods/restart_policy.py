@@ -1,7 +1,8 @@
 """Decides whether an ended container runs again, and how long it waits first."""
 
+from dataclasses import dataclass
+
 from kajitori.api.meta import Object
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.pods.state import CrashBackoff
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
 
@@ -40,7 +41,7 @@ def rule_action(container: Object, exit_code: int) -> str:
     return ""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Turn:
     """When the next start is due, and the back-off that holds after it."""
 

@@ -10,14 +10,13 @@ from dataclasses import dataclass, field, replace
 from kajitori.api.meta import Object, is_deleting, name_of, namespace_of, uid_of
 from kajitori.api.pods import ContainerKind, is_sidecar, may_restart_all
 from kajitori.api.times import parse_timestamp
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, SandboxRecord
 
 LOST_EXIT_CODE, LOST_REASON = 137, "ContainerStatusUnknown"
 LOST_MESSAGE = "The container could not be located when the pod was deleted.  The container used to be Running"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Waiting:
     """The reason why a container does not run yet, in upstream's words."""
 
@@ -25,13 +24,13 @@ class Waiting:
     message: str = ""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class CrashBackoff:
     duration_s: float
     updated_s: float
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class PodEnd:
     """The reason why the node itself ends a pod: refused, evicted, or out of time."""
 
@@ -42,7 +41,7 @@ class PodEnd:
     """Whether the pod itself is not to blame, which matters to budgets and to Jobs' failure policies."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class KillWish:
     """A request to end a container although its pod stays."""
 

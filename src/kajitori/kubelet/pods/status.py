@@ -1,11 +1,11 @@
 """PodStatus: phase, conditions and addresses, computed from the known state of the pod (upstream's rules)."""
 
+from dataclasses import dataclass
 from operator import itemgetter
 
 from kajitori.api.meta import Object, condition_is, condition_of, set_condition
 from kajitori.api.pods import TERMINAL, is_sidecar, may_restart_all, qos_class
 from kajitori.api.times import timestamp
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.pods.actions import TearDown
 from kajitori.kubelet.pods.container_status import container_status
 from kajitori.kubelet.pods.final_status import final_status
@@ -32,7 +32,7 @@ OWNED_CONDITIONS = (
 )
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class NodeAddress:
     """The addresses of the node in its pods' status."""
 

@@ -2,10 +2,10 @@
 sets it."""
 
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from kajitori.api.meta import Object
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.probes.http import BadAnswer, HttpRequest, PlainAnswer, UnknownPort, get, request_of
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure
 
@@ -16,7 +16,7 @@ class HookFailed(Exception):
     """The message may contain the hook's output."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class HookTarget:
     container_id: str
     container: Object

@@ -13,7 +13,6 @@ from urllib.parse import quote, urljoin, urlsplit
 from kajitori.api.meta import Object
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock, within
-from kajitori.kit.immutable import immutable
 from kajitori.kit.version import VERSION
 
 BODY_BYTES_MAX = 10 * 1024
@@ -24,7 +23,7 @@ _IN_PATH = "/?%:@!$&'()*+,;=[]"
 _PORTS = {"http": 80, "https": 443}
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Outcome:
     passed: bool
     message: str = ""
@@ -32,7 +31,7 @@ class Outcome:
     """A remark for an event although the probe passed."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class HttpRequest:
     scheme: str
     host: str
@@ -56,7 +55,7 @@ class HttpRequest:
         return replace(self, scheme="http", headers=headers)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class HttpAnswer:
     status: int
     location: str = ""

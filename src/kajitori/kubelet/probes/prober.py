@@ -5,6 +5,7 @@ import contextlib
 import logging
 import socket
 from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
 from enum import StrEnum
 from hashlib import sha256
 
@@ -13,7 +14,6 @@ from kajitori.api.go_text import quoted
 from kajitori.api.meta import Object
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock, within
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.probes.expansion import expand
 from kajitori.kubelet.probes.http import Outcome, ProbeError, describe, probe_http, request_of, resolve_port
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeDeadline, RuntimeFailure
@@ -57,7 +57,7 @@ class Thresholds:
         return passed
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Target:
     """The container that is probed. `ip` is called anew for every probe."""
 

@@ -1,9 +1,9 @@
 """containerd's configuration as text, and the properties of this host that it depends on."""
 
 import json
+from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.kit.immutable import immutable
 from kajitori.kit.kernel_modules import load_module
 from kajitori.kit.mounts import MOUNTINFO, mount_points
 from kajitori.kubelet.runtime.host_containerd import HOST_CONFIG, read_host_containerd, toml_tables
@@ -18,7 +18,7 @@ CRI_NAMESPACE = "k8s.io"
 OVERLAY_ON_ITSELF = ("overlay", "fuse.fuse-overlayfs")
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ContainerdConfig:
     root: Path
     """Images and snapshots; survives reboots."""
@@ -64,7 +64,7 @@ def snapshotter_file(socket: Path) -> Path:
     return socket.with_name("snapshotter")
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class HostTraits:
     """Properties of this host that containerd's configuration depends on."""
 

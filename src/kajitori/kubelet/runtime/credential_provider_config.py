@@ -1,11 +1,10 @@
 """CredentialProviderConfig: which program knows the credentials for which images (the API reference has its fields)."""
 
 from collections.abc import Iterator, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from kajitori.configuration.section import Section
-from kajitori.kit.immutable import immutable
 
 KIND, GROUP = "CredentialProviderConfig", "kubelet.config.k8s.io"
 VERSIONS = ("v1", "v1beta1", "v1alpha1")
@@ -13,7 +12,7 @@ SPOKEN = tuple(f"credentialprovider.kubelet.k8s.io/{version}" for version in VER
 PER_TOKEN, PER_ACCOUNT = "Token", "ServiceAccount"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class AccountToken:
     """The wishes of a program that wants a token of the pod's service account, with some of the account's
     annotations."""
@@ -26,7 +25,7 @@ class AccountToken:
     cached_per: str
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Provider:
     name: str
     """The name of the provider, and of its program."""

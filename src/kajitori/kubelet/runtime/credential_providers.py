@@ -11,6 +11,7 @@ import logging
 import os
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +21,6 @@ from kajitori.api.meta import Object, annotations_of, namespace_of, uid_of
 from kajitori.client.interface import Disconnected
 from kajitori.configuration.section import BadConfiguration, duration_s
 from kajitori.kit.clock import Clock, within
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.metrics import AgentFigures
 from kajitori.kubelet.object_source import ObjectSource
 from kajitori.kubelet.runtime.credential_provider_config import PER_TOKEN, Provider, read_providers
@@ -39,7 +39,7 @@ class ProviderFailed(Exception):
     """The message contains nothing of the program's answer."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Account:
     """The service account of a pod, as far as a program may know it."""
 
@@ -48,7 +48,7 @@ class _Account:
     annotations: Mapping[str, str]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Kept:
     until_s: float
     places: Places

@@ -9,20 +9,19 @@ import base64
 import binascii
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
-from kajitori.kit.immutable import immutable
 
 DOCKER_HUB = "index.docker.io"
 _KINDS = {"kubernetes.io/dockerconfigjson": ".dockerconfigjson", "kubernetes.io/dockercfg": ".dockercfg"}
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Origin:
     """The Secret that a credential comes from, or the service account that it was given to."""
 
@@ -32,7 +31,7 @@ class Origin:
     is_account: bool = False
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Credential:
     username: str = field(repr=False)
     password: str = field(repr=False)

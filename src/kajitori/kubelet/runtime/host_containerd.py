@@ -10,13 +10,11 @@ import json
 import logging
 from collections.abc import Iterator, Mapping
 from copy import deepcopy
-from dataclasses import field
+from dataclasses import dataclass, field
 from glob import iglob
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
-
-from kajitori.kit.immutable import immutable
 
 logger = logging.getLogger(__name__)
 
@@ -30,7 +28,7 @@ _IMAGE_PLUGINS = ("io.containerd.cri.v1.images", "io.containerd.grpc.v1.cri", "c
 """Names of the same settings in versions 3, 2 and 1 of the configuration."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class HostContainerd:
     runtimes: Mapping[str, Table] = field(default_factory=dict)
     """Runtimes by the handler that a RuntimeClass names, without our own."""

@@ -6,12 +6,11 @@ later), RuntimeNotFound (no such sandbox, container or image) and RuntimeDeadlin
 """
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import Enum, StrEnum
 from pathlib import Path
 from typing import Protocol
 
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.runtime.credentials import Credential
 
 AroundPull = Callable[[Callable[[], Awaitable[str]]], Awaitable[str]]
@@ -62,14 +61,14 @@ class ProfileKind(StrEnum):
     LOCALHOST = "Localhost"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class SecurityProfile:
     kind: ProfileKind
     local: str = ""
     """For a localhost profile: a file for seccomp, a name for AppArmor."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class SelinuxLabel:
     user: str = ""
     role: str = ""
@@ -77,7 +76,7 @@ class SelinuxLabel:
     level: str = ""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class PortMapping:
     protocol: str
     container_port: int
@@ -85,14 +84,14 @@ class PortMapping:
     host_ip: str = ""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class DnsConfig:
     servers: tuple[str, ...] = ()
     searches: tuple[str, ...] = ()
     options: tuple[str, ...] = ()
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class UserRange:
     """The node's user and group ids that stand for 0 and up in a pod."""
 
@@ -100,7 +99,7 @@ class UserRange:
     length: int
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Namespaces:
     network: NamespaceMode = NamespaceMode.POD
     pid: NamespaceMode = NamespaceMode.CONTAINER
@@ -110,7 +109,7 @@ class Namespaces:
     """None for the node's own users."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Resources:
     """Linux cgroup settings; 0 leaves one unset. CPU period and quota are in microseconds."""
 
@@ -129,7 +128,7 @@ class Resources:
     """Files of cgroup v2 with their content."""
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class SandboxConfig:
     name: str
     uid: str
@@ -158,7 +157,7 @@ class SandboxConfig:
     """The resources of the programs that the runtime runs beside them."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Mount:
     container_path: str
     host_path: str
@@ -170,14 +169,14 @@ class Mount:
     """Whether SELinux gives the files the container's label, so that it may use them."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Device:
     container_path: str
     host_path: str
     permissions: str = "rwm"
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Security:
     add_capabilities: tuple[str, ...] = ()
     drop_capabilities: tuple[str, ...] = ()
@@ -198,7 +197,7 @@ class Security:
     """Whether groups that the image gives to the user are ignored (supplementalGroupsPolicy)."""
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ContainerConfig:
     name: str
     attempt: int
@@ -221,7 +220,7 @@ class ContainerConfig:
     namespaces: Namespaces = Namespaces()
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class SandboxRecord:
     id: str
     name: str
@@ -236,7 +235,7 @@ class SandboxRecord:
     runtime_handler: str = ""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ProcessUser:
     """The user of a container's first process."""
 
@@ -245,7 +244,7 @@ class ProcessUser:
     groups: tuple[int, ...]
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ContainerRecord:
     """Times are seconds since the epoch, or 0 when the event has not happened."""
 
@@ -271,7 +270,7 @@ class ContainerRecord:
     """Mount paths whose submounts are read-only too."""
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ImageRecord:
     id: str
     tags: tuple[str, ...]
@@ -281,7 +280,7 @@ class ImageRecord:
     username: str = ""
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ContainerUsage:
     container_id: str
     timestamp_s: float
@@ -295,7 +294,7 @@ class ContainerUsage:
     disk_inodes_used: int = 0
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ImageDisk:
     """Where the runtime keeps images, and how much room they take."""
 
@@ -304,7 +303,7 @@ class ImageDisk:
     inodes_used: int
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ExecResult:
     stdout: bytes
     stderr: bytes
@@ -317,7 +316,7 @@ class RuntimeEventKind(StrEnum):
     OUT_OF_MEMORY = "oom"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class RuntimeEvent:
     """Something happened to a container or sandbox (the runtime gives both one space of ids)."""
 
@@ -325,19 +324,19 @@ class RuntimeEvent:
     container_id: str
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class RuntimeVersion:
     name: str
     version: str
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class HandlerFeatures:
     recursive_read_only: bool = False
     user_namespaces: bool = False
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class RuntimeHealth:
     """Empty strings mean healthy; others are the runtime's own reason. containerd 1.6 does not report its features."""
 

@@ -1,9 +1,9 @@
 """The CRI log format: `<RFC 3339 time> <stdout|stderr> <P|F> <content>`; P is a part of a line, F its end."""
 
-from kajitori.kit.immutable import immutable
+from dataclasses import dataclass
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class LogEntry:
     timestamp: bytes
     stream: bytes

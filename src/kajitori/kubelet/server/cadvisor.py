@@ -7,12 +7,12 @@ the cgroup below the node's own, so that it reads as on a machine with one node.
 import os
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.pods import BEST_EFFORT, BURSTABLE, GUARANTEED
 from kajitori.kit.exposition import Family, Labels, Sample, Timed
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.cgroups.limits import class_cgroup, pod_cgroup
 from kajitori.kubelet.cgroups.usage import CgroupFiles, Figure, network_figures
 from kajitori.kubelet.config import KubeletConfig
@@ -82,7 +82,7 @@ _COUNTERS |= {
 }
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Runs:
     """The running parts of a pod."""
 

@@ -3,11 +3,11 @@
 import os
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterator
+from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.times import parse_timestamp
 from kajitori.kit.http_messages import Request
-from kajitori.kit.immutable import immutable
 from kajitori.kit.inotify import DirectoryWatch
 from kajitori.kubelet.runtime.log_lines import LogEntry, parse_line
 
@@ -17,7 +17,7 @@ Subscribe = Callable[[Callable[[], None]], Callable[[], None]]
 """Takes a function to call upon a change, and returns one that ends the subscription."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class LogOptions:
     follow: bool = False
     timestamps: bool = False

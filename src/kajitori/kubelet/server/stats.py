@@ -5,12 +5,12 @@ from __future__ import annotations
 import os
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.kit.exposition import Family, Labels, Sample, Timed
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.node.machine import memory_bytes
 from kajitori.kubelet.runtime.interface import ContainerUsage
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 NANOSECONDS = 10**9
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class PodContainers:
     """A pod and its running containers: name and start time by container id."""
 
@@ -30,7 +30,7 @@ class PodContainers:
     started_s: float
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class NodeUsage:
     timestamp_s: float
     cpu_total_ns: int

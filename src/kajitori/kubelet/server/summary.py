@@ -1,11 +1,10 @@
 """/stats/summary: the resource usage of the node and its pods, for metrics adapters and capacity tools."""
 
 from collections.abc import Iterable, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.times import timestamp
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.cgroups.usage import Figure, Stalls, Swap
 from kajitori.kubelet.runtime.interface import ContainerUsage
 from kajitori.kubelet.server.stats import CpuRates, NodeUsage, PodContainers
@@ -13,7 +12,7 @@ from kajitori.kubelet.server.stats import CpuRates, NodeUsage, PodContainers
 _IN_MEMORY = "Memory"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Surroundings:
     """Figures besides processors and memory, by the uids of pods, and "" for the node."""
 

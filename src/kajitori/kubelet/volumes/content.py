@@ -1,11 +1,11 @@
 """Collects the payload of a volume whose files come from the API."""
 
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from kajitori.api.core import CONFIG_MAP, SECRET
 from kajitori.api.meta import Object, namespace_of, uid_of
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.object_source import ObjectSource, Token
 from kajitori.kubelet.volumes.payload import (
     MODE_DEFAULT,
@@ -30,7 +30,7 @@ TOKEN_MODE = 0o600
 """The mode of a token that belongs to the user all containers run as, or that fsGroup opens to a group (KEP-1205)."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Downward:
     """Functions that read a pod's own fields and resources."""
 

@@ -1,13 +1,13 @@
 """The interface between a pod's volumes and the plugins that provide them, in-tree or CSI."""
 
+from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.meta import Object, name_of
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.volumes.content import Downward
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class VolumeUse:
     """One entry of a pod's `volumes`."""
 
@@ -48,7 +48,7 @@ class VolumeUse:
         return self.pod_dir / "volumes" / plugin.replace("/", "~") / str(self.volume["name"])
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Placement:
     """The result of a set-up."""
 

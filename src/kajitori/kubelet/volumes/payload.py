@@ -2,9 +2,9 @@
 
 import base64
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 
 from kajitori.api.meta import Object
-from kajitori.kit.immutable import immutable
 from kajitori.kubelet.secrets_text import decode_secret
 
 MODE_DEFAULT = 0o644
@@ -14,7 +14,7 @@ class MissingPart(Exception):
     """Something that is not optional is missing; the message is upstream's."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class File:
     content: bytes
     mode: int

@@ -12,7 +12,6 @@ from kajitori.api.meta import Object, uid_of
 from kajitori.api.pod_claims import CLAIMS, used_volumes
 from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 from kajitori.kit.mounts import remove_tree, unmount_under
 from kajitori.kit.threads import in_own_thread
 from kajitori.kubelet.object_source import ObjectSource
@@ -31,7 +30,7 @@ from kajitori.kubelet.volumes.sub_path import SUB_PATHS
 USES = ("volumeMounts", "volumeDevices")
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class VolumesNode:
     """The properties of the node that volumes depend on."""
 

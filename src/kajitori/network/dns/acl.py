@@ -1,10 +1,10 @@
 """Access control by client address and query type: CoreDNS's plugin `acl` (coredns.io/plugins/acl)."""
 
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from enum import StrEnum
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.dns.answers import Name, RdataType
 from kajitori.network.dns.arguments import Line, Zones, read_type, within
 
@@ -16,7 +16,7 @@ class Action(StrEnum):
     DROP = "drop"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Policy:
     """Applies to all types if `kinds` is empty, and to all clients if `networks` is."""
 

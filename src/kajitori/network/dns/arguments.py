@@ -1,6 +1,7 @@
 """Parses the arguments of Corefile directives. Every function raises ValueError with a message for the user."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from ipaddress import ip_network
 from typing import Any
 
@@ -9,7 +10,6 @@ import dns.name
 import dns.rcode
 import dns.rdatatype
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.dns.answers import Name, RdataType
 from kajitori.network.dns.corefile import Directive
 
@@ -17,7 +17,7 @@ Zones = tuple[Name, ...]
 ROOT = dns.name.root
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Line:
     """A directive without its name, with its context."""
 

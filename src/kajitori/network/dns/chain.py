@@ -3,7 +3,7 @@
 acl -> any -> cache -> rewrite -> template -> hosts -> kubernetes -> file -> forward
 """
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 import dns.exception
 import dns.message
@@ -12,7 +12,6 @@ import dns.rdatatype
 import dns.rrset
 
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 from kajitori.network.dns.acl import Action, action_for
 from kajitori.network.dns.answers import ALIASES_MAX, TTL_S, Answer, Name, RdataType
 from kajitori.network.dns.arguments import ROOT, within
@@ -31,7 +30,7 @@ _HOST_RESOLVERS = Forward(ROOT)
 _MINIMAL_ANY = (8482, "IN", "HINFO", '"ANY obsoleted" "See RFC 8482"')
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Lookup:
     name: Name
     kind: RdataType
@@ -43,7 +42,7 @@ class Lookup:
     """The number of CNAME records that led to this name."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Result:
     plugin: str
     answer: Answer | bytes

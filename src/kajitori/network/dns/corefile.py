@@ -2,10 +2,8 @@
 
 import re
 from collections import deque
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import NamedTuple
-
-from kajitori.kit.immutable import immutable
 
 _TOKEN = re.compile(r'"(?P<quoted>(?:\\.|[^"\\])*)"|#[^\n]*|\n|[^\s#]+', re.DOTALL)
 _DEPTH_MAX = 8
@@ -15,7 +13,7 @@ class SyntaxMistake(ValueError):
     """The message names the line and the mistake."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Directive:
     """The words of a line, and the directives in the block after it. For a server block the words are its zones."""
 

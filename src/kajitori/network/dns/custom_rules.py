@@ -1,9 +1,8 @@
 """A cluster's custom DNS rules, as `custom_rules_sources` reads them and `chain` applies them."""
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.dns.acl import Policy
 from kajitori.network.dns.answers import Answer, Name, RdataType
 from kajitori.network.dns.arguments import ROOT, Zones, within
@@ -15,7 +14,7 @@ from kajitori.network.dns.templates import Template
 from kajitori.network.dns.zone_files import ZoneFile
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class CacheLimit:
     """The longest TTL of one class of responses. Those for names in `disabled` are not cached."""
 
@@ -23,7 +22,7 @@ class CacheLimit:
     disabled: Zones = ()
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Caching:
     zones: Zones | None = None
     """The zones of the `cache` directive; None without one, and then only forwarded responses are limited."""
@@ -36,7 +35,7 @@ class Caching:
         return limit.ttl_s if within(name, self.zones or (ROOT,)) and not within(name, limit.disabled) else None
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ZoneRules:
     """The rules of a server block."""
 
@@ -77,7 +76,7 @@ class ZoneRules:
         return sorted((rule for rule in self.forwards if rule.covers(name)), key=lambda rule: -len(rule.zone))
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Problem:
     """A part of a ConfigMap that is ignored or, with `closes`, that makes queries fail."""
 
@@ -86,7 +85,7 @@ class Problem:
     closes: bool = False
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class CustomRules:
     """Rules by zone; the root zone is always there."""
 

@@ -2,12 +2,11 @@
 
 import ssl
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from ipaddress import ip_address
 
 import dns.rcode
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.dns.answers import Name
 from kajitori.network.dns.arguments import Line, Zones, read_number, read_rcode, read_zones, within
 from kajitori.network.dns.transport import Server, tls_context
@@ -19,7 +18,7 @@ _POLICIES = ("random", "round_robin", "sequential")
 _DEFAULTS = ForwardOptions()
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Forward:
     """The servers to query for names below `zone`; no servers stand for the host's resolvers."""
 

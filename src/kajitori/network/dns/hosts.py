@@ -1,19 +1,19 @@
 """Records from lines as in /etc/hosts: CoreDNS's plugin `hosts` (coredns.io/plugins/hosts)."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from ipaddress import ip_address
 
 import dns.rdatatype
 import dns.reversename
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.dns.answers import Answer, Name, RdataType, addresses, if_asked
 from kajitori.network.dns.arguments import Line, Zones, read_name, read_number, read_zones, within
 
 OPTIONS = ("ttl", "fallthrough", "no_reverse", "reload")
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Hosts:
     zones: Zones
     addresses: Mapping[Name, list[str]]

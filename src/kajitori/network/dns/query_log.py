@@ -2,6 +2,7 @@
 
 import logging
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 
 import dns.exception
@@ -14,7 +15,6 @@ import dns.rdataclass
 import dns.rdatatype
 
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 from kajitori.kit.log import bounded_file
 
 logger = logging.getLogger(__name__)
@@ -31,7 +31,7 @@ _FLAGS = (("qr", 0x8000), ("aa", 0x400), ("tc", 0x200), ("rd", 0x100), ("ra", 0x
 _PLAIN_BYTES, _TCP_BYTES = 512, 65535
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class LogRule:
     """Questions about names below `zone` are logged when their answer belongs to one of the classes."""
 
@@ -40,7 +40,7 @@ class LogRule:
     classes: frozenset[str] = frozenset({"all"})
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Exchange:
     """A question and its answer, as bytes, and how long the client waited."""
 

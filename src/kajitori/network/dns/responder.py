@@ -1,6 +1,7 @@
 """Responds to DNS queries, from bytes to bytes. Encoded responses are cached."""
 
 import logging
+from dataclasses import dataclass
 
 import dns.exception
 import dns.message
@@ -10,7 +11,6 @@ import dns.rdataclass
 
 from kajitori.api.meta import ObjectKey
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 from kajitori.network.dns.answers import TTL_S, Answer
 from kajitori.network.dns.chain import Chain, Lookup
 from kajitori.network.dns.custom_rules import CustomRules
@@ -24,7 +24,7 @@ from kajitori.network.dns.zone import Zone
 logger = logging.getLogger(__name__)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ResponderConfig:
     ready_answers: int = 4096
     """Answers cached as bytes; the oldest make room."""

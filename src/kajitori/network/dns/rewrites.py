@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
@@ -10,7 +10,6 @@ import dns.rcode
 import dns.rdatatype
 import dns.rrset
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.dns.answers import Answer, Name, RdataType
 from kajitori.network.dns.arguments import Line, dotted, read_name, read_number, read_pattern, read_rcode, read_type
 
@@ -25,7 +24,7 @@ _NAME_IN_DATA = {"CNAME": "target", "DNAME": "target", "NS": "target", "PTR": "t
 _NAME_IN_DATA |= {"MX": "exchange", "NAPTR": "replacement", "SOA": "mname"}
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Rewritten:
     """A query after some rules, and the changes that its response needs, in the order of the rules."""
 
@@ -41,7 +40,7 @@ class Rewritten:
         return replace(answer, answers=records)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Rewrite:
     apply: Callable[[Rewritten], Rewritten | None]
     """Returns None if the rule does not match."""

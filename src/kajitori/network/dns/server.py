@@ -5,7 +5,7 @@ import contextlib
 import importlib.util
 import logging
 from collections.abc import Callable
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
@@ -15,7 +15,6 @@ from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, WatchEventType
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.exposition import Figures
-from kajitori.kit.immutable import immutable
 from kajitori.network.dns.custom_rules_controller import CustomRulesController
 from kajitori.network.dns.directory import CacheDirectory
 from kajitori.network.dns.metrics import DnsFigures
@@ -36,7 +35,7 @@ if importlib.util.find_spec("dns") is None:  # reported at the start, not at the
 logger = logging.getLogger(__name__)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class DnsServerConfig:
     addresses: tuple[str, ...]
     port: int = 53

@@ -1,16 +1,16 @@
 """The addresses behind a headless Service, with the labels that they have under its name."""
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 from ipaddress import AddressValueError, IPv4Address, IPv6Address
 
 from kajitori.api.meta import Object
-from kajitori.kit.immutable import immutable
 from kajitori.network.addresses import canonical, is_ip, is_port
 
 ADDRESS_KINDS = ("IPv4", "IPv6")
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Target:
     host: str
     ip: str

@@ -3,6 +3,7 @@
 import logging
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 import dns.exception
@@ -11,7 +12,6 @@ import dns.rdatatype
 import dns.rrset
 import dns.zonefile
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.dns.answers import Answer, Name, RdataType
 from kajitori.network.dns.arguments import ROOT, Line, Zones, read_pattern, read_rcode, read_type, within
 
@@ -27,7 +27,7 @@ _DEFAULT_TTL_S = 3600
 _ANY = dns.rdatatype.ANY
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Template:
     zones: Zones
     kind: RdataType

@@ -8,7 +8,6 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from kajitori.kit.clock import Clock, within
-from kajitori.kit.immutable import immutable
 from kajitori.network.dns.transport import Server, TlsClient, over_tcp, over_udp, tls_context
 from kajitori.network.dns.wire import truncated
 
@@ -23,7 +22,7 @@ class Unreachable(Exception):
     """No resolver responded, or too many queries are in flight."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ForwardOptions:
     """The options of a `forward` directive."""
 
@@ -44,7 +43,7 @@ class ForwardOptions:
 _DEFAULTS = ForwardOptions()
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class UpstreamConfig:
     servers: tuple[Server, ...] = ()
     timeout_s: float = 2.0

@@ -1,11 +1,11 @@
 """The settings of the cluster's own zone."""
 
-from kajitori.kit.immutable import immutable
+from dataclasses import dataclass
 
 CLUSTER_DOMAIN = "cluster.local"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ZoneConfig:
     domain: str = CLUSTER_DOMAIN
     dns_ips: tuple[str, ...] = ("10.96.0.10",)

@@ -1,6 +1,7 @@
 """Zones from master files (RFC 1035, 5): CoreDNS's plugin `file`, with the text in the ConfigMap."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 
 import dns.exception
 import dns.name
@@ -12,7 +13,6 @@ import dns.rdatatype
 import dns.rrset
 import dns.zone
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.dns.answers import ALIASES_MAX, Answer, Name, RdataType
 from kajitori.network.dns.arguments import Line, Zones, within
 
@@ -20,7 +20,7 @@ _DIRECTIVES = ("$ORIGIN", "$TTL")
 """Others read further files, or make any number of records."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ZoneFile:
     zone: Name
     nodes: Mapping[Name, dns.node.Node]

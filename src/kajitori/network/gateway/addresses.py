@@ -1,17 +1,17 @@
 """Allocates a dedicated address per IP family to each Gateway, from the unused end of the node network."""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.kit.addresses import Network
-from kajitori.kit.immutable import immutable
 from kajitori.network.family import FAMILIES
 from kajitori.network.gateway.model import Condition, age
 
 _IPV6_MAX = 256
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Pool:
     network: Network
     taken: frozenset[str] = frozenset()
@@ -26,7 +26,7 @@ class Pool:
         ]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Given:
     """The addresses of a Gateway, one for each family, or the condition that says why it has none."""
 

@@ -1,10 +1,10 @@
 """Decides which listeners a route is attached to, for each of its parents."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 
 from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey, namespace_of
-from kajitori.kit.immutable import immutable
 from kajitori.network.gateway.hosts import common_hosts
 from kajitori.network.gateway.listeners import admits
 from kajitori.network.gateway.model import Attached, Condition, Entrance, Listener, World
@@ -12,7 +12,7 @@ from kajitori.network.gateway.model import Attached, Condition, Entrance, Listen
 _ACCEPTED: Condition = ("True", "Accepted", "the route is attached")
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Parent:
     """A parent of a route that belongs to us."""
 

@@ -4,7 +4,7 @@ runs Envoy."""
 import logging
 from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from contextlib import suppress
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 
 from kajitori.api.core import CONFIG_MAP, NAMESPACE, SERVICE
@@ -18,7 +18,6 @@ from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
-from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.control.acceptance import Acceptance
 from kajitori.network.envoy.control.events import NoticeEvents
 from kajitori.network.envoy.control.peers import OtherPlaces
@@ -50,7 +49,7 @@ _NOTHING = EnvoyResources([], {"name": "", "virtual_hosts": []}, {}, {}, {})
 _PATIENCE_S = 10.0
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class GatewayConfig:
     pools: tuple[Pool, ...]
     """One for each address family, the primary one first. Without any, another machine gives the addresses and tells

@@ -5,7 +5,6 @@ from dataclasses import dataclass, field
 
 from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey
-from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.resources.certificates import Certificate
 
 Condition = tuple[str, str, str]
@@ -47,7 +46,7 @@ class World:
     """Routes and Gateways that Envoy does not take, with its reason."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Lookups:
     """Finds objects, and remembers which ones were asked for, whether found or not."""
 
@@ -132,7 +131,7 @@ class Entrance:
         return found
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Attached:
     """A route at one listener, with the hosts that both have."""
 

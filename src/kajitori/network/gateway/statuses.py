@@ -2,11 +2,11 @@
 
 import copy
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass
 
 from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey, key_of, set_condition
 from kajitori.api.resource import Resource
-from kajitori.kit.immutable import immutable
 from kajitori.network.gateway.addresses import Given
 from kajitori.network.gateway.compiler import Compiled
 from kajitori.network.gateway.listeners import may_join, parent_of
@@ -67,7 +67,7 @@ _PASSING = ("ResolvedRefs", "InsecureFrontendValidationMode")
 """Conditions that a Gateway has only while they mean something."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Wanted:
     """An object whose status is to be another."""
 
@@ -76,7 +76,7 @@ class Wanted:
     status: Object
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Places:
     """Where Gateways are reached: each at its own address, and those in `whole` at the machines', too."""
 

@@ -4,7 +4,7 @@ import asyncio
 import logging
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +17,6 @@ from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
-from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.control.acceptance import Acceptance, short
 from kajitori.network.envoy.control.events import NoticeEvents
 from kajitori.network.envoy.control.secrets import Secrets
@@ -60,7 +59,7 @@ _SECRETS_S = 10.0
 """How long a new agent waits for Secrets before it changes what Envoy serves."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class IngressConfig:
     directory: Path
     """Envoy's files: settings, logs, sockets. Kept between runs, removed with the node's data."""

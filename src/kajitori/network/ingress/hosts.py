@@ -1,10 +1,9 @@
 """Decides what one host serves, from the rules that all Ingresses have for it."""
 
 from collections.abc import Iterable, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from kajitori.api.meta import ObjectKey
-from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.resources.clusters import Upstream, why_unreachable
 from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.envoy.resources.notices import CLOSED, NO_BACKEND, Notice
@@ -19,7 +18,7 @@ from kajitori.network.ingress.tls_passthrough import passed_hosts
 _LONELY = "is not served: this is a canary, and no other Ingress of its namespace has a rule for the same host and path"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Host:
     """`rules` are in the order in which they are tried."""
 

@@ -12,10 +12,10 @@ import logging
 import os
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.meta import Object, ObjectKey
-from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.resources.filters import AUTH_SOCKET
 from kajitori.network.envoy.resources.settings import BasicAuth
 from kajitori.network.ingress.passwords import is_password, read_users
@@ -30,7 +30,7 @@ _HEAD_BYTES_MAX = 1 << 17
 _PASSWORD_BYTES_MAX = 1024
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Access:
     """The users of an Ingress, with their hashed passwords."""
 

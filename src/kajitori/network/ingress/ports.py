@@ -1,12 +1,12 @@
 """The two listeners of the Ingresses, with the certificate and the filter chain for each host."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from kajitori.api.core import SECRET
 from kajitori.api.meta import ObjectKey
 from kajitori.api.networking import DEFAULT_CERTIFICATE
-from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.resources.certificates import Certificate, read_certificate
 from kajitori.network.envoy.resources.listeners import FALLBACK_CERTIFICATE, ListenConfig, listeners
 from kajitori.network.envoy.resources.model import Lookup
@@ -19,7 +19,7 @@ from kajitori.network.ingress.tls import choose_certificates, with_client_auth
 Resource = dict[str, Any]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Ports:
     listeners: list[Resource]
     certificates: dict[str, Resource]

@@ -2,12 +2,11 @@
 
 import logging
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, TypeVar
 
 from kajitori.api.ingresses import class_of
 from kajitori.api.meta import Object, ObjectKey, key_of
-from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.resources.clusters import ServiceAt, Upstream, find_upstream, why_unreachable
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import Lookup
@@ -26,7 +25,7 @@ T = TypeVar("T")
 FAULT = "internal error in Kajitori; see the node agent's log"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Known:
     """One Ingress. The default values stand for one that does not exist."""
 

@@ -13,7 +13,6 @@ from typing import Any
 from kajitori.api.core import CONFIG_MAP
 from kajitori.api.machines import STREAM_PORTS
 from kajitori.api.meta import Object, ObjectKey
-from kajitori.kit.immutable import immutable
 from kajitori.kit.numbers import unsigned
 from kajitori.network.envoy.resources.clusters import (
     Backend,
@@ -55,7 +54,7 @@ class Stream:
         return f"{self.protocol.lower()}-{self.port}"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Streams:
     """Envoy's resources for the ports in the ConfigMaps."""
 

@@ -5,12 +5,11 @@ between equals the older Ingress wins. So nobody takes a host from its owner by 
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from enum import IntEnum
 from typing import Any
 
 from kajitori.api.meta import ObjectKey
-from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.resources.certificates import Certificate, covers
 from kajitori.network.envoy.resources.listeners import ServerCertificate
 from kajitori.network.envoy.resources.notices import BAD_CERTIFICATE, Notice
@@ -28,7 +27,7 @@ class _Claim(IntEnum):
     IN_CERTIFICATE = 2
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ChosenCertificates:
     served: tuple[ServerCertificate, ...]
     resources: dict[str, Resource]

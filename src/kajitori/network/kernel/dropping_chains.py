@@ -7,10 +7,10 @@ They drop by their policy or by a rule without any condition, perhaps in a chain
 import json
 import shutil
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.family import FAMILIES, IPFamily
 from kajitori.network.kernel.command import run
 from kajitori.network.layout import TABLE_PREFIX, ClusterNetwork
@@ -24,7 +24,7 @@ Place = tuple[str, str, str]
 """Family, table and name of a chain."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class DroppingChain:
     family: str
     table: str

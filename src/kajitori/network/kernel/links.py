@@ -2,15 +2,15 @@
 
 import json
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from typing import Any
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.kernel.command import run
 
 DEFAULT = "default"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Link:
     is_up: bool
     addresses: frozenset[str]

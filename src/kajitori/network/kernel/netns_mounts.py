@@ -10,9 +10,9 @@ import contextlib
 import fcntl
 import os
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.kit.immutable import immutable
 from kajitori.kit.mounts import MOUNTINFO, MS_BIND, MS_MOVE, MS_REC, MS_SHARED, mount, unmount
 from kajitori.network.errors import NetworkError
 from kajitori.network.kernel.netns import NETNS_DIRECTORY
@@ -21,7 +21,7 @@ ASIDE = Path("/run/kajitori/netns-aside")
 """Where the folder's mount is moved while the hidden mounts are taken away."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Mount:
     number: int
     parent: int
@@ -29,7 +29,7 @@ class _Mount:
     is_shared: bool
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class NetnsMounts:
     """The state of the folder according to /proc/self/mountinfo."""
 

@@ -4,9 +4,9 @@ import contextlib
 import json
 import os
 from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.errors import CommandFailed, CommandMissing, NetworkError
 from kajitori.network.kernel.command import nft, run
 from kajitori.network.kernel.sysctl_record import (
@@ -50,7 +50,7 @@ CONNECTIONS_MAX = "net/netfilter/nf_conntrack_max"
 CONNECTIONS_LIMIT = 1024 * 1024
 
 
-@immutable(kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ConnectionTracking:
     """Settings of connection tracking, as kube-proxy makes them; 0 leaves the machine's own value."""
 

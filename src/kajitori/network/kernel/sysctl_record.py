@@ -5,11 +5,10 @@ The record is below /run because, like the changes, it must not outlive a reboot
 
 import json
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from kajitori.kit.files import replace_file
-from kajitori.kit.immutable import immutable
 
 RECORD = Path("/run/kajitori/sysctls.json")
 LOCALNET = "net/ipv4/conf/all/route_localnet"
@@ -20,7 +19,7 @@ REDIRECTS = "net/ipv4/conf/all/accept_redirects"
 Read = Callable[[str], str | None]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class SysctlRecord:
     changes: Mapping[str, tuple[str, str]] = field(default_factory=dict)
     """The original and the written value of each sysctl, in the order of writing."""

@@ -5,7 +5,7 @@ import json
 import logging
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import ExitStack
-from dataclasses import field
+from dataclasses import dataclass, field
 from ipaddress import ip_network
 from pathlib import Path
 from typing import Any
@@ -16,7 +16,6 @@ from kajitori.client.cache import Cache
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.kit.files import replace_file
-from kajitori.kit.immutable import immutable
 from kajitori.network.family import FAMILIES, IPV4, family_of
 from kajitori.network.kernel.command import ip_batch
 from kajitori.network.kernel.links import Link, observe_links
@@ -39,7 +38,7 @@ CONFLIST = "10-kajitori.conflist"
 _RETRY = Backoff(initial_s=1.0, max_s=1.0)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class PodNetworkConfig:
     node_name: str
     conf_dir: Path

@@ -3,16 +3,16 @@
 import base64
 import json
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.layout import CNI_NETWORK, POD_BRIDGE
 
 RESULTS = (Path("/var/lib/cni/results"), Path("/var/lib/cni/cache/results"))
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class PodResult:
     """The network of one sandbox."""
 

@@ -2,9 +2,9 @@
 
 import json
 from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass
 from typing import Any
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.errors import CommandFailed
 from kajitori.network.kernel.command import run
 from kajitori.network.kernel.links import Link
@@ -12,7 +12,7 @@ from kajitori.network.kernel.links import Link
 USUAL_MTU = 1500
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Way:
     is_direct: bool
     """Whether the other machine is on the same link, so that it can be the next hop of a route."""

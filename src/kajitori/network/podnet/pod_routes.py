@@ -8,7 +8,7 @@ import json
 import logging
 from collections.abc import Iterable, Mapping
 from contextlib import ExitStack
-from dataclasses import field, replace
+from dataclasses import dataclass, field, replace
 from ipaddress import ip_network
 from typing import Any, Literal
 
@@ -18,7 +18,6 @@ from kajitori.api.networking import SERVICE_CIDR
 from kajitori.client.cache import Cache
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 from kajitori.network.family import FAMILIES, IPV4, family_of
 from kajitori.network.kernel.command import ip_batch, run
 from kajitori.network.kernel.links import observe_links
@@ -45,7 +44,7 @@ Tunnel = Literal["auto", "always", "never"]
 """Whether packets to other machines' pods go through the tunnel; "auto" uses it where a router is between them."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class RouteKeeperConfig:
     node_name: str
     network: ClusterNetwork = field(default_factory=ClusterNetwork)

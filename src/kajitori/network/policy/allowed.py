@@ -2,10 +2,9 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from itertools import pairwise
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.policy.blocks import Block, contains
 from kajitori.network.policy.documents import ANYWHERE, EVERY_POD, Direction, Ends, Peers, Port, Rule, together
 from kajitori.network.policy.selections import Pod
@@ -14,7 +13,7 @@ PodPorts = Mapping[tuple[str, str], int]
 """The numbers of a pod's ports by protocol and name."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Segment:
     """Neighbouring ports with the same allowed ends. The segments of a protocol do not overlap."""
 
@@ -23,7 +22,7 @@ class Segment:
     ends: Ends
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class NamedPort:
     """The port that each of these pods gives a name, which may differ from pod to pod."""
 
@@ -39,7 +38,7 @@ class NamedPort:
         return pod.ports.get((self.protocol, self.name))
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Allowed:
     """The connections that a pod may have. `always` holds for every port of every protocol; the rest leaves it out."""
 

@@ -4,13 +4,12 @@ The rules are those of the NetworkPolicy API (networking.k8s.io/v1).
 """
 
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
 from kajitori.api.meta import Object, namespace_of
 from kajitori.api.selectors import EVERYTHING, LabelSelector, from_label_selector
-from kajitori.kit.immutable import immutable
 from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.policy.blocks import Block, block_of, union
 
@@ -22,7 +21,7 @@ class Direction(StrEnum):
     EGRESS = "egress"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Peers:
     """Pods chosen by their labels, either in one namespace or in all that a selector chooses."""
 
@@ -43,7 +42,7 @@ class Peers:
 EVERY_POD = Peers(EVERYTHING)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Ends:
     """The allowed other ends of a connection."""
 
@@ -65,7 +64,7 @@ def together(ends: Collection[Ends]) -> Ends:
     return Ends(False, peers, union(block for each in ends for block in each.blocks))
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Port:
     """A range of ports, or the port that a container of the pod that is connected to gives this name."""
 
@@ -75,7 +74,7 @@ class Port:
     name: str = ""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Rule:
     """Without `ports`, every port of every protocol is allowed."""
 
@@ -83,7 +82,7 @@ class Rule:
     ports: tuple[Port, ...] = ()
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Policy:
     """The rules of a direction that the policy does not concern are None."""
 

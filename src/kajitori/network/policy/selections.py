@@ -2,17 +2,16 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Protocol
 
 from kajitori.api.meta import ObjectKey
 from kajitori.api.selectors import EVERYTHING, LabelSelector
-from kajitori.kit.immutable import immutable
 from kajitori.network.policy.documents import Peers
 from kajitori.network.policy.selector_index import LabelIndex, Labels, SelectorIndex
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Pod:
     """A pod with an address of its own."""
 

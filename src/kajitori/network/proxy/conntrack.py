@@ -7,8 +7,8 @@ Speaks ctnetlink (linux/netfilter/nfnetlink_conntrack.h) on a plain socket.
 import socket
 import struct
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.proxy.rules import Destination, Sender
 
@@ -24,7 +24,7 @@ _NUMBER, _SOURCE_PORT, _DESTINATION_PORT = 1, 2, 3
 _BUFFER_BYTES = 1 << 16
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Flow:
     """A tracked connection: the client's destination, the endpoint that answers, and the kernel's attributes that
     identify it."""

@@ -5,10 +5,10 @@ the EndpointSlices if every endpoint has one; only this node's endpoints under a
 """
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from kajitori.api.meta import Object, labels_of
-from kajitori.kit.immutable import immutable
 from kajitori.network.addresses import is_port
 from kajitori.network.family import IPV4, IPFamily
 
@@ -23,7 +23,7 @@ class Endpoint(NamedTuple):
     node: str = ""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class NodeView:
     """The node for which rules are compiled; a zone is optional."""
 
@@ -33,7 +33,7 @@ class NodeView:
     """Further nodes of the same machine, which load balancers reach through this one."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Backends:
     """The endpoints of a port: `everywhere` for a traffic policy of Cluster, `local` for Local. Those in `serving` may
     go on answering the flows that they have. `machine` is `local` for load balancers, which know only machines."""
@@ -44,7 +44,7 @@ class Backends:
     machine: tuple[Endpoint, ...] = ()
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Candidate:
     endpoint: Endpoint
     ready: bool

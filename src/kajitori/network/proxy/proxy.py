@@ -3,7 +3,7 @@
 import asyncio
 import logging
 from collections.abc import Collection, Iterable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from ipaddress import ip_network
 
 from kajitori.api.core import NODE
@@ -14,7 +14,6 @@ from kajitori.client.events import WARNING, EventRecorder
 from kajitori.client.interface import Client
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPFamily, within
 from kajitori.network.kernel.monitor import KernelChanges
@@ -43,7 +42,7 @@ _RANGES = ObjectKey("", "")
 """Owns the ranges of Service addresses, as each Service owns its rules."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ProxyConfig:
     rules: RuleConfig
     interval_s: float = 0.1

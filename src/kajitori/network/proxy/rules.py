@@ -11,13 +11,12 @@ import contextlib
 import hashlib
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from ipaddress import IPv4Network, ip_address, ip_network
 from typing import Any
 
 from kajitori.api.meta import Object, annotations_of, key_of, labels_of
 from kajitori.kit.addresses import Network, with_port
-from kajitori.kit.immutable import immutable
 from kajitori.network.family import IPV4, IPFamily, collapsed, within
 from kajitori.network.kernel.tables.ruleset import Ruleset, difference, merge
 from kajitori.network.layout import POD_BRIDGE
@@ -51,7 +50,7 @@ _NAME_LENGTH_MAX = 100
 _NOT_IN_A_NAME = re.compile(r"[^a-zA-Z0-9/._-]")
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class RuleConfig:
     node: NodeView
     table: TableConfig = field(default_factory=TableConfig)
@@ -65,7 +64,7 @@ class RuleConfig:
         return self.table.family
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Port:
     """A port of a Service, with all that its rules need."""
 

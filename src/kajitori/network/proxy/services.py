@@ -2,13 +2,12 @@
 
 import logging
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from kajitori.api.core import SERVICE
 from kajitori.api.meta import ObjectKey
 from kajitori.client.cache import Cache
 from kajitori.kit.addresses import Network
-from kajitori.kit.immutable import immutable
 from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.proxy.endpoints import NodeView, count_ready
 from kajitori.network.proxy.rules import (
@@ -26,7 +25,7 @@ logger = logging.getLogger(__name__)
 Flows = Mapping[Destination, frozenset[Sender]]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Checked:
     """A Service whose health load balancers check at a port of its own."""
 

@@ -11,8 +11,8 @@ raw prerouting, output       the kernel does not track the tunnel between machin
 """
 
 import hashlib
+from dataclasses import dataclass
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.layout import POD_BRIDGE, TABLE_PREFIX, VXLAN_PORT
 
@@ -54,7 +54,7 @@ def endpoint_key(family: IPFamily, protocol: str, count: int) -> str:
     return f"{family.nft} daddr . {protocol} dport . numgen random mod {count}"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class TableConfig:
     """Address ranges of the cluster, in CIDR form. The ranges of Services may change, so they are kept in a set."""
 

@@ -16,12 +16,11 @@ profiles:
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any
 
 from kajitori.configuration.section import Section
 from kajitori.kit.backoff import Backoff
-from kajitori.kit.immutable import immutable
 from kajitori.scheduler.configuration.arguments import GATED, TIE_BREAK, check_kind, make, tie_break
 from kajitori.scheduler.configuration.extenders import read_extenders
 from kajitori.scheduler.configuration.plugin_sets import OTHER_POINTS, POINTS, at_point, merged, read_set
@@ -49,7 +48,7 @@ _TOP = (
 )
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class LeaderElection:
     """Fields that are not given are left to the process."""
 
@@ -61,7 +60,7 @@ class LeaderElection:
     retry_s: float = 2.0
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class SchedulerConfiguration:
     """`profiles` maps the name of a scheduler to its profile."""
 

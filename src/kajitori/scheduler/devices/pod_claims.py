@@ -1,5 +1,6 @@
 """The claims of one pod during one scheduling attempt, and how each node could satisfy them."""
 
+from dataclasses import dataclass
 from itertools import count
 from uuid import NAMESPACE_OID, uuid5
 
@@ -17,7 +18,6 @@ from kajitori.api.resource_claims import (
     is_reserved_for,
     owned_claim,
 )
-from kajitori.kit.immutable import immutable
 from kajitori.scheduler.devices import binding_conditions
 from kajitori.scheduler.devices.allocator import AllocationError, Budget, BudgetSpent, Solution, allocate
 from kajitori.scheduler.devices.extended import ExtendedClaim, extended_claim
@@ -50,7 +50,7 @@ def find_claims(pod: PodView, inventory: DeviceInventory) -> list[Object]:
     return list(claims.values())
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class _Demand:
     """The claims to allocate on a node. Equal keys have equal solutions."""
 

@@ -1,14 +1,13 @@
 """Resource pools, assembled from their ResourceSlices, and the devices that a node can reach."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, NamedTuple
 
 from kajitori.api.meta import Object, name_of
 from kajitori.api.node_fit import matches_terms
 from kajitori.api.quantity import parse
-from kajitori.kit.immutable import immutable
 
 _SELECTORS_CACHED = 64
 
@@ -113,7 +112,7 @@ class Pool:
         return [device for device in self.devices if _selects(device.placement, node)]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Reach:
     """The pools and devices that a node can use, in the order in which they are tried. Nodes with equal reach get
     equal allocations."""

@@ -2,18 +2,18 @@
 
 import math
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from typing import Any, Literal
 
 import numpy as np
 
-from kajitori.kit.immutable import immutable
 from kajitori.scheduler.framework import SCORE_MAX
 
 Number = Any
 """A number, or an array with one number for each node."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Arithmetic:
     """Functions that differ between arrays and plain numbers."""
 
@@ -33,7 +33,7 @@ Shape = tuple[tuple[int, int], ...]
 """Pairs of percentage in use and score; the score is linear between the points."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Strategy:
     """`shape` is used by RequestedToCapacityRatio only."""
 

@@ -1,11 +1,11 @@
 """Plans how the claims that wait for a pod's node get their volumes there: an existing volume, or a new one."""
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 import numpy as np
 
 from kajitori.api.meta import Object, ObjectKey, key_of, name_of
-from kajitori.kit.immutable import immutable
 from kajitori.scheduler import claims
 from kajitori.scheduler.framework import Cluster
 from kajitori.scheduler.node_table import Column, Mask, NodeTable
@@ -15,7 +15,7 @@ from kajitori.scheduler.pod_view import PodView
 _NONE = -1
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class VolumePlan:
     """Volumes for one pod on one node: `taken` maps claims to existing ones, `made` lists claims that get new ones."""
 
@@ -23,7 +23,7 @@ class VolumePlan:
     made: tuple[ObjectKey, ...]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Choices:
     """For each claim, the volume that it would take on each node: an index into `volumes`, or `_NONE`."""
 

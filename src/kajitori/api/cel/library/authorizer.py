@@ -6,7 +6,7 @@ is not an error of the expression: `decided` asks the authorizer, remembers the 
 """
 
 from collections.abc import Awaitable, Callable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, TypeVar
 
 from kajitori.api.cel.errors import EvaluationError
@@ -14,13 +14,12 @@ from kajitori.api.cel.functions import Overload, member
 from kajitori.api.cel.types import opaque
 from kajitori.api.cel.values import Opaque
 from kajitori.api.formats import label_errors, subdomain_errors
-from kajitori.kit.immutable import immutable
 
 _ASKED_MAX = 64
 """How many different checks one evaluation may make. The cost limit allows two for each expression."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Query:
     """One authorization check. `service_account` is a namespace and a name, if it is not about the user of the
     request."""
@@ -37,7 +36,7 @@ class Query:
     service_account: tuple[str, str] | None = None
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Answer:
     allowed: bool
     reason: str = ""

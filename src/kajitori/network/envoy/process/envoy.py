@@ -8,13 +8,12 @@ import os
 import signal
 import subprocess
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from itertools import product
 from pathlib import Path
 from typing import Any
 
 from kajitori.kit.clock import Clock
-from kajitori.kit.immutable import immutable
 from kajitori.kit.linux import process_exit
 from kajitori.kit.process_identity import ProcessIdentity, identify
 from kajitori.network.envoy.process.admin import ADMIN_SOCKET, OLD_ADMIN_SOCKET, Admin
@@ -45,7 +44,7 @@ _WORKERS_MAX = 4
 _HEAP_BYTES = (1 << 28, 1 << 31)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class EnvoyConfig:
     directory: Path
     """Envoy's working directory: settings, logs, sockets. Paths in the resources are relative to it."""

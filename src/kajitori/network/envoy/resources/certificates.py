@@ -6,10 +6,10 @@ import datetime
 import hashlib
 import re
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from kajitori.api.meta import Object, key_of
-from kajitori.kit.immutable import immutable
 
 if TYPE_CHECKING:
     from cryptography.x509 import Certificate as X509Certificate
@@ -19,7 +19,7 @@ _HOST = re.compile(r"(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[
 _PLAIN_SUBJECT = re.compile(r"(?:(?:cn|o|ou|c|l|st|dc|emailaddress)=(?:[a-z0-9 ._@*/:()'&-]|\\,)+(?:,|$))+")
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Certificate:
     """A certificate that can be served, and the hosts that it names."""
 

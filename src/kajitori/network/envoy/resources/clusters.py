@@ -8,7 +8,6 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey
-from kajitori.kit.immutable import immutable
 from kajitori.network.addresses import is_port
 from kajitori.network.envoy.resources.settings import BackendTls, Settings
 
@@ -63,7 +62,7 @@ class Backend:
     port: str
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Upstream:
     """A Service port that exists, and the protocol that it speaks.
 

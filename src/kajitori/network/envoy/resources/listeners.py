@@ -1,9 +1,9 @@
 """The two ports as Envoy listeners (envoy.config.listener.v3.Listener): plain HTTP, and TLS chosen by server name."""
 
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from typing import Any
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.resources.access_log import access_log
 from kajitori.network.envoy.resources.clusters import BUFFER_BYTES, FROM_AGENT, HEADERS_MAX
 from kajitori.network.envoy.resources.filters import SCOPE, connection_filters, filter_chain, part_filters
@@ -43,7 +43,7 @@ _SCOPED_ROUTES = {
 _UNAVAILABLE = "503: no pod of the backend Service responds (%RESPONSE_CODE_DETAILS%)\n"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ListenConfig:
     addresses: tuple[str, ...] = ("0.0.0.0",)  # noqa: S104
     """One for each address family."""
@@ -51,7 +51,7 @@ class ListenConfig:
     https_port: int = 443
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ServerCertificate:
     """The name of a certificate and its hosts, with wildcards as in an Ingress."""
 

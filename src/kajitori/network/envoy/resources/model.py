@@ -1,11 +1,10 @@
 """What Envoy needs to serve Ingresses and Gateways, and where their compilers find other objects."""
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey
-from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.resources.certificates import Certificate
 from kajitori.network.envoy.resources.clusters import Upstream
 from kajitori.network.envoy.resources.notices import Notice
@@ -16,7 +15,7 @@ Resource = dict[str, Any]
 MISSING = "it does not exist"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class EnvoyResources:
     """The resources for Envoy: clusters, endpoints and certificates by name. `notices` are for the owners of
     Ingresses."""
@@ -40,7 +39,7 @@ class EnvoyResources:
     """Route configurations of Gateways by name."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Lookup:
     """Functions that find the other objects."""
 

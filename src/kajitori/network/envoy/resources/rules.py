@@ -1,9 +1,8 @@
 """The rules of Ingresses, as the compiler works with them."""
 
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from kajitori.api.meta import ObjectKey
-from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.resources.clusters import Backend, Upstream
 from kajitori.network.envoy.resources.notices import Notice
 from kajitori.network.envoy.resources.settings import Settings
@@ -13,7 +12,7 @@ ACME = "/.well-known/acme-challenge"
 _NOBODY = ObjectKey("", "")
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Rule:
     """`host` is "" for any; `backend` is None when we cannot serve it (a resource instead of a Service).
 
@@ -46,7 +45,7 @@ class Rule:
     """The rule of another Ingress that takes a part of the requests."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class TlsEntry:
     """A Secret with a certificate, the hosts that the entry names, and those that the Ingress has rules for.
 
@@ -61,7 +60,7 @@ class TlsEntry:
     aliases: frozenset[str] = frozenset()
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Reading:
     """The rules, certificates and notices of one Ingress."""
 
@@ -71,7 +70,7 @@ class Reading:
     notices: tuple[Notice, ...] = ()
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Routing:
     """The rules of all Ingresses together, in the order in which they are to be tried."""
 
@@ -91,7 +90,7 @@ class Routing:
         return {host: [*rules, *(own[""] if host else ())] for host, rules in sorted(own.items())}
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class PassedHost:
     host: str
     upstream: Upstream

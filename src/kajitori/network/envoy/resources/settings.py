@@ -1,9 +1,7 @@
 """How the requests of an Ingress are treated."""
 
 import hashlib
-from dataclasses import field, replace
-
-from kajitori.kit.immutable import immutable
+from dataclasses import dataclass, field, replace
 
 Header = tuple[str, str]
 """A name in lower case and a template (`variables.py`). An empty value removes the header."""
@@ -11,7 +9,7 @@ ResponseHeader = tuple[str, str, str]
 """`set`, `add` or `add_on_success`, and a header."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Cors:
     """The values of the headers in answers to cross-origin requests."""
 
@@ -25,7 +23,7 @@ class Cors:
     max_age_s: int = 1728000
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Stickiness:
     """A cookie that keeps a client with one pod; a lifetime of 0 ends with the browser's session."""
 
@@ -36,7 +34,7 @@ class Stickiness:
     attributes: tuple[tuple[str, str], ...] = ()
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class BasicAuth:
     """Users and hashed passwords come from a Secret: from its key `auth`, or with `by_user` from a key for each
     user."""
@@ -46,7 +44,7 @@ class BasicAuth:
     by_user: bool = False
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ExternalAuth:
     """A service that is asked about every request. `path`, `signin` and `request_redirect` are templates."""
 
@@ -67,7 +65,7 @@ class ExternalAuth:
     """The name of the Envoy cluster for host and port."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class ClientAuth:
     """Client certificates. `mode` is on, optional or optional_no_ca; `ca` and `crl` are the PEM data of the Secret."""
 
@@ -88,7 +86,7 @@ class ClientAuth:
         return hashlib.sha256(repr((self.ca, self.crl, self.depth)).encode()).hexdigest()[:32]
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class BackendTls:
     """TLS to the pods. `ca`, `certificate` and `key` are the PEM data of the Secret."""
 
@@ -102,7 +100,7 @@ class BackendTls:
     key: str = field(default="", repr=False)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class RateLimit:
     """Requests of one client IP; 0 is unlimited."""
 
@@ -112,7 +110,7 @@ class RateLimit:
     exempt: tuple[str, ...] = ()
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Canary:
     """Which requests of another Ingress this one takes: `weight` of `total`, and those that a header or a cookie
     names."""
@@ -126,7 +124,7 @@ class Canary:
     cookie: str = ""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Settings:
     """How the requests of one Ingress are treated. Zero and "" stand for the default. Texts that annotations
     can fill with variables are templates."""

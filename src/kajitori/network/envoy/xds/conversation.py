@@ -8,11 +8,10 @@ removed after the last such index. Further changes wait until Envoy has answered
 
 import asyncio
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any
 
 from kajitori.kit.clock import Clock, within
-from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.xds.encoding import TYPE_PREFIX
 
 CLUSTERS = f"{TYPE_PREFIX}envoy.config.cluster.v3.Cluster"
@@ -28,7 +27,7 @@ _WARMING_S = 5.0
 """How long routes wait for the endpoints of new clusters."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Item:
     """A resource, and its encoded form (google.protobuf.Any)."""
 
@@ -39,7 +38,7 @@ class Item:
     """The route configurations that Envoy must have before this one."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Response:
     kind: str
     nonce: str

@@ -5,8 +5,8 @@ Any other directive raises ValueError: it may restrict access, so the snippet ca
 
 import re
 from collections.abc import Iterator
+from dataclasses import dataclass
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.envoy.resources.settings import Header, ResponseHeader
 from kajitori.network.ingress.annotations import values as values
 
@@ -17,7 +17,7 @@ _BY_ENVOY = ("upgrade", "connection")
 """Snippets set these headers to enable WebSockets, which always work here."""
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Snippet:
     request: tuple[Header, ...] = ()
     response: tuple[ResponseHeader, ...] = ()

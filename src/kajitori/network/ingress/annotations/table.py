@@ -1,8 +1,7 @@
 """Every annotation of ingress-nginx 1.15, each in exactly one class. `docs/ingress-annotations.md` prints them."""
 
+from dataclasses import dataclass
 from enum import Enum
-
-from kajitori.kit.immutable import immutable
 
 
 class Treatment(Enum):
@@ -11,7 +10,7 @@ class Treatment(Enum):
     CLOSES = "Closes the Ingress with an event"
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Entry:
     """`text` is the effect of implemented annotations, and the reason for the others."""
 

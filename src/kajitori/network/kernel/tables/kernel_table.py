@@ -3,10 +3,10 @@
 import json
 import logging
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from kajitori.kit.clock import Clock, Timer
-from kajitori.kit.immutable import immutable
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.kernel.command import nft, run
@@ -56,7 +56,7 @@ class Applied:
         self._sets.update(new.sets)
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class TableForm:
     """A kind of table: the fixed part of it, and the way to read back the rest."""
 

@@ -2,14 +2,13 @@
 
 from collections.abc import Iterable, Iterator, Mapping
 from collections.abc import Set as AbstractSet
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any
 
-from kajitori.kit.immutable import immutable
 from kajitori.network.family import IPV4, IPFamily
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Ruleset:
     """The part of a table that changes with the cluster's objects. Base chains and the maps themselves never change.
 
@@ -36,7 +35,7 @@ class Ruleset:
         )
 
 
-@immutable
+@dataclass(frozen=True, slots=True)
 class Names:
     """Names of parts of a ruleset: chains, keys by map, members by set, sets. More can be added."""
 
