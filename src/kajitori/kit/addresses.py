@@ -9,10 +9,6 @@ Network = IPv4Network | IPv6Network
 
 LOOPBACK_RANGES = ("127.0.0.0/8", "::1/128")
 
-GRPC_DIRECT = ("grpc.enable_http_proxy", 0)
-"""An option for every gRPC channel. Without it, the library reaches even addresses within the cluster through the proxy
-that the environment names (`https_proxy`)."""
-
 
 def with_port(host: str, port: int) -> str:
     """HOST:PORT, with an IPv6 address in brackets."""

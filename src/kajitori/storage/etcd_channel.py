@@ -1,7 +1,6 @@
 """The gRPC channel to an etcd cluster: one member at a time, with failover when it does not respond."""
 
 import asyncio
-import os
 import ssl
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -9,17 +8,11 @@ from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import parse_qs
 
-# Child processes are only ever spawned (fork and exec at once), but gRPC's handlers for plain forks would warn at each
-# of them.
-os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
-# Our own messages name each failure; gRPC's notes would be the last line that a failed start prints.
-os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
-
 import grpc
 import grpc.aio
 
-from kajitori.kit.addresses import GRPC_DIRECT
 from kajitori.kit.reread import Reread
+from kajitori.kit.rpc import NO_PROXY
 from kajitori.storage.interface import CannotOpen
 
 T = TypeVar("T")
@@ -31,7 +24,7 @@ CALLS_MAX = 256
 KEEPALIVE_S = 6.0
 """etcd rejects clients that look more often than every 5 s, unless it is told otherwise."""
 _OPTIONS = (
-    GRPC_DIRECT,
+    NO_PROXY,
     ("grpc.max_receive_message_length", -1),
     ("grpc.max_send_message_length", -1),
     # A silent watch shows no data for hours, and its member must be noticed when it stops answering.

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-HEAVY = {"apsw", "dns", "google.protobuf", "grpc", "h2", "jwt", "nacl", "numpy", "re2", "kajitori.api.cel.parser"}
+HEAVY = {"apsw", "dns", "google.protobuf", "grpc", "jwt", "nacl", "numpy", "re2", "kajitori.api.cel.parser"}
 ON_FIRST_USE = {
     *("csv", "difflib", "html", "importlib.metadata", "importlib.resources", "tarfile", "tomllib"),
     *("kajitori.api.validation.jobs", "kajitori.api.validation.resource_slices", "kajitori.network.dns.answering"),
@@ -15,7 +15,7 @@ ON_FIRST_USE = {
 
 @pytest.mark.parametrize(
     ("component", "needed"),
-    [("apiserver", {"apsw", "jwt"}), ("controllers", {"numpy"}), ("node", {"google.protobuf", "h2"})],
+    [("apiserver", {"apsw", "jwt"}), ("controllers", {"numpy"}), ("node", {"google.protobuf", "grpc"})],
 )
 def test_a_component_imports_only_what_it_needs_when_idle(component, needed):
     program = f"import sys, kajitori.app.components.{component}; print(*sys.modules)"

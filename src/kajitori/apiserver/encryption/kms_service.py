@@ -7,7 +7,6 @@ from typing import Any, Protocol, cast
 
 from kajitori.apiserver.encryption.envelope import Wrapped, wrapped
 from kajitori.apiserver.encryption.kms_api import api_pb2 as api
-from kajitori.kit.addresses import GRPC_DIRECT
 
 _SERVICE = "/v2.KeyManagementService/"
 TIMEOUT_S = 3.0
@@ -43,36 +42,25 @@ class GrpcPlugin:
 
     def __init__(self, address: str, timeout_s: float, now_s: Callable[[], float], observe: Observe) -> None:
         """`address` is in gRPC's notation: unix:/run/kms.sock or unix-abstract:name."""
-        import grpc
-        import grpc.aio
+        from kajitori.kit import rpc  # loads grpcio
 
-        self._grpc = grpc
+        self._rpc = rpc
         self._address = address
         self._timeout_s = timeout_s
         self._now_s = now_s
         self._observe = observe
-        options = (GRPC_DIRECT, ("grpc.default_authority", "localhost"), ("grpc.max_reconnect_backoff_ms", 2_000))
-        self._channel = grpc.aio.insecure_channel(address, options=options)
-        self._calls: dict[str, Any] = {
-            name: self._channel.unary_unary(
-                _SERVICE + name,
-                request_serializer=lambda m: m.SerializeToString(),
-                response_deserializer=answer.FromString,
-            )
-            for name, answer in (
-                ("Status", api.StatusResponse),
-                ("Encrypt", api.EncryptResponse),
-                ("Decrypt", api.DecryptResponse),
-            )
-        }
+        self._channel = rpc.Channel(address)
 
     async def _call(self, name: str, request: Any) -> Any:
         began_s, outcome = self._now_s(), "OK"
         try:
-            return await self._calls[name](request, timeout=self._timeout_s, wait_for_ready=True)
-        except self._grpc.aio.AioRpcError as error:
-            outcome = "".join(word.capitalize() for word in error.code().name.split("_"))
-            raise PluginFailed(f"{self._address}: {name}: {outcome}: {error.details()}") from error
+            response = await self._channel.call(
+                _SERVICE + name, request.SerializeToString(), self._timeout_s, wait=True
+            )
+            return self._rpc.parse(getattr(api, f"{name}Response"), response)
+        except self._rpc.RpcError as error:
+            outcome = error.code
+            raise PluginFailed(f"{self._address}: {name}: {outcome}: {error.details}") from error
         finally:
             self._observe(_SERVICE + name, self._now_s() - began_s, outcome)
 

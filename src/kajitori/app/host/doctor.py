@@ -27,7 +27,7 @@ CONTAINERD_MIN, RUNC_MIN, NFT_MIN = (1, 6), (1, 0), (1, 0, 1)
 IP_MIN, IPTABLES_MIN = (5, 0), (1, 8)
 # The first version with members that learn before they vote.
 ETCD_MIN = (3, 4)
-PYTHON_PACKAGES = ("h2", "google.protobuf", "dns")
+PYTHON_PACKAGES = ("grpc", "google.protobuf", "dns")
 """Python modules that the extra `node` installs."""
 _PROGRAMS = (
     ("containerd", ("containerd", "--version"), CONTAINERD_MIN, "containerd"),

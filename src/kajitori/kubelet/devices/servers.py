@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from kajitori.api.meta import Object, key_of
+from kajitori.kit.rpc import RpcError, parse, serving, unary
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.devices.api import device_plugin_pb2, pod_resources_pb2
 from kajitori.kubelet.devices.device_plugins import VERSION, check_registration
@@ -18,9 +19,6 @@ from kajitori.kubelet.devices.manager import DeviceManager
 from kajitori.kubelet.devices.pod_resources import allocatable_message, pod_message
 from kajitori.kubelet.plugins.interface import DEVICE_PLUGIN, CallFailed, Plugin, PluginRejected
 from kajitori.kubelet.plugins.sockets import SocketEndpoint
-from kajitori.rpc.messages import parse
-from kajitori.rpc.server import serving, unary
-from kajitori.rpc.status import RpcError
 
 logger = logging.getLogger(__name__)
 
@@ -103,9 +101,9 @@ async def _serve_pod_resources(manager: DeviceManager, directory: Path, pods: Ca
 
 async def _serve(directory: Path, service: str, methods: Mapping[str, Method]) -> None:
     """Runs until cancelled. A node that cannot listen still runs pods without devices."""
-    handlers = {f"/{service}/{name}": unary(partial(_respond, method)) for name, method in methods.items()}
+    handlers = {name: unary(partial(_respond, method)) for name, method in methods.items()}
     try:
-        async with serving(directory / SOCKET, handlers, MESSAGE_BYTES_MAX):
+        async with serving(directory / SOCKET, service, handlers, MESSAGE_BYTES_MAX):
             await asyncio.get_running_loop().create_future()
     except OSError:
         logger.exception("cannot listen on %s", directory / SOCKET)

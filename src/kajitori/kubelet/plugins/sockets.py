@@ -1,15 +1,13 @@
 """gRPC over the Unix sockets of plugins."""
 
 import os
-from collections.abc import AsyncIterator, Iterator
-from contextlib import contextmanager
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
+from kajitori.kit.rpc import Channel, RpcError, parse
 from kajitori.kubelet.plugins.interface import CallFailed, Response
-from kajitori.rpc.channel import Channel
-from kajitori.rpc.messages import parse
-from kajitori.rpc.status import RpcError
 
 
 class SocketEndpoint:
@@ -19,27 +17,27 @@ class SocketEndpoint:
         self.path = path
 
     async def call(self, method: str, request: Any, response: type[Response], timeout_s: float) -> Response:
-        with self._channel() as channel:
+        async with self._channel() as channel:
             result: Response = parse(response, await channel.call(method, request.SerializeToString(), timeout_s))
             return result
 
     async def stream(self, method: str, request: Any, response: type[Response]) -> AsyncIterator[Response]:
-        with self._channel() as channel:
+        async with self._channel() as channel:
             async for message in channel.stream(method, request.SerializeToString()):
                 yield parse(response, message)
 
-    @contextmanager
-    def _channel(self) -> Iterator[Channel]:
+    @asynccontextmanager
+    async def _channel(self) -> AsyncIterator[Channel]:
         try:
             socket = os.open(self.path, os.O_PATH | os.O_CLOEXEC)
         except OSError as error:
             raise CallFailed("Unavailable", f"cannot connect to {self.path}: {error.strerror}") from None
         alias = f"/proc/self/fd/{socket}"
-        channel = Channel(alias)
+        channel = Channel(f"unix:{alias}")
         try:
             yield channel
         except RpcError as error:
             raise CallFailed(error.code, error.details.replace(alias, str(self.path))) from None
         finally:
-            channel.close()
+            await channel.close()
             os.close(socket)

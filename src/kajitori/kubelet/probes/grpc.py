@@ -5,13 +5,11 @@ import asyncio
 from kajitori.api.go_durations import duration_text
 from kajitori.api.protobuf.wire import bytes_field
 from kajitori.kit.addresses import with_port
+from kajitori.kit.rpc import Channel, RpcError
 from kajitori.kubelet.probes.http import PROBE_AGENT, Outcome, user_agent
-from kajitori.rpc.channel import Channel
-from kajitori.rpc.status import RpcError
 
 CHECK = "/grpc.health.v1.Health/Check"
 SERVING = 1
-RECONNECT_S = 0.25
 _STATUS = ("UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN")
 
 
@@ -28,10 +26,10 @@ def _status(answer: bytes) -> int:
 async def probe_grpc(ip: str, port: int, service: str, timeout_s: float) -> Outcome:
     """A server that is about to listen has the whole time to do so."""
     address, limit = with_port(ip, port), duration_text(round(timeout_s * 10**9))
-    channel, connected = Channel((ip, port), user_agent(PROBE_AGENT)), False
+    channel, connected = Channel(address, user_agent(PROBE_AGENT)), False
     try:
         async with asyncio.timeout(timeout_s):
-            await _connect(channel)
+            await channel.wait_until_connected()
             connected = True
             status = _status(await channel.call(CHECK, _request(service)))
     except TimeoutError:
@@ -42,20 +40,11 @@ async def probe_grpc(ip: str, port: int, service: str, timeout_s: float) -> Outc
     except RpcError as error:
         return Outcome(False, _failure(error))
     finally:
-        channel.close()
+        await channel.close()
     if status == SERVING:
         return Outcome(True)
     name = _STATUS[status] if status < len(_STATUS) else str(status)
     return Outcome(False, f'service unhealthy (responded with "{name}")')
-
-
-async def _connect(channel: Channel) -> None:
-    while True:
-        try:
-            await channel.connect()
-            return
-        except RpcError:
-            await asyncio.sleep(RECONNECT_S)
 
 
 def _failure(error: RpcError) -> str:

@@ -8,7 +8,9 @@ import time
 from collections.abc import AsyncIterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
+from kajitori.kit.rpc import Channel, RpcError, parse
 from kajitori.kubelet.cri import events_pb2
 from kajitori.kubelet.cri import runtime_pb2 as pb
 from kajitori.kubelet.metrics import AgentFigures
@@ -44,9 +46,6 @@ from kajitori.kubelet.runtime.interface import (
     SandboxRecord,
 )
 from kajitori.kubelet.runtime.labels import POD_UID
-from kajitori.rpc.channel import Channel
-from kajitori.rpc.messages import parse
-from kajitori.rpc.status import RpcError
 
 CALL_TIMEOUT_S = 120.0
 EXEC_MARGIN_S = 30.0
@@ -101,10 +100,10 @@ class CriRuntime:
         """`figures` count the calls and their failures."""
         self._figures = figures or AgentFigures()
         self._around_pull = around_pull
-        self._channel = Channel(socket_path)
+        self._channel = Channel(f"unix:{quote(socket_path)}")
 
     async def close(self) -> None:
-        self._channel.close()
+        await self._channel.close()
 
     async def _call(self, name: str, request: Any, timeout_s: float | None = CALL_TIMEOUT_S) -> Any:
         """With `timeout_s` None there is no time limit."""

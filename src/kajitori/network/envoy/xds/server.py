@@ -4,17 +4,17 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
+from typing import Any
 
+from kajitori.kit import rpc
 from kajitori.network.envoy.xds import SOCKET
 from kajitori.network.envoy.xds.conversation import Conversation, Response
 from kajitori.network.envoy.xds.encoding import decode, encode, field
-from kajitori.rpc import server
-from kajitori.rpc.connection import Stream
 
 _PACKAGE = "envoy.service.discovery.v3"
 _RESOURCE, _RESPONSE = f"{_PACKAGE}.Resource", f"{_PACKAGE}.DeltaDiscoveryResponse"
-_METHOD = f"/{_PACKAGE}.AggregatedDiscoveryService/DeltaAggregatedResources"
-_MESSAGE_BYTES_MAX = 1 << 31
+_SERVICE = f"{_PACKAGE}.AggregatedDiscoveryService"
+_MESSAGE_BYTES_MAX = (1 << 31) - 1
 """Envoy names all that it has in one message."""
 
 
@@ -22,11 +22,11 @@ _MESSAGE_BYTES_MAX = 1 << 31
 async def serving(directory: Path, converse: Callable[[], Conversation]) -> AsyncIterator[None]:
     """`converse` begins a conversation for each stream."""
 
-    async def handle(stream: Stream) -> None:
+    async def handle(requests: AsyncIterator[bytes], context: Any) -> None:
         conversation = converse()
 
         async def listen() -> None:
-            while (request := await stream.receive()) is not None:
+            async for request in requests:
                 conversation.hear(decode(f"{_PACKAGE}.DeltaDiscoveryRequest", request))
 
         listening = asyncio.ensure_future(listen())
@@ -37,14 +37,15 @@ async def serving(directory: Path, converse: Callable[[], Conversation]) -> Asyn
                 if listening.done():
                     listening.result()
                     return
-                await stream.send(encode_response(saying.result()))
+                await context.write(encode_response(saying.result()))
                 saying = asyncio.ensure_future(conversation.say())
         finally:
             conversation.is_over = True
             listening.cancel()
             saying.cancel()
 
-    async with server.serving(directory / SOCKET, {_METHOD: handle}, _MESSAGE_BYTES_MAX):
+    methods = {"DeltaAggregatedResources": rpc.bidirectional(handle)}
+    async with rpc.serving(directory / SOCKET, _SERVICE, methods, _MESSAGE_BYTES_MAX):
         yield
 
 
