@@ -10,7 +10,7 @@ pytestmark = pytest.mark.skipif(shutil.which("helm") is None, reason="helm is no
 CHART = Path(__file__).parent
 
 
-def test_another_currency_starts_the_pods_anew(cluster):
+def test_changing_the_currency_restarts_the_pods(cluster):
     cluster.install_chart(CHART, "shop")
     before = {pod["metadata"]["name"] for pod in cluster.all("pods", "default")}
     cluster.install_chart(CHART, "shop", "--set", "currency=EUR")

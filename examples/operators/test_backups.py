@@ -30,14 +30,14 @@ def test_a_backup_has_a_cron_job_that_follows_it(cluster, operator):
     cluster.until("cronjob", "shop", lambda found: found["spec"]["schedule"] == "0 4 * * *")
 
 
-def test_a_backup_says_when_it_succeeded(cluster, operator):
+def test_backup_status_reports_success(cluster, operator):
     cluster.apply(BACKUP)
     cluster.until("cronjob", "shop", lambda found: found["metadata"]["uid"])
     cluster.kubectl("create", "job", "shop-1", "--from=cronjob/shop")
     cluster.until("backup", "shop", lambda found: "lastSuccess" in found.get("status", {}))
 
 
-def test_no_backup_is_forgotten_under_chaos(cluster, operator, chaos):
+def test_every_backup_is_reconciled_under_injected_faults(cluster, operator, chaos):
     for number in range(5):
         cluster.apply(BACKUP.replace("name: shop", f"name: shop-{number}"))
     for number in range(5):

@@ -40,7 +40,7 @@ def by_comparison(resource, obj):
 
 
 @pytest.mark.parametrize(("resource", "obj"), OBJECTS)
-def test_of_objects(resource, obj):
+def test_created_fields_equal_the_full_comparison(resource, obj):
     conform(resource, obj)
     expected = by_comparison(resource, obj)
     update(resource, obj, None, "tester", "2026-01-01T00:00:00Z")
@@ -62,9 +62,9 @@ _ABOUT = {"kind": "Pod", "name": "p", "namespace": "default"}
         },
     )
 )
-def test_of_objects_of_one_shape(event):
+def test_created_fields_are_right_for_objects_of_one_shape(event):
     """Such objects share what the first of them was found to own."""
-    test_of_objects(EVENT, {"metadata": {"name": "e"}, **copy.deepcopy(event)})
+    test_created_fields_equal_the_full_comparison(EVENT, {"metadata": {"name": "e"}, **copy.deepcopy(event)})
 
 
 @given(
@@ -84,9 +84,9 @@ def test_of_objects_of_one_shape(event):
         },
     )
 )
-def test_of_objects_with_equal_parts(spec):
+def test_created_fields_are_right_for_objects_with_equal_subtrees(spec):
     """Such objects share what was found to be owned in each part."""
-    test_of_objects(DEPLOYMENT, {"metadata": {"name": "d"}, "spec": copy.deepcopy(spec)})
+    test_created_fields_equal_the_full_comparison(DEPLOYMENT, {"metadata": {"name": "d"}, "spec": copy.deepcopy(spec)})
 
 
 VALUES = st.recursive(
@@ -97,7 +97,7 @@ VALUES = st.recursive(
 
 
 @given(VALUES, VALUES)
-def test_of_anything(old, new):
+def test_created_fields_are_right_for_arbitrary_documents(old, new):
     node = resource_node(CONFIG_MAP)
     old, new = {"data": old, "other": old}, {"data": new, "other": new}
     changes = compare(node, old, new)
@@ -123,7 +123,7 @@ _PODS = st.fixed_dictionaries(
 
 
 @given(st.lists(st.tuples(_PODS, st.booleans(), _TEXTS, st.sampled_from(("", "status"))), max_size=5))
-def test_the_short_way_of_an_update_records_what_the_general_one_does(writes):
+def test_update_fast_path_records_the_same_fields_as_the_general_path(writes):
     def recorded():
         pod = {"metadata": {"generateName": "p-"}}
         update(POD, pod, None, "creator", "0")

@@ -30,7 +30,7 @@ def test_cpu_utilization_is_a_field_of_v1():
     assert V1.to_stored(shown)["spec"]["metrics"] == [utilization("cpu", 80)]
 
 
-def test_what_v1_cannot_say_survives_a_round_trip():
+def test_fields_missing_in_v1_survive_a_round_trip():
     metrics = [
         utilization("cpu", 80),
         utilization("memory", 70),
@@ -72,7 +72,7 @@ def test_an_annotation_that_is_not_json_is_ignored():
     assert V1.to_stored(shown)["spec"]["metrics"] == [utilization("cpu", 80)]
 
 
-def test_an_event_has_other_names_in_its_own_group():
+def test_event_fields_are_renamed_in_the_events_group():
     new = {
         "apiVersion": "events.k8s.io/v1",
         "kind": "Event",

@@ -24,10 +24,10 @@ from kajitori.api.cron import parse_cron
         ("15 10 * jan,jul *", "2026-01-31T11:00:00", "2026-07-01T10:15:00"),
     ],
 )
-def test_next(schedule, after, expected):
+def test_next_scheduled_time(schedule, after, expected):
     moment = datetime.fromisoformat(after).replace(tzinfo=UTC)
     assert parse_cron(schedule).next_after(moment) == datetime.fromisoformat(expected).replace(tzinfo=UTC)
 
 
-def test_never():
+def test_schedule_that_never_fires():
     assert parse_cron("0 0 30 2 *").next_after(datetime(2026, 1, 1, tzinfo=UTC)) is None

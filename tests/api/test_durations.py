@@ -31,7 +31,7 @@ _M, _H, _D, _Y = 60, 3600, 86400, 365 * 86400
         (9 * _Y + 3 * _D, "9y"),
     ],
 )
-def test_two_units_at_most_and_ever_coarser(seconds, shown):
+def test_duration_shows_at_most_two_units(seconds, shown):
     assert human_duration(seconds) == shown
 
 

@@ -11,20 +11,20 @@ def schema(name: str, **spec: Any) -> list[str]:
     return [error.detail for error in validate_flow_schema({"metadata": {"name": name}, "spec": spec})]
 
 
-def test_what_every_cluster_has_is_valid() -> None:
+def test_default_flow_control_objects_are_valid() -> None:
     for _, obj in flow_control():
         check = validate_flow_schema if obj["kind"] == "FlowSchema" else validate_priority_level
         assert check(obj) == []
 
 
-def test_two_schemas_stay_as_they_are_and_one_of_them_comes_first() -> None:
+def test_mandatory_flow_schemas_are_immutable_and_exempt_comes_first() -> None:
     assert schema("mine") == []
     assert schema("catch-all") == ["spec of 'catch-all' must equal the fixed value"]
     assert schema("exempt") == ["spec of 'exempt' must equal the fixed value"]
     assert schema("mine", matchingPrecedence=1) == ["only the schema named 'exempt' may have matchingPrecedence 1"]
 
 
-def test_a_hand_of_queues_is_dealt_from_one_hash() -> None:
+def test_hand_size_is_bounded_by_the_hash_entropy() -> None:
     queuing = {"queues": 1_000_000, "handSize": 4, "queueLengthLimit": 1}
     limited = {"limitResponse": {"type": "Queue", "queuing": queuing}}
     level = {"metadata": {"name": "x"}, "spec": {"type": "Limited", "limited": limited}}

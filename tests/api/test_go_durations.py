@@ -18,14 +18,14 @@ from kajitori.api.go_durations import duration_ns, duration_text
         ("-9223372036854775808ns", -(2**63)),
     ],
 )
-def test_what_go_reads_is_read(text: str, ns: int) -> None:
+def test_go_durations_are_parsed(text: str, ns: int) -> None:
     assert duration_ns(text) == ns
 
 
 @pytest.mark.parametrize(
     "text", ["", "-", "1", "s", ".s", "1 s", "1d", "1h ", "--1s", "9223372036854775808ns", "9" * 21 + "h"]
 )
-def test_other_texts_are_refused_by_name(text: str) -> None:
+def test_invalid_duration_error_quotes_the_text(text: str) -> None:
     with pytest.raises(ValueError, match="invalid duration"):
         duration_ns(text)
 

@@ -17,15 +17,15 @@ _DIGEST = "sha256:" + "a" * 64
         (f"a:t@{_DIGEST}", "a", "t", _DIGEST),
     ],
 )
-def test_parts(name, repository, tag, digest):
+def test_reference_is_split_into_its_parts(name, repository, tag, digest):
     assert parse_image(name) == (repository, tag, digest)
 
 
 @pytest.mark.parametrize("name", ["", "UPPER", "a:", "a b", "a@sha256:x", "a" * 64, "b" * 240])
-def test_what_is_not_a_name(name):
+def test_invalid_reference_is_rejected(name):
     assert parse_image(name) is None
 
 
-def test_only_a_moving_name_is_always_pulled():
+def test_only_the_latest_tag_defaults_to_pull_always():
     assert default_pull_policy("a") == default_pull_policy("a:latest") == "Always"
     assert default_pull_policy("a:1") == default_pull_policy(f"a@{_DIGEST}") == "IfNotPresent"

@@ -21,7 +21,7 @@ def _labels(chance: random.Random) -> dict[str, str]:
     return {key: chance.choice(VALUES) for key in KEYS if chance.random() < 0.7}
 
 
-def test_labels_judged_together_and_one_by_one_agree() -> None:
+def test_combined_label_requirements_match_like_separate_ones() -> None:
     chance, verdicts = random.Random(1), set()
     for _ in range(3000):
         # A few conditions, repeated: this makes them many, but still easy enough to match sometimes.
@@ -33,7 +33,7 @@ def test_labels_judged_together_and_one_by_one_agree() -> None:
     assert verdicts == {True, False}
 
 
-def test_fields_judged_together_and_one_by_one_agree() -> None:
+def test_combined_field_requirements_match_like_separate_ones() -> None:
     chance, verdicts = random.Random(2), set()
     for _ in range(1000):
         few = [
@@ -46,7 +46,7 @@ def test_fields_judged_together_and_one_by_one_agree() -> None:
     assert verdicts == {True, False}
 
 
-def test_a_selector_of_many_values_is_equal_to_its_twin_and_hashes_like_it() -> None:
+def test_large_selectors_compare_and_hash_by_value() -> None:
     many = Requirement("a", "In", tuple(str(number) for number in range(100)))
     one, other = LabelSelector((many,)), LabelSelector((many,))
     assert one == other and hash(one) == hash(other) and one.matches({"a": "42"}) and not one.matches({"a": "x"})

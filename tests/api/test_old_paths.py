@@ -16,5 +16,5 @@ import pytest
         ("kajitori.network.dns.customs_sources", "read_customs"),
     ],
 )
-def test_modules_are_found_where_they_were(path, name):
+def test_old_module_paths_can_be_imported(path, name):
     assert hasattr(importlib.import_module(path), name)

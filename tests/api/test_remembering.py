@@ -18,7 +18,7 @@ def remembering(check, entries_max=2, bytes_max=100):
     return remembering_valid(entries_max, bytes_max)(look)
 
 
-def test_what_was_valid_is_not_looked_at_again():
+def test_valid_document_is_not_revalidated():
     check = Check()
     errors_of = remembering(check)
     assert [errors_of({"name": "a"}) for _ in range(3)] == [[], [], []]
@@ -30,7 +30,7 @@ def test_errors_are_found_each_time():
     assert errors_of({"name": ""}) == errors_of({"name": ""}) == [required("name")]
 
 
-def test_the_oldest_makes_room():
+def test_oldest_entry_is_evicted():
     check = Check()
     errors_of = remembering(check, entries_max=2)
     for name in "abcb":
@@ -48,7 +48,7 @@ def test_a_long_document_is_checked_each_time():
     assert len(check.looked_at) == 2
 
 
-def test_the_outcome_of_equal_documents_is_the_same_and_each_ones_own():
+def test_equal_documents_get_equal_but_independent_results():
     changed = []
 
     @remembering_outcome(entries_max=2, bytes_max=100)

@@ -11,7 +11,7 @@ PLAIN = Subresource(name="status", verbs=("get", "patch", "update"))
 
 
 @pytest.mark.parametrize(("schema", "endpoint"), [(None, status()), ({"type": "object"}, custom_status())])
-def test_a_status_that_is_declared_by_name_has_the_rules_of_any_status(schema, endpoint):
+def test_status_subresource_declared_by_name_gets_the_default_rules(schema, endpoint):
     kind = Resource(group="e.x", version="v1", kind="Site", plural="sites", schema=schema, subresources=(PLAIN,))
     assert kind.subresource("status") == endpoint
     assert kind.has_subresource("status") and not kind.has_subresource("scale")

@@ -20,5 +20,5 @@ from kajitori.api import batch, core
         (batch.JOB, {}, "status.successful", "0"),
     ],
 )
-def test_field(resource, obj, field, value):
+def test_selectable_field_value(resource, obj, field, value):
     assert resource.selectable_fields[field](obj) == value

@@ -59,7 +59,7 @@ def test_label_selector_matches(text: str, matches: bool) -> None:
         ("!", "unable to parse requirement: found '', expected: identifier"),
     ],
 )
-def test_label_selector_refuses(text: str, message: str) -> None:
+def test_invalid_label_selector_is_rejected(text: str, message: str) -> None:
     with pytest.raises(BadRequest) as caught:
         parse_label_selector(text)
     assert caught.value.message == message
@@ -77,14 +77,14 @@ def test_label_selector_names_the_bad_key() -> None:
         parse_label_selector("a/=x")
 
 
-def test_nothing_is_in_an_empty_set_and_everything_is_outside() -> None:
+def test_in_empty_set_matches_nothing_and_notin_matches_everything() -> None:
     labels = {"a": "b"}
     assert not parse_label_selector("a in ()").matches(labels)
     assert parse_label_selector("a notin ()").matches(labels)
     assert str(parse_label_selector("a notin ()")) == "a notin ()"
 
 
-def test_a_field_requirement_without_a_field_and_a_value_says_nothing() -> None:
+def test_empty_field_requirement_is_ignored() -> None:
     assert parse_field_selector("=,!=").empty
     assert not parse_field_selector("=x").empty
 
@@ -155,7 +155,7 @@ def test_field_selector_names_the_unknown_field() -> None:
         ("a=b\\", "invalid field selector: invalid escape sequence: \\"),
     ],
 )
-def test_field_selector_refuses(text: str, message: str) -> None:
+def test_invalid_field_selector_is_rejected(text: str, message: str) -> None:
     with pytest.raises(BadRequest) as caught:
         parse_field_selector(text)
     assert caught.value.message == message

@@ -8,13 +8,13 @@ BALANCED = {"type": "LoadBalancer", "loadBalancerClass": "e.x/c", "allocateLoadB
 
 
 @pytest.mark.parametrize("kind", ["ClusterIP", "NodePort"])
-def test_the_class_of_a_load_balancer_goes_with_its_type(kind):
+def test_load_balancer_class_is_dropped_when_the_type_changes(kind):
     new = {"spec": {**BALANCED, "type": kind}}
     prepare_service_update(new, {"spec": BALANCED})
     assert "loadBalancerClass" not in new["spec"] and "allocateLoadBalancerNodePorts" not in new["spec"]
 
 
-def test_a_class_that_is_said_anew_is_left_to_be_refused():
+def test_changed_load_balancer_class_is_kept_for_validation():
     new = {"spec": {**BALANCED, "type": "ClusterIP", "loadBalancerClass": "e.x/d"}}
     prepare_service_update(new, {"spec": BALANCED})
     assert new["spec"]["loadBalancerClass"] == "e.x/d"

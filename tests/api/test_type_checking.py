@@ -34,11 +34,11 @@ def warnings(*expressions: str, rule: dict[str, Any] = RULE, **spec: Any) -> lis
         "namespaceObject.metadata.name == 'x'",
     ],
 )
-def test_what_the_schema_knows_is_no_mistake(expression: str) -> None:
+def test_fields_in_the_schema_cause_no_warning(expression: str) -> None:
     assert warnings(expression) == []
 
 
-def test_mistakes_name_the_field_the_kind_and_the_place() -> None:
+def test_warnings_name_field_kind_and_position() -> None:
     (first, second) = warnings("object.spec.replicas > '1'", "object.spec.maxRetries < 10")
     assert first["fieldRef"] == "spec.validations[0].expression"
     assert first["warning"] == (
@@ -71,7 +71,7 @@ def test_custom_kinds_and_parameters_have_types() -> None:
     assert warnings("params.anything == 1", paramKind={"apiVersion": "b.example/v1", "kind": "None"}) == []
 
 
-def test_every_kind_of_a_rule_is_looked_at_but_no_wildcard() -> None:
+def test_every_kind_of_a_rule_is_checked_except_wildcards() -> None:
     both = {**RULE, "resources": ["statefulsets", "deployments", "deployments/scale", "*"]}
     (found,) = warnings("object.foo", rule=both)
     assert [line.partition(":")[0] for line in found["warning"].split("\n") if "Kind=" in line] == [

@@ -20,7 +20,7 @@ from kajitori.api.urls import BadUrl, Url
         ("", Url()),
     ],
 )
-def test_what_a_url_says(text: str, url: Url) -> None:
+def test_url_is_parsed_into_its_fields(text: str, url: Url) -> None:
     assert urls.parse(text) == url
 
 
@@ -45,14 +45,14 @@ def test_what_a_url_says(text: str, url: Url) -> None:
         ("https://[abc]/", 'invalid host: ParseAddr("abc"): unable to parse IP'),
     ],
 )
-def test_what_is_none_says_why(text: str, why: str) -> None:
+def test_invalid_url_reports_the_reason(text: str, why: str) -> None:
     with pytest.raises(BadUrl) as raised:
         urls.parse(text)
     assert str(raised.value).endswith(f": {why}")
 
 
 @pytest.mark.parametrize("text", ["", "rel", "a/b"])
-def test_a_request_line_has_a_whole_one_or_a_path(text: str) -> None:
+def test_request_uri_must_be_absolute_or_a_path(text: str) -> None:
     with pytest.raises(BadUrl):
         urls.parse_of_request(text)
     assert urls.parse_of_request("///h#f?q") == Url(path="///h#f", query="q")

@@ -38,7 +38,7 @@ def test_a_plain_pod_and_a_change_of_one_warn_of_nothing() -> None:
     assert pod_warnings(pod(name="a.b"), pod(name="a.b")) == []
 
 
-def test_a_pods_name_that_is_no_label() -> None:
+def test_pod_name_that_is_not_a_dns_label_warns() -> None:
     assert pod_warnings(pod(name="a.b"), None) == [AT + "[must not contain dots]"]
 
 
@@ -140,17 +140,17 @@ def test_a_pods_name_that_is_no_label() -> None:
         ),
     ],
 )  # fmt: skip
-def test_a_pods_spec(spec: Object, expected: str) -> None:
+def test_pod_spec_warnings(spec: Object, expected: str) -> None:
     assert pod_warnings(pod(spec), None) == [expected]
 
 
-def test_a_variable_that_builds_on_the_one_before_is_right() -> None:
+def test_duplicate_variable_that_extends_the_previous_value_does_not_warn() -> None:
     env = [{"name": "A", "value": "x"}, {"name": "A", "value": "$(A)y"}]
     assert pod_warnings(pod(container(env=env)), None) == []
     assert len(pod_warnings(pod(container(env=[env[0], {"name": "A", "value": "$(A)"}])), None)) == 1
 
 
-def test_annotations_that_became_fields() -> None:
+def test_deprecated_annotations_warn() -> None:
     annotations = {
         "seccomp.security.alpha.kubernetes.io/pod": "x",
         "container.seccomp.security.alpha.kubernetes.io/c": "y",
@@ -169,7 +169,7 @@ def workload(generation: int = 1, *, name: str = "w") -> Object:
     return {"metadata": {"name": name, "generation": generation}, "spec": {"template": template}}
 
 
-def test_a_template_is_looked_at_when_the_spec_has_changed() -> None:
+def test_template_is_checked_only_when_the_spec_changes() -> None:
     expected = [
         'spec.template.spec.nodeSelector[beta.kubernetes.io/os]: deprecated since v1.14; use "kubernetes.io/os" instead'
     ]
@@ -178,13 +178,13 @@ def test_a_template_is_looked_at_when_the_spec_has_changed() -> None:
     assert workloads.workload_warnings(workload(2), workload(2)) == []
 
 
-def test_a_workloads_name_becomes_part_of_hostnames() -> None:
+def test_workload_name_that_is_not_a_valid_hostname_warns() -> None:
     found = workloads.named_workload_warnings(workload(name="a.b"), None)
     assert found[0].startswith("metadata.name: this is used in Pod names and hostnames")
     assert not workloads.named_workload_warnings(workload(name="a.b"), workload(name="a.b"))
 
 
-def test_claims_of_a_stateful_set() -> None:
+def test_stateful_set_claim_warnings() -> None:
     claim = {"spec": {"resources": {"requests": {"storage": "1500m"}}}}
     new = {"metadata": {"generation": 1}, "spec": {"revisionHistoryLimit": -1, "volumeClaimTemplates": [claim]}}
     assert [text.partition(":")[0] for text in workloads.stateful_set_warnings(new, new)] == [
@@ -204,7 +204,7 @@ def test_claims_of_a_stateful_set() -> None:
         ("FE80::1", ['f: IPv6 address "FE80::1" should be in RFC 5952 canonical format ("fe80::1")']),
     ],
 )
-def test_addresses(text: str, expected: list[str]) -> None:
+def test_ip_address_warnings(text: str, expected: list[str]) -> None:
     assert list(address_warnings("f", text)) == expected
 
 
@@ -218,7 +218,7 @@ def test_addresses(text: str, expected: list[str]) -> None:
         ("nonsense", []),
     ],
 )  # fmt: skip
-def test_ranges(text: str, expected: list[str]) -> None:
+def test_cidr_warnings(text: str, expected: list[str]) -> None:
     assert list(cidr_warnings("f", text)) == expected
 
 
@@ -248,11 +248,11 @@ def test_ranges(text: str, expected: list[str]) -> None:
         ({"type": "ClusterIP", "clusterIP": "10.0.0.1", "clusterIPs": ["10.0.0.1"]}, []),
     ],
 )  # fmt: skip
-def test_services(spec: Object, expected: list[str]) -> None:
+def test_service_warnings(spec: Object, expected: list[str]) -> None:
     assert networks.service_warnings({"metadata": {}, "spec": spec}, None) == expected
 
 
-def test_other_networks() -> None:
+def test_warnings_of_other_network_kinds() -> None:
     ingress = {"metadata": {"annotations": {"kubernetes.io/ingress.class": "x"}}, "spec": {}}
     assert len(networks.ingress_warnings(ingress, None)) == 1
     assert networks.ingress_warnings(ingress, ingress) == []
@@ -265,14 +265,14 @@ def test_other_networks() -> None:
     ]
 
 
-def test_what_our_own_controllers_write_is_not_looked_at() -> None:
+def test_objects_written_by_built_in_controllers_are_not_checked() -> None:
     labels = {"endpointslice.kubernetes.io/managed-by": "endpointslice-controller.k8s.io"}
     endpoints = [{"addresses": ["FE80::1"]}]
     assert not networks.endpoint_slice_warnings({"metadata": {"labels": labels}, "endpoints": endpoints}, None)
     assert networks.endpoint_slice_warnings({"metadata": {}, "endpoints": endpoints}, None)
 
 
-def test_volumes_and_their_classes() -> None:
+def test_volume_and_storage_class_warnings() -> None:
     volume = {
         "metadata": {"annotations": {"volume.beta.kubernetes.io/mount-options": "x"}},
         "spec": {"persistentVolumeReclaimPolicy": "Recycle", "rbd": {}},
@@ -294,7 +294,7 @@ def test_volumes_and_their_classes() -> None:
     assert placement.runtime_class_warnings(classes, None)[0].startswith("scheduling.nodeSelector: deprecated")
 
 
-def test_a_driver_is_warned_of_tokens_when_it_begins_to_ask_for_them() -> None:
+def test_csi_driver_warns_when_token_requests_are_added() -> None:
     driver = {"spec": {"tokenRequests": [{"audience": "a"}]}}
     assert len(volumes.driver_warnings(driver, None)) == 1
     assert volumes.driver_warnings(driver, driver) == []
@@ -302,7 +302,7 @@ def test_a_driver_is_warned_of_tokens_when_it_begins_to_ask_for_them() -> None:
     assert volumes.driver_warnings(asked, None) == []
 
 
-def test_a_definition_warns_of_formats_that_are_new_and_mean_nothing() -> None:
+def test_crd_warns_about_newly_added_unknown_formats() -> None:
     def definition(*formats: str) -> Object:
         properties = {f"p{i}": {"type": "string", "format": form} for i, form in enumerate(formats)}
         return {"spec": {"versions": [{"schema": {"openAPIV3Schema": {"type": "object", "properties": properties}}}]}}
@@ -333,7 +333,7 @@ def test_other_extensions() -> None:
     assert extensions.service_account_warnings(account, account) == []
 
 
-def test_a_tls_secret_whose_parts_are_none() -> None:
+def test_tls_secret_with_invalid_certificate_or_key_warns() -> None:
     secret = {"metadata": {}, "type": "kubernetes.io/tls", "data": {"tls.crt": "YQ==", "tls.key": "Yg=="}}
     assert extensions.secret_warnings(secret, None) == ["tls: failed to find any PEM data in certificate input"]
     assert extensions.secret_warnings({**secret, "type": "Opaque"}, None) == []

@@ -21,7 +21,7 @@ VALUES = st.recursive(
 
 @settings(max_examples=300, deadline=None, derandomize=True)
 @given(VALUES)
-def test_what_is_written_as_yaml_reads_as_the_same(document: Any) -> None:
+def test_yaml_round_trips(document: Any) -> None:
     assert same(load_yaml(dump_yaml(document)), document)
 
 
@@ -61,13 +61,13 @@ def test_any_bytes_are_read_as_json_data_or_refused(text: bytes) -> None:
 @pytest.mark.parametrize(
     "text", [b"[" * 100_000, b"- " * 100_000, b"{a: " * 100_000, b"? " * 100_000, b"[{a: " * 100_000]
 )
-def test_what_has_no_bottom_is_refused(text: bytes) -> None:
+def test_excessive_nesting_is_rejected(text: bytes) -> None:
     with pytest.raises(YamlError):
         load_yaml(text)
 
 
 @pytest.mark.parametrize("item", [b"x", b"'" + b"long" * 1000 + b"'"])
-def test_what_grows_by_aliases_is_refused(item: bytes) -> None:
+def test_alias_bomb_is_rejected(item: bytes) -> None:
     lines = [b"a0: &a0 [" + b",".join([item] * 10) + b"]"]
     lines += [b"a%d: &a%d [%b]" % (n, n, b",".join([b"*a%d" % (n - 1)] * 10)) for n in range(1, 10)]
     with pytest.raises(YamlError, match="excessive aliasing"):
@@ -88,7 +88,7 @@ def test_aliases_and_merges_within_bounds_are_copies() -> None:
 @pytest.mark.parametrize(
     "text", ["&a [*a]", "a: *b", "a: {<<: 1}", "? [a]\n: 1", "? {}\n", "null: 1", "a: .inf", "a: !!int x"]
 )
-def test_what_json_cannot_say_is_refused(text: str) -> None:
+def test_values_that_json_cannot_represent_are_rejected(text: str) -> None:
     with pytest.raises(YamlError):
         load_yaml(text)
 
@@ -126,12 +126,12 @@ def test_what_json_cannot_say_is_refused(text: str) -> None:
         ("", None),
     ],
 )
-def test_words(text: str, value: Any) -> None:
+def test_plain_scalars(text: str, value: Any) -> None:
     found = load_yaml(text)
     assert found == value and type(found) is type(value)
 
 
-def test_repeated_keys() -> None:
+def test_duplicate_keys() -> None:
     assert repeated_keys(b"a: 1\nb: {c: 1, c: 2}\na: 3\n---\na: 1\n") == [
         'line 2: key "c" already set in map',
         'line 3: key "a" already set in map',
@@ -140,18 +140,18 @@ def test_repeated_keys() -> None:
     assert repeated_keys(b'{"a": 1, "a": 1}') == ['line 1: key "a" already set in map']
 
 
-def test_what_stands_twice_is_written_twice_and_times_are_quoted_like_all_other_texts():
+def test_output_has_no_aliases_and_quotes_timestamps():
     same = {"b": "1"}
     assert dump_yaml({"x": same, "z": same}) == b'x:\n  b: "1"\nz:\n  b: "1"\n'
     assert dump_yaml({"t": "2026-11-23T00:00:00Z"}) == b't: "2026-11-23T00:00:00Z"\n'
 
 
 @pytest.mark.parametrize(("word", "means"), [("y", True), ("Y", True), ("n", False), ("N", False)])
-def test_the_shortest_words_for_yes_and_no_are_booleans_too(word, means):
+def test_y_and_n_are_booleans(word, means):
     assert load_yaml(f"a: {word}\n") == {"a": means}
     assert load_yaml(dump_yaml({"a": word})) == {"a": word}
 
 
-def test_a_repeated_key_is_told_by_where_its_value_begins_and_after_what_is_inside():
+def test_duplicate_key_error_has_the_values_position_and_follows_nested_errors():
     text = b"l:\n  a: 1\nl:\n  a: 1\n  a: 2\n"
     assert repeated_keys(text) == ['line 5: key "a" already set in map', 'line 4: key "l" already set in map']

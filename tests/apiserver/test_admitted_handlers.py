@@ -97,7 +97,7 @@ def with_server(tmp_path: Path, scenario: Callable[[Server], Awaitable[None]]) -
     asyncio.run(run())
 
 
-def test_streams_are_shown_with_their_options(tmp_path: Path) -> None:
+def test_admission_sees_streaming_requests_with_their_options(tmp_path: Path) -> None:
     async def scenario(server: Server) -> None:
         await server.ok("POST", "/api/v1/namespaces/default/pods", POD)
         exec_path = "/api/v1/namespaces/default/pods/web/exec"
@@ -121,7 +121,7 @@ def test_streams_are_shown_with_their_options(tmp_path: Path) -> None:
     with_server(tmp_path, scenario)
 
 
-def test_bindings_evictions_and_tokens_are_shown(tmp_path: Path) -> None:
+def test_admission_sees_bindings_evictions_and_token_requests(tmp_path: Path) -> None:
     async def scenario(server: Server) -> None:
         pods = "/api/v1/namespaces/default/pods"
         await server.ok("POST", pods, POD)
@@ -147,7 +147,7 @@ def test_bindings_evictions_and_tokens_are_shown(tmp_path: Path) -> None:
     with_server(tmp_path, scenario)
 
 
-def test_what_is_posted_is_shown_with_its_defaults_and_who_wrote_it(tmp_path: Path) -> None:
+def test_admission_sees_posted_objects_with_defaults_and_managed_fields(tmp_path: Path) -> None:
     async def scenario(server: Server) -> None:
         owner = "object.metadata.managedFields[0].manager != 'unknown'"
         await server.forbid(
@@ -164,7 +164,7 @@ def test_what_is_posted_is_shown_with_its_defaults_and_who_wrote_it(tmp_path: Pa
     with_server(tmp_path, scenario)
 
 
-def test_the_audit_log_is_told_which_token_was_issued(tmp_path: Path) -> None:
+def test_audit_log_records_the_issued_token(tmp_path: Path) -> None:
     async def scenario(server: Server) -> None:
         trail = Mock(annotations={}, ended=lambda response, _: response)
         path = "/api/v1/namespaces/default/serviceaccounts/default/token"
@@ -193,7 +193,7 @@ def test_a_mutation_cannot_move_a_new_object_but_may_rename_it(tmp_path: Path) -
     with_server(tmp_path, scenario)
 
 
-def test_a_deletion_of_a_collection_names_no_object(tmp_path: Path) -> None:
+def test_delete_collection_has_no_name_in_admission(tmp_path: Path) -> None:
     async def scenario(server: Server) -> None:
         maps = "/api/v1/namespaces/default/configmaps"
         await server.ok("POST", maps, {"metadata": {"name": "one"}})
@@ -205,7 +205,7 @@ def test_a_deletion_of_a_collection_names_no_object(tmp_path: Path) -> None:
     with_server(tmp_path, scenario)
 
 
-def test_after_a_refusal_no_other_deletion_of_a_collection_is_begun(tmp_path: Path) -> None:
+def test_delete_collection_stops_after_a_rejection(tmp_path: Path) -> None:
     async def scenario(server: Server) -> None:
         maps = "/api/v1/namespaces/default/configmaps"
         for number in range(2 * PARALLEL_DELETES):
@@ -219,7 +219,7 @@ def test_after_a_refusal_no_other_deletion_of_a_collection_is_begun(tmp_path: Pa
     with_server(tmp_path, scenario)
 
 
-def test_a_deletion_of_a_namespace_is_of_that_very_one(tmp_path: Path) -> None:
+def test_namespace_delete_has_a_uid_precondition(tmp_path: Path) -> None:
     async def scenario(server: Server) -> None:
         await server.ok("POST", "/api/v1/namespaces", {"metadata": {"name": "team"}})
         await server.forbid(
@@ -242,7 +242,7 @@ def test_an_eviction_of_the_old_version_is_still_read(tmp_path: Path) -> None:
     with_server(tmp_path, scenario)
 
 
-def test_a_scale_is_shown_as_a_scale(tmp_path: Path) -> None:
+def test_admission_sees_a_scale_object(tmp_path: Path) -> None:
     async def scenario(server: Server) -> None:
         deployments = "/apis/apps/v1/namespaces/default/deployments"
         await server.ok("POST", deployments, DEPLOYMENT)

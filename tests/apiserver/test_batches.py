@@ -200,7 +200,7 @@ def test_a_cancelled_binding_leaves_the_others_alone():
     assert [type(each) for each in asyncio.run(main())] == [asyncio.CancelledError] * 2 + [dict] * 2
 
 
-def test_a_slow_namespace_does_not_delay_another_and_a_cancelled_batch_is_given_up():
+def test_slow_namespace_does_not_delay_another_and_a_cancelled_batch_is_abandoned():
     async def main():
         abandoned = asyncio.Event()
 

@@ -62,7 +62,7 @@ def run(folder: Path, scenario: Callable[[World], Awaitable[None]]) -> None:
     asyncio.run(main())
 
 
-def test_other_authorizers_decide_from_the_next_request_on(tmp_path: Path) -> None:
+def test_changed_authorizers_apply_from_the_next_request(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         authorizer = w.access.authorizer
         assert authorizer.authorize(ASKED)[0] is Verdict.NO_OPINION
@@ -79,7 +79,7 @@ def test_other_authorizers_decide_from_the_next_request_on(tmp_path: Path) -> No
     run(tmp_path, scenario)
 
 
-def test_a_replaced_webhook_is_closed_when_nobody_waits_for_it(tmp_path: Path) -> None:
+def test_replaced_webhook_is_closed_after_its_last_call(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         w.access.authorize_by(AuthorizationSettings((Webhook(kubeconfig=w.kubeconfig),)))
         (caller,) = w.access._callers
@@ -114,7 +114,7 @@ def test_issuers_change_but_not_the_anonymous_or_the_static_tokens(tmp_path: Pat
     run(tmp_path, scenario)
 
 
-def test_authorities_are_those_of_the_file(tmp_path: Path) -> None:
+def test_cas_are_reloaded_from_the_file(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         before = w.access.trust.clients.pem
         w.bundle.write_text("nothing")

@@ -118,7 +118,7 @@ def test_the_reader_that_stalled_first_is_evicted_and_an_older_healthy_one_is_no
     play(scenario)
 
 
-def test_reading_a_little_is_no_progress() -> None:
+def test_trickle_reading_does_not_count_as_progress() -> None:
     async def scenario(world: World) -> None:
         trickling, *others = [await world.get(3 * MIB) for _ in range(4)]
         await trickling.read(1)

@@ -15,7 +15,7 @@ def _where() -> tuple[int, bool]:
     return threading.get_ident(), in_a_hurry()
 
 
-def test_small_work_is_done_at_once_and_large_work_elsewhere() -> None:
+def test_small_work_runs_inline_and_large_work_in_a_thread() -> None:
     async def scenario() -> None:
         aside, here = Aside(), threading.get_ident()
         assert await aside.run(LARGE_BYTES, _where) == (here, False)
@@ -28,7 +28,7 @@ def test_small_work_is_done_at_once_and_large_work_elsewhere() -> None:
     asyncio.run(scenario())
 
 
-def test_the_loop_goes_on_meanwhile() -> None:
+def test_event_loop_stays_responsive_during_offloaded_work() -> None:
     async def scenario() -> None:
         aside, answered = Aside(), threading.Event()
         work = asyncio.ensure_future(aside.run(LARGE_BYTES + 1, answered.wait, 60))
@@ -41,7 +41,7 @@ def test_the_loop_goes_on_meanwhile() -> None:
     asyncio.run(scenario())
 
 
-def test_what_proves_to_be_long_is_done_again_elsewhere() -> None:
+def test_inline_work_that_runs_too_long_is_retried_in_a_thread() -> None:
     def work() -> int:
         if in_a_hurry():
             raise TakesLong
@@ -56,7 +56,7 @@ def test_what_proves_to_be_long_is_done_again_elsewhere() -> None:
 
 
 @pytest.mark.parametrize("size", [1, LARGE_BYTES + 1])
-def test_refusals_are_told_from_anywhere(size: int) -> None:
+def test_errors_propagate_from_inline_and_offloaded_work(size: int) -> None:
     def refuse() -> None:
         raise BadRequest("no")
 
@@ -81,7 +81,7 @@ DEAR = "self.list.all(x, self.list.all(y, x >= 0 && y >= 0))"
 
 
 @pytest.mark.parametrize(("size", "moved"), [(5, False), (400, True)])
-def test_rules_that_take_long_are_judged_elsewhere_with_the_same_words(size: int, moved: bool) -> None:
+def test_expensive_rules_are_offloaded_with_the_same_errors(size: int, moved: bool) -> None:
     validation, places = _ruled(DEAR, "self.list[0] > 7"), []
     obj = {"spec": {"list": [1] * size}}
 
@@ -99,7 +99,7 @@ def test_rules_that_take_long_are_judged_elsewhere_with_the_same_words(size: int
     assert (len(set(places)) == 2) is moved
 
 
-def test_many_rules_are_compiled_elsewhere() -> None:
+def test_many_rules_are_compiled_in_a_thread() -> None:
     validation, places = _ruled(*(f"self.list[0] != {number}" for number in range(2, 1500))), []
 
     async def scenario() -> None:

@@ -65,7 +65,7 @@ def secured(plane, *allowed, **extension):
         ("/api/v1/configmaps?timeoutSeconds=5", 200),
     ],
 )
-def test_a_timeout_that_is_no_duration_is_refused(in_cluster, path, status):
+def test_invalid_timeout_is_rejected(in_cluster, path, status):
     async def scenario(plane):
         secured(plane)
         code, body = await ask(plane, path, "root")
@@ -85,7 +85,7 @@ async def ask(plane, path, token="", method="GET", **headers):
     return response.status, orjson.loads(response.body) if response.body[:1] == b"{" else response.body
 
 
-def test_a_token_that_does_not_hold(in_cluster):
+def test_invalid_token_is_unauthorized(in_cluster):
     async def scenario(plane):
         secured(plane)
         status, answer = await ask(plane, "/api/v1/pods", "bad")
@@ -117,7 +117,7 @@ def test_a_token_that_does_not_hold(in_cluster):
         ("GET", "/metrics", 'forbidden: User "jane" cannot get path "/metrics"'),
     ],
 )
-def test_what_is_not_allowed_is_said_in_upstreams_words(in_cluster, method, path, message):
+def test_forbidden_message_matches_upstream(in_cluster, method, path, message):
     async def scenario(plane):
         secured(plane)
         status, answer = await ask(plane, path, "jane", method)
@@ -126,7 +126,7 @@ def test_what_is_not_allowed_is_said_in_upstreams_words(in_cluster, method, path
     in_cluster(scenario)
 
 
-def test_who_brings_nothing_is_anonymous(in_cluster):
+def test_request_without_credentials_is_anonymous(in_cluster):
     async def scenario(plane):
         secured(plane, "get /version")
         assert (await ask(plane, "/version"))[0] == 200
@@ -136,7 +136,7 @@ def test_who_brings_nothing_is_anonymous(in_cluster):
     in_cluster(scenario)
 
 
-def test_every_request_has_a_name_that_its_client_may_choose(in_cluster):
+def test_every_request_has_an_audit_id_that_the_client_may_set(in_cluster):
     async def scenario(plane):
         secured(plane, "get /version")
         pipeline = plane.server._pipeline
@@ -148,7 +148,7 @@ def test_every_request_has_a_name_that_its_client_may_choose(in_cluster):
     in_cluster(scenario)
 
 
-def test_acting_as_somebody_else(in_cluster):
+def test_impersonation(in_cluster):
     async def scenario(plane):
         rules = secured(plane, "list pods")
         status, answer = await ask(plane, "/api/v1/pods", "jane", impersonate_user="bob")
@@ -169,7 +169,7 @@ def test_acting_as_somebody_else(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_browser_sends_its_token_as_a_protocol():
+def test_bearer_token_in_a_websocket_subprotocol():
     encoded = base64.urlsafe_b64encode(b"secret").decode().rstrip("=")
     protocols = f"v5.channel.k8s.io, base64url.bearer.authorization.k8s.io.{encoded}"
     request = Request("GET", "/", headers={"sec-websocket-protocol": protocols})
@@ -204,14 +204,14 @@ def test_a_browser_sends_its_token_as_a_protocol():
         ("GET", "/healthz", ("get", "", "", "", "", "", "")),
     ],
 )
-def test_what_a_path_asks_for(method, target, expected):
+def test_request_info_from_the_path(method, target, expected):
     path, _, query = target.partition("?")
     info = request_info(method, path, Query(query))
     found = (info.verb, info.group, info.version, info.resource, info.subresource, info.namespace, info.name)
     assert found == expected
 
 
-def test_a_refusal_for_want_of_seats_says_when_to_come_back(in_cluster):
+def test_rejection_by_priority_and_fairness_has_retry_after(in_cluster):
     async def scenario(plane):
         secured(plane, "list pods")
         request = Request("GET", "/api/v1/pods", headers={"authorization": "Bearer jane"})
@@ -255,7 +255,7 @@ def test_special_handlers_answer_subresources_paths_and_groups(in_cluster):
     in_cluster(scenario)
 
 
-def test_kinds_that_are_only_asked_are_never_stored(in_cluster):
+def test_review_kinds_are_never_stored(in_cluster):
     async def scenario(plane):
         body = orjson.dumps({"metadata": {"name": "x"}, "spec": {"token": "t"}})
         status, _, _ = await plane.client.raw("POST", "/apis/authentication.k8s.io/v1/tokenreviews", body)
@@ -264,7 +264,7 @@ def test_kinds_that_are_only_asked_are_never_stored(in_cluster):
     in_cluster(scenario)
 
 
-def test_admission_changes_refuses_and_warns(in_cluster):
+def test_admission_mutates_rejects_and_warns(in_cluster):
     class Plugin:
         async def mutate(self, request):
             if request.operation in ("CREATE", "UPDATE"):
@@ -295,7 +295,7 @@ def test_admission_changes_refuses_and_warns(in_cluster):
     in_cluster(scenario)
 
 
-def test_made_up_names_are_not_counted_by_name(in_cluster):
+def test_unknown_names_do_not_become_metric_labels(in_cluster):
     async def scenario(plane):
         for index in range(50):
             await plane.client.raw("GET", f"/apis/group-{index}/v1/things/{index}/part")
@@ -305,7 +305,7 @@ def test_made_up_names_are_not_counted_by_name(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_fault_in_a_handler_is_an_internal_error(in_cluster, caplog):
+def test_handler_exception_is_an_internal_error(in_cluster, caplog):
     async def scenario(plane):
         async def broken(context):
             raise ZeroDivisionError

@@ -66,7 +66,7 @@ def test_methods_of_paths(in_cluster, method, path, status):
         "/apis/apps/v9/deployments",
     ],
 )
-def test_a_group_that_is_served_says_itself_what_it_has_not(in_cluster, path):
+def test_unknown_resource_in_a_served_group_is_not_found(in_cluster, path):
     async def scenario(plane):
         status, headers, body = await plane.client.raw("GET", path)
         answer = orjson.loads(body)
@@ -77,7 +77,7 @@ def test_a_group_that_is_served_says_itself_what_it_has_not(in_cluster, path):
 
 
 @pytest.mark.parametrize("path", ["/nothing", "/apis/nothing.example", "/apis/nothing.example/v1/things"])
-def test_a_path_of_nobody(in_cluster, path):
+def test_unknown_path_is_not_found(in_cluster, path):
     async def scenario(plane):
         status, headers, body = await plane.client.raw("GET", path)
         assert (status, headers["x-content-type-options"], body) == (404, "nosniff", _GONE)
@@ -85,7 +85,7 @@ def test_a_path_of_nobody(in_cluster, path):
     in_cluster(scenario)
 
 
-def test_an_empty_namespace_in_the_path_is_all_of_them(in_cluster):
+def test_empty_namespace_in_the_path_means_all_namespaces(in_cluster):
     async def scenario(plane):
         await plane.client.create(CONFIG_MAP, _MAP)
         _, _, body = await plane.client.raw("GET", "/api/v1/namespaces//configmaps")
@@ -95,7 +95,7 @@ def test_an_empty_namespace_in_the_path_is_all_of_them(in_cluster):
 
 
 @pytest.mark.parametrize("path", ["/api/v1", "/apis/apps", "/apis/apps/v1"])
-def test_only_the_whole_of_discovery_is_aggregated(in_cluster, path):
+def test_only_root_discovery_is_aggregated(in_cluster, path):
     async def scenario(plane):
         status, _, _ = await plane.client.raw("GET", path, b"", {"accept": DISCOVERY})
         assert status == 406
@@ -107,7 +107,7 @@ def test_only_the_whole_of_discovery_is_aggregated(in_cluster, path):
     in_cluster(scenario)
 
 
-def test_aggregated_discovery_is_said_to_be_cacheable_and_nothing_else(in_cluster):
+def test_only_aggregated_discovery_is_marked_cacheable(in_cluster):
     async def scenario(plane):
         _, headers, _ = await plane.client.raw("GET", "/apis", b"", {"accept": DISCOVERY})
         assert headers["cache-control"] == "public"

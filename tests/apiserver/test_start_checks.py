@@ -21,7 +21,7 @@ def test_a_check_fails_until_its_work_is_done_and_when_its_loop_has_ended():
     assert checks["autoregister-completion"]() == ""
 
 
-def test_every_hook_names_something_this_server_does(tmp_path):
+def test_every_post_start_hook_is_reported_by_the_health_endpoints(tmp_path):
     async def scenario():
         async with secured_server(tmp_path, SystemClock()) as secured:
             for endpoint in ("/healthz", "/livez", "/readyz"):

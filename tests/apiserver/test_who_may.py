@@ -182,14 +182,14 @@ async def table_of(world: World) -> str:
     return "\n".join(line.rstrip() for line in [*head, *lines]) + "\n"
 
 
-def test_everybody_may_what_the_table_says_and_nothing_more(tmp_path: Path) -> None:
+def test_every_identity_has_exactly_the_permissions_in_the_table(tmp_path: Path) -> None:
     async def scenario(world: World) -> None:
         assert (await table_of(world)).splitlines() == TABLE.read_text().split("\n\n")[0].splitlines()
 
     within(tmp_path, scenario)
 
 
-def test_nothing_but_a_create_makes_an_object_without_the_right_to_create(tmp_path: Path) -> None:
+def test_no_verb_creates_an_object_without_create_permission(tmp_path: Path) -> None:
     async def scenario(world: World) -> None:
         table = await new_objects.table_of(world)
         assert table.splitlines() == TABLE.read_text().split("\n\n")[1].splitlines()
@@ -210,7 +210,7 @@ FORBIDDEN = [
 
 
 @pytest.mark.parametrize(("identity", "method", "path"), FORBIDDEN)
-def test_a_refusal_does_not_tell_whether_the_object_exists(
+def test_forbidden_response_does_not_reveal_whether_the_object_exists(
     tmp_path: Path, identity: str, method: str, path: str
 ) -> None:
     async def scenario(world: World) -> None:
@@ -229,9 +229,7 @@ def test_a_refusal_does_not_tell_whether_the_object_exists(
 
 
 @pytest.mark.parametrize("query", ["", "?watch=true", "?limit=1", "?resourceVersion=999999", "?labelSelector=("])
-def test_a_forbidden_list_leaks_no_count_no_revision_and_not_even_whether_it_was_well_asked(
-    tmp_path: Path, query: str
-) -> None:
+def test_forbidden_list_leaks_no_count_revision_or_validation_result(tmp_path: Path, query: str) -> None:
     async def scenario(world: World) -> None:
         response = await world.ask("user", "GET", f"{TEAM}/secrets{query}")
         verb = "watch" if "watch" in query else "list"
@@ -253,7 +251,7 @@ def test_a_forbidden_list_leaks_no_count_no_revision_and_not_even_whether_it_was
     within(tmp_path, scenario)
 
 
-def test_what_was_accepted_on_a_connection_stops_with_its_time(tmp_path: Path) -> None:
+def test_credential_expires_on_an_open_connection(tmp_path: Path) -> None:
     """The same certificate or token comes with every request of a kept-alive connection."""
 
     async def scenario(world: World) -> None:
@@ -265,7 +263,7 @@ def test_what_was_accepted_on_a_connection_stops_with_its_time(tmp_path: Path) -
     within(tmp_path, scenario)
 
 
-def test_a_service_account_that_is_gone_takes_its_token_with_it(tmp_path: Path) -> None:
+def test_deleting_a_service_account_invalidates_its_token(tmp_path: Path) -> None:
     async def scenario(world: World) -> None:
         assert (await world.ask("sa", "GET", "/version")).status == 200
         await world.server.objects.delete(core.SERVICE_ACCOUNT, "app", "team")
@@ -275,7 +273,7 @@ def test_a_service_account_that_is_gone_takes_its_token_with_it(tmp_path: Path) 
     within(tmp_path, scenario)
 
 
-def test_a_role_that_is_taken_away_counts_at_once(tmp_path: Path) -> None:
+def test_revoked_role_applies_immediately(tmp_path: Path) -> None:
     async def scenario(world: World) -> None:
         assert (await world.ask("viewer", "GET", f"{TEAM}/pods")).status == 200
         await world.ask("root", "DELETE", f"{RBAC}/namespaces/team/rolebindings/view")
@@ -342,7 +340,7 @@ def _odd_path(rng: random.Random) -> str:
 
 
 @pytest.mark.parametrize("identity", ["nobody", "user", "viewer", "sa", "node-2", "actor", "acting", "sched", "forged"])
-def test_no_odd_request_gets_at_a_secret(tmp_path: Path, identity: str) -> None:
+def test_unusual_requests_cannot_read_a_secret(tmp_path: Path, identity: str) -> None:
     """The requests combine paths, methods, queries and forms of answers at random, with a fixed seed."""
 
     async def scenario(world: World) -> None:

@@ -107,7 +107,7 @@ def test_a_pod_from_creation_to_its_own_token(tmp_path: Path) -> None:
     with_server(tmp_path, scenario)
 
 
-def test_clients_are_told_where_the_server_is(tmp_path: Path) -> None:
+def test_discovery_reports_the_server_address(tmp_path: Path) -> None:
     async def scenario(api: Server) -> None:
         subset = (await api.ok("GET", "/api/v1/namespaces/default/endpoints/kubernetes"))["subsets"][0]
         (told,) = (await api.ok("GET", "/api"))["serverAddressByClientCIDRs"]
@@ -215,7 +215,7 @@ def test_reviews_have_no_table(tmp_path: Path) -> None:
     with_server(tmp_path, scenario)
 
 
-def test_custom_objects_are_shown_with_defaults_younger_than_they_are(tmp_path: Path) -> None:
+def test_custom_objects_get_defaults_added_after_their_creation(tmp_path: Path) -> None:
     async def scenario(api: Server) -> None:
         crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
         spec: dict[str, Any] = {"type": "object", "properties": {"a": {"type": "string"}}}
@@ -254,7 +254,7 @@ def test_custom_objects_are_shown_with_defaults_younger_than_they_are(tmp_path: 
     with_server(tmp_path, scenario)
 
 
-def test_a_write_is_answered_with_what_a_read_would_show(tmp_path: Path) -> None:
+def test_write_response_equals_a_following_read(tmp_path: Path) -> None:
     """The status gets its defaults, although clients cannot write it at creation."""
 
     async def scenario(api: Server) -> None:
@@ -306,7 +306,7 @@ def test_a_requested_token_lives_no_longer_than_the_servers_limit(tmp_path: Path
     with_server(tmp_path, scenario, **limits)
 
 
-def test_a_review_of_rules_says_that_a_webhook_has_more(tmp_path: Path) -> None:
+def test_rules_review_is_incomplete_with_a_webhook(tmp_path: Path) -> None:
     kubeconfig = tmp_path / "webhook.kubeconfig"
     kubeconfig.write_text(
         "clusters: [{name: c, cluster: {server: 'http://127.0.0.1:1'}}]\nusers: [{name: u, user: {}}]\n"
@@ -323,7 +323,7 @@ def test_a_review_of_rules_says_that_a_webhook_has_more(tmp_path: Path) -> None:
     with_server(tmp_path, scenario, authorization=authorization)
 
 
-def test_a_custom_object_has_no_scale_until_it_says_how_many(tmp_path: Path) -> None:
+def test_custom_object_without_replicas_has_no_scale(tmp_path: Path) -> None:
     async def scenario(api: Server) -> None:
         replicas = {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"}
         schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
@@ -359,7 +359,7 @@ def test_a_custom_object_has_no_scale_until_it_says_how_many(tmp_path: Path) -> 
     with_server(tmp_path, scenario)
 
 
-def test_what_an_update_of_a_custom_object_counts_takes_and_refuses(tmp_path: Path) -> None:
+def test_custom_object_update_generation_pruning_and_errors(tmp_path: Path) -> None:
     async def scenario(api: Server) -> None:
         free = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
         schema = {"type": "object", "properties": {"spec": free, "status": free}}
@@ -394,7 +394,7 @@ def test_what_an_update_of_a_custom_object_counts_takes_and_refuses(tmp_path: Pa
     with_server(tmp_path, scenario)
 
 
-def test_a_scale_of_a_custom_object_is_judged_with_the_object(tmp_path: Path) -> None:
+def test_custom_object_scale_is_validated_with_the_object(tmp_path: Path) -> None:
     async def scenario(api: Server) -> None:
         replicas = {"type": "object", "properties": {"replicas": {"type": "integer"}}}
         schema = {"type": "object", "properties": {"spec": replicas, "status": replicas}}

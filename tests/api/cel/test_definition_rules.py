@@ -48,7 +48,7 @@ def test_a_message_expression_must_be_a_string() -> None:
     assert found.startswith(f"{AT}.messageExpression") and "messageExpression compilation failed: ERROR" in found
 
 
-def test_what_can_be_afforded_is_accepted() -> None:
+def test_rule_within_the_cost_limit_is_accepted() -> None:
     numbers: Object = {"type": "array", "maxItems": 1000, "items": {"type": "integer"}}
     large = {**numbers, "maxItems": 725}
     spec: Object = {
@@ -64,7 +64,7 @@ def test_what_can_be_afforded_is_accepted() -> None:
     assert errors(given) == []
 
 
-def test_unbounded_parts_are_estimated_as_existing_definitions_expect() -> None:
+def test_cost_estimates_of_split_and_matches_accept_existing_crds() -> None:
     """The parts of a text are as long as the text, and a pattern given to `matches(text, pattern)` costs nothing."""
     scope: Object = {"type": "string", "maxLength": 512}
     address: Object = {"type": "string", "maxLength": 300}
@@ -80,7 +80,7 @@ def test_unbounded_parts_are_estimated_as_existing_definitions_expect() -> None:
     assert errors(spec) == []
 
 
-def test_what_cannot_be_afforded_is_refused() -> None:
+def test_rule_above_the_cost_limit_is_rejected() -> None:
     inner = with_rule({"type": "array", "items": {"type": "string"}}, "self.all(s, s == 'string constant')")
     found = errors({"type": "object", "properties": {"x": {"type": "array", "items": inner}}})
     path = f"{PATH}.properties[spec].properties[x].items.x-kubernetes-validations[0].rule"
@@ -91,7 +91,7 @@ def test_what_cannot_be_afforded_is_refused() -> None:
     assert found[2].startswith(f"{PATH}: Forbidden: x-kubernetes-validations estimated rule cost total for entire")
 
 
-def test_old_values_are_not_known_in_lists() -> None:
+def test_old_self_is_rejected_in_uncorrelatable_lists() -> None:
     items = with_rule({"type": "integer"}, "self == oldSelf")
     spec: Object = {"type": "object", "properties": {"list": {"type": "array", "items": items}}}
     (found,) = errors(spec)
@@ -102,7 +102,7 @@ def test_old_values_are_not_known_in_lists() -> None:
     )
 
 
-def test_an_optional_old_value_must_be_used() -> None:
+def test_optional_old_self_requires_a_rule_that_uses_old_self() -> None:
     (found,) = errors(with_rule(SPEC, "self.x > 0", optionalOldSelf=True))
     assert found == f"{AT}.optionalOldSelf: Invalid value: true: may not be set if oldSelf is not used in rule"
 
@@ -137,16 +137,16 @@ def definition(spec: Object) -> Object:
         ({"rule": "self.z > 1"}, f"{AT}.rule: Invalid value"),
     ],
 )
-def test_a_definition_is_refused_for_its_rules(rule: Object, message: str) -> None:
+def test_crd_with_an_invalid_rule_is_rejected(rule: Object, message: str) -> None:
     found = [str(error) for error in validate_definition(definition({**SPEC, "x-kubernetes-validations": [rule]}))]
     assert found[0].startswith(message)
 
 
-def test_a_definition_with_a_good_rule_is_accepted() -> None:
+def test_crd_with_a_valid_rule_is_accepted() -> None:
     assert validate_definition(definition(with_rule(SPEC, "self.x > 0"))) == []
 
 
-def test_a_schema_that_stays_is_not_judged_again() -> None:
+def test_unchanged_schema_is_not_revalidated() -> None:
     broken = {**SPEC, "x-kubernetes-validations": [{"rule": "self.absent"}]}
     stored = definition(broken)
     assert validate_definition(stored)
@@ -155,7 +155,7 @@ def test_a_schema_that_stays_is_not_judged_again() -> None:
     assert validate_definition_update(definition(changed), stored)
 
 
-def test_a_rule_may_stand_twice_as_in_the_definition_of_httproutes() -> None:
+def test_duplicate_rules_are_accepted_as_in_the_httproute_crd() -> None:
     schema = {"type": "object", "properties": {"spec": with_rule(SPEC, "self.x > 0", "self.x > 0")}}
     names = {"plural": "ws", "singular": "w", "kind": "W", "listKind": "WList"}
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
@@ -168,11 +168,11 @@ def test_a_rule_may_stand_twice_as_in_the_definition_of_httproutes() -> None:
     assert validate_definition(definition) == []
 
 
-def test_parts_of_a_string_are_taken_for_no_longer_than_the_whole() -> None:
+def test_split_results_are_estimated_no_longer_than_their_input() -> None:
     text = {"type": "string", "maxLength": 20}
     assert errors(with_rule(text, "!self.split('.').exists(x, x.matches('^0[0-9]+$'))")) == []
 
 
-def test_a_default_that_only_python_takes_for_the_same_is_checked() -> None:
+def test_default_changed_from_true_to_1_is_revalidated() -> None:
     old, new = (definition({"type": "boolean", "default": default}) for default in (True, 1))
     assert not validate_definition(old) and validate_definition_update(new, old)

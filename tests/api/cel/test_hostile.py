@@ -62,7 +62,7 @@ def test_any_text_compiles_or_is_refused_and_evaluates_or_fails(source: str) -> 
     ],
     ids=lambda source: source[:12],
 )
-def test_what_is_too_long_or_too_deep_is_refused_soon(source: str) -> None:
+def test_overlong_or_deeply_nested_expression_is_rejected_early(source: str) -> None:
     begun = time.process_time()
     with pytest.raises(CompileError):
         compile(source, ENVIRONMENT)
@@ -86,14 +86,14 @@ DOUBLED = "optional.of([1])" + ".optMap(x, x + x)" * 60 + ".value().size()"
     ],
     ids=lambda source: source[:30],
 )
-def test_what_grows_without_end_is_ended(source: str) -> None:
+def test_unbounded_growth_is_aborted(source: str) -> None:
     program = compile(source, ENVIRONMENT)
     begun = time.process_time()
     assert isinstance(program.run(VARIABLES).error, CostExceeded)
     assert time.process_time() - begun < CPU_SECONDS_MAX
 
 
-def test_comparing_what_is_nested_without_end_is_ended() -> None:
+def test_comparison_of_deeply_nested_values_is_aborted() -> None:
     nested = "optional.of(dyn([{0}]))" + ".optMap(x, dyn([x, x]))" * 60 + ".value()"
     program = compile(f"{nested.format(1)} == {nested.format(1.0)}", ENVIRONMENT)
     assert isinstance(program.run(VARIABLES).error, CostExceeded)
@@ -115,7 +115,7 @@ def test_a_pattern_that_would_need_too_much_memory_is_refused() -> None:
 
 
 @pytest.mark.parametrize("huge", [2**70, -(2**70), 1e400, float("nan")])
-def test_numbers_that_are_no_numbers_of_the_language_do_no_harm(huge: float) -> None:
+def test_out_of_range_numbers_cause_no_crash(huge: float) -> None:
     for source in ("self + 1", "int(self) == 1", "string(self)", "self == self", "[self].sum()", "'%d'.format([self])"):
         result = compile(source, ENVIRONMENT).run({"self": huge})
         assert result.cost > 0

@@ -70,7 +70,7 @@ Evaluate = Callable[[str], Any]
         ("Object{spec: Object.spec{replicas: 1}}", {"spec": {"replicas": 1}}),
     ],
 )
-def test_an_expression_has_its_value(value: Evaluate, source: str, expected: object) -> None:
+def test_expression_evaluates_to_the_expected_value(value: Evaluate, source: str, expected: object) -> None:
     found = value(source)
     assert found == expected
     assert type(found) is type(expected) or isinstance(found, dict)
@@ -94,7 +94,7 @@ def test_an_expression_has_its_value(value: Evaluate, source: str, expected: obj
         ("[2].transformMapEntry(i, v, {'a': v}).b", "no such key: b"),
     ],
 )
-def test_a_failure_says_what_failed(value: Evaluate, source: str, message: str) -> None:
+def test_evaluation_error_names_its_cause(value: Evaluate, source: str, message: str) -> None:
     with pytest.raises(EvaluationError) as caught:
         value(source)
     assert str(caught.value) == message
@@ -135,19 +135,19 @@ def test_a_failure_says_what_failed(value: Evaluate, source: str, message: str) 
         ("", "Syntax error: mismatched input '<EOF>' expecting {'[', '{', '('"),
     ],
 )
-def test_a_wrong_expression_is_refused_with_place_and_reason(run: Evaluate, source: str, message: str) -> None:
+def test_compile_error_has_position_and_reason(run: Evaluate, source: str, message: str) -> None:
     with pytest.raises(CompileError) as caught:
         run(source)
     assert message in str(caught.value)
 
 
-def test_an_object_of_an_unknown_type_is_the_only_mistake_in_it(run: Evaluate) -> None:
+def test_unknown_object_type_is_reported_without_follow_up_errors(run: Evaluate) -> None:
     with pytest.raises(CompileError) as caught:
         run("Foo{a: Bar{b: missing}}")
     assert [issue.message for issue in caught.value.issues] == ["undeclared reference to 'Foo' (in container '')"]
 
 
-def test_mistakes_on_a_later_line_are_marked_there(run: Evaluate) -> None:
+def test_compile_error_marks_the_right_line(run: Evaluate) -> None:
     with pytest.raises(CompileError) as caught:
         run("text == 'x' &&\n  missing")
     assert str(caught.value).endswith(
@@ -179,19 +179,19 @@ def test_an_evaluation_ends_when_it_costs_too_much(value: Evaluate) -> None:
         value("ints.all(a, ints.all(b, a + b >= 0))")
 
 
-def test_a_limit_may_be_less() -> None:
+def test_caller_can_lower_the_cost_limit() -> None:
     program = compile("[1, 2, 3].all(x, x > 0)", kubernetes_environment({}))
     assert program.run({}, limit=5).error is not None
     assert program.run({}, limit=100).value is True
 
 
-def test_variables_used_are_known() -> None:
+def test_program_lists_the_variables_that_it_uses() -> None:
     environment: Environment = kubernetes_environment({"self": DYN, "oldSelf": DYN})
     assert compile("self.all(oldSelf, oldSelf > 0)", environment).uses == {"self"}
     assert compile("self.a == oldSelf.a", environment).uses == {"self", "oldSelf"}
 
 
-def test_variables_that_are_given_stay_as_they_are() -> None:
+def test_evaluation_does_not_mutate_its_variables() -> None:
     given = {"x": 5, "l": [1, 2]}
     program = compile("l.map(x, x + 1) + [x]", kubernetes_environment({"x": DYN, "l": DYN}))
     assert program.evaluate(given) == [2, 3, 5]

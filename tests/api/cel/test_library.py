@@ -61,7 +61,7 @@ Evaluate = Callable[[str], Any]
         "optional.unwrap([optional.of(1), optional.none()]) == [1]",
     ],
 )
-def test_what_functions_give(value: Evaluate, source: str) -> None:
+def test_library_function_results(value: Evaluate, source: str) -> None:
     assert value(source) is True
 
 
@@ -81,13 +81,13 @@ def test_what_functions_give(value: Evaluate, source: str) -> None:
         ("'%d'.format(['a'])", "error during formatting: decimal clause can only be used on integers"),
     ],
 )
-def test_what_functions_refuse(value: Evaluate, source: str, message: str) -> None:
+def test_library_function_errors(value: Evaluate, source: str, message: str) -> None:
     with pytest.raises(EvaluationError) as caught:
         value(source)
     assert message in str(caught.value)
 
 
-def test_questions_to_the_authorizer_are_asked_between_evaluations() -> None:
+def test_authorizer_checks_run_between_evaluations() -> None:
     source = (
         "authorizer.path('/a').check('get').allowed() && "
         "authorizer.serviceAccount('n', 's').path('/b').check('x').errored()"
@@ -110,7 +110,7 @@ def test_questions_to_the_authorizer_are_asked_between_evaluations() -> None:
     ]
 
 
-def test_objects_that_policies_construct_know_where_they_belong() -> None:
+def test_constructed_objects_know_their_field_path() -> None:
     environment = kubernetes_environment({}, *MUTATION_TYPES)
     good = compile("Object{spec: Object.spec{list: [Object.spec.list{a: 1}]}}", environment).evaluate({})
     assert list(misnamed(good)) == []
@@ -122,7 +122,7 @@ def test_objects_that_policies_construct_know_where_they_belong() -> None:
     ]
 
 
-def test_the_control_plane_is_imported_without_the_language() -> None:
+def test_control_plane_imports_do_not_load_cel() -> None:
     code = (
         "import sys, kajitori.apiserver.server, kajitori.controllers.catalogue, kajitori.scheduler.scheduler\n"
         "sys.exit(any(name in sys.modules for name in ('kajitori.api.cel.parser', 're2')))"

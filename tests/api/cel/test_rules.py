@@ -36,28 +36,28 @@ def of_spec(schema: Object, value: Any, old: Any = None) -> list[str]:
 INTEGERS: Object = {"properties": {"x": {"type": "integer"}, "y": {"type": "integer"}}}
 
 
-def test_a_rule_that_holds_says_nothing() -> None:
+def test_passing_rule_reports_no_error() -> None:
     assert of_spec({**INTEGERS, **rules("self.x + self.y > 0")}, {"x": 1, "y": 0}) == []
 
 
-def test_a_rule_that_fails_names_itself() -> None:
+def test_failing_rule_is_quoted_in_the_error() -> None:
     schema = {**INTEGERS, **rules("self.x + self.y > 0 ")}
     assert of_spec(schema, {"x": 0, "y": 0}) == ["spec: Invalid value: failed rule: self.x + self.y > 0"]
 
 
-def test_a_scalar_is_shown() -> None:
+def test_error_shows_a_scalar_value() -> None:
     schema = {"properties": {"x": {"type": "integer", **rules("self > 5")}}}
     assert of_spec(schema, {"x": 3}) == ["spec.x: Invalid value: 3: failed rule: self > 5"]
 
 
-def test_what_is_none_of_its_type_is_an_error_of_the_rules_that_read_it() -> None:
+def test_wrongly_typed_value_fails_the_rules_that_read_it() -> None:
     text = {"type": "string", "format": "cidr", "maxLength": 20}
     schema = {"properties": {"c": text}, **rules("has(self.c)", "self.c == 'a'", "true", "size(self.c) > 1")}
     problem = 'spec: Invalid value: "object": invalid data, expected string, got []interface {} evaluating rule: '
     assert of_spec(schema, {"c": [1]}) == [problem + "self.c == 'a'", problem + "size(self.c) > 1"]
 
 
-def test_every_rule_of_a_value_that_is_none_of_its_type_is_told_but_those_of_a_change() -> None:
+def test_wrongly_typed_value_fails_all_its_rules_except_transition_rules() -> None:
     text = {"type": "string", "format": "duration", "maxLength": 20}
     own = rules("self < duration('1h')", "self != oldSelf", "self > duration('1s')")
     problem = 'spec.d: Invalid value: "string": invalid data, expected string, got []interface {} evaluating rule: '
@@ -85,11 +85,11 @@ def test_an_absent_field_is_an_error_of_the_rule() -> None:
         ({"message": "m", "fieldPath": "['y']"}, "spec.y: Invalid value: m"),
     ],
 )
-def test_a_failure_may_be_told_otherwise(rule: Object, expected: str) -> None:
+def test_rule_can_customize_its_error(rule: Object, expected: str) -> None:
     assert of_spec({**INTEGERS, **rules({"rule": "self.x > 0", **rule})}, {"x": 0}) == [expected]
 
 
-def test_transition_rules_count_only_for_changes() -> None:
+def test_transition_rules_run_only_on_update() -> None:
     schema = {"properties": {"num": {"type": "integer", **rules("self > oldSelf")}}}
     assert of_spec(schema, {"num": 10}) == []
     assert of_spec(schema, {"num": 11}, {"num": 10}) == []
@@ -97,7 +97,7 @@ def test_transition_rules_count_only_for_changes() -> None:
     assert of_spec(schema, {"num": 9}, {}) == []
 
 
-def test_an_optional_old_value_counts_always() -> None:
+def test_rule_with_optional_old_self_always_runs() -> None:
     rule = {"rule": "!oldSelf.hasValue() || self == oldSelf.value()", "optionalOldSelf": True}
     schema = {"properties": {"id": {"type": "string", **rules(rule)}}}
     assert of_spec(schema, {"id": "a"}) == []
@@ -105,7 +105,7 @@ def test_an_optional_old_value_counts_always() -> None:
     assert len(of_spec(schema, {"id": "b"}, {"id": "a"})) == 1
 
 
-def test_items_are_known_again_by_their_keys_only() -> None:
+def test_list_items_are_correlated_only_by_map_keys() -> None:
     items = {
         "type": "object",
         "properties": {"name": {"type": "string"}, "n": {"type": "integer", **rules("self >= oldSelf")}},
@@ -140,7 +140,7 @@ def test_rules_reach_maps_and_lists() -> None:
     ]
 
 
-def test_what_a_change_leaves_as_it_was_is_tolerated() -> None:
+def test_errors_in_unchanged_fields_are_ratcheted() -> None:
     schema = {**INTEGERS, "properties": {"x": {"type": "integer", **rules("self > 5")}, "y": {"type": "integer"}}}
     assert of_spec(schema, {"x": 1, "y": 2}, {"x": 1, "y": 1}) == []
     assert len(of_spec(schema, {"x": 2, "y": 2}, {"x": 1, "y": 2})) == 1
@@ -207,7 +207,7 @@ def test_rules_share_a_budget() -> None:
     ]
 
 
-def test_an_evaluation_that_costs_too_much_ends_them_all() -> None:
+def test_exceeding_the_cost_limit_aborts_the_remaining_rules() -> None:
     items = {"type": "array", "items": {"type": "integer"}}
     schema = {"properties": {"list": items}, **rules("self.list.all(x, self.list.all(y, y == x))", "self.list[0] == 1")}
     found = of_spec(schema, {"list": [20] * 725})
@@ -215,17 +215,17 @@ def test_an_evaluation_that_costs_too_much_ends_them_all() -> None:
     assert "no further validation rules will be run due to call cost exceeds limit for rule: self.list.all" in found[0]
 
 
-def test_rules_in_all_of_count() -> None:
+def test_rules_inside_all_of_are_evaluated() -> None:
     schema = {**INTEGERS, "allOf": [{"properties": {"x": rules("self > 1")}}]}
     assert of_spec(schema, {"x": 0}) == ["spec.x: Invalid value: 0: failed rule: self > 1"]
 
 
-def test_the_kind_of_an_unchanged_object_is_judged_again() -> None:
+def test_errors_in_kind_are_not_ratcheted() -> None:
     schema = {"type": "object", "properties": {"kind": {"type": "string", **rules("self == 'A'")}}}
     assert len(messages(schema, {"kind": "B"}, {"kind": "B"})) == 1
 
 
-def test_what_is_compiled_goes_with_its_last_reference() -> None:
+def test_compiled_rules_are_freed_with_their_last_reference() -> None:
     """A definition may have twenty thousand rules. As cyclic garbage they would stay in memory for minutes."""
     rule = {"rule": "self.l.all(x, x > self.a) && self.s.matches('^a') && {'a': 1}['a'] == 1"}
     spec = {"a": {"type": "integer"}, "s": {"type": "string"}, "l": {"type": "array", "items": {"type": "integer"}}}

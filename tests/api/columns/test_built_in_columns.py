@@ -231,12 +231,12 @@ def test_a_node_that_never_reported_is_unknown():
     assert row(core.NODE)[1:3] == ["Unknown", "<none>"]
 
 
-def test_a_default_storage_class_says_so():
+def test_default_storage_class_is_marked():
     annotations = {"storageclass.kubernetes.io/is-default-class": "true"}
     assert row(storage.STORAGE_CLASS, metadata={"annotations": annotations})[0] == "x (default)"
 
 
-def test_both_groups_show_an_event_alike():
+def test_event_rows_are_equal_in_both_api_groups():
     involved = {"kind": "Pod", "name": "p", "fieldPath": "spec.containers{c}"}
     old = row(
         core.EVENT,
@@ -270,14 +270,14 @@ def test_the_last_ready_condition_of_a_node_counts():
     assert row(core.NODE, status={"conditions": conditions})[1] == "NotReady"
 
 
-def test_metrics_that_version_1_cannot_say_are_shown_all_the_same():
+def test_hpa_v1_shows_metrics_from_its_annotation():
     metric = {"type": "Resource", "resource": {"name": "memory", "targetAverageValue": "200Mi"}}
     metadata = {"annotations": {"autoscaling.alpha.kubernetes.io/metrics": orjson.dumps([metric]).decode()}}
     shown = row(autoscaling.HORIZONTAL_POD_AUTOSCALER_V1, metadata, spec={"maxReplicas": 3})
     assert shown[2] == "memory: <unknown>/200Mi"
 
 
-def test_a_default_class_of_ingresses_says_so():
+def test_default_ingress_class_is_marked():
     metadata = {"annotations": {"ingressclass.kubernetes.io/is-default-class": "true"}}
     assert row(networking.INGRESS_CLASS, metadata, spec={"controller": "a/b"})[0] == "x (default)"
 
@@ -291,7 +291,7 @@ def test_a_default_class_of_ingresses_says_so():
         ({"selector": {"matchLabels": {"a": "b"}}}, "a=b"),
     ],
 )
-def test_a_binding_of_a_policy_shows_what_it_is_bound_with(reference, shown):
+def test_policy_binding_shows_its_policy_and_params(reference, shown):
     spec = {"policyName": "p", "paramRef": reference}
     assert row(admissionregistration.VALIDATING_ADMISSION_POLICY_BINDING, spec=spec)[2] == shown
 

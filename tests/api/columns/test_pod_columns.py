@@ -72,7 +72,7 @@ def test_status_and_ready(shown, ready, given):
     assert (cells["Status"], cells["Ready"]) == (shown, ready)
 
 
-def test_a_deleted_pod_is_terminating_until_it_is_over():
+def test_deleted_pod_shows_terminating_until_it_finishes():
     deleted = pod(main=[RUNNING])
     deleted["metadata"]["deletionTimestamp"] = _FINISHED
     assert row(deleted)["Status"] == "Terminating"
@@ -92,7 +92,7 @@ def test_a_gated_pod():
     assert row(gated)["Status"] == "SchedulingGated"
 
 
-def test_restarts_tell_how_long_ago_the_last_one_was():
+def test_restarts_show_the_time_since_the_last_one():
     restarted = RUNNING | {"restartCount": 3, "lastState": {"terminated": {"finishedAt": _FINISHED}}}
     assert row(pod(main=[restarted]))["Restarts"] == "3 (2m ago)"
     assert row(pod(main=[RUNNING]))["Restarts"] == "0"
@@ -115,7 +115,7 @@ def test_wide_cells():
     )
 
 
-def test_what_stands_behind_a_waiting_init_container_does_not_count():
+def test_containers_after_an_unfinished_init_container_are_not_counted():
     specs = [{"name": "i"}, {"name": "s", "restartPolicy": "Always"}]
     later = {"name": "s", "ready": True, "started": True, "restartCount": 5, "state": {"running": {}}}
     shown = row(
@@ -129,7 +129,7 @@ def test_a_sidecar_that_has_ended_is_not_ready():
     assert row(pod(main=[RUNNING], init=[over], **SIDECAR))["Ready"] == "1/2"
 
 
-def test_the_row_of_a_pod_that_is_over_says_so():
+def test_finished_pod_has_the_completed_row_condition():
     assert row_conditions(pod("Running")) == []
     (said,) = row_conditions(pod("Failed"))
     assert (said["type"], said["status"], said["reason"]) == ("Completed", "True", "Failed")

@@ -55,7 +55,7 @@ def test_a_client_cannot_create_a_running_pod():
     assert claimed["status"] == {"phase": "Pending", "qosClass": "BestEffort"}
 
 
-def test_explicit_zero_is_kept_where_zero_is_a_choice():
+def test_explicit_zero_is_not_defaulted():
     assert pod(terminationGracePeriodSeconds=0)["spec"]["terminationGracePeriodSeconds"] == 0
     assert created(apps.DEPLOYMENT, spec={"replicas": 0, "template": template()})["spec"]["replicas"] == 0
 
@@ -188,7 +188,7 @@ def test_secret_text_becomes_data():
     assert "stringData" not in secret
 
 
-def test_a_namespace_is_active_labelled_and_guarded():
+def test_namespace_gets_phase_label_and_finalizer():
     namespace = created(core.NAMESPACE)
     assert namespace["status"] == {"phase": "Active"}
     assert namespace["spec"]["finalizers"] == ["kubernetes"]
@@ -204,7 +204,7 @@ def test_an_update_keeps_the_status_and_a_namespaces_finalizers():
     assert new["spec"]["finalizers"] == ["kubernetes"]
 
 
-def test_a_node_may_bring_its_status():
+def test_node_keeps_its_status_on_create():
     node = created(core.NODE, status={"capacity": {"cpu": "4"}})
     assert node["status"]["allocatable"] == {"cpu": "4"}
 
@@ -226,7 +226,7 @@ def test_autoscaler_metrics_and_behaviour():
     assert autoscaler["behavior"]["scaleUp"]["stabilizationWindowSeconds"] == 0
 
 
-def test_other_kinds():
+def test_defaults_of_other_kinds():
     assert created(storage.STORAGE_CLASS)["volumeBindingMode"] == "Immediate"
     assert created(core.PERSISTENT_VOLUME_CLAIM, spec={})["spec"]["volumeMode"] == "Filesystem"
     assert created(core.PERSISTENT_VOLUME, spec={})["spec"]["persistentVolumeReclaimPolicy"] == "Retain"
@@ -242,7 +242,7 @@ def test_other_kinds():
     assert binding["subjects"][0]["apiGroup"] == binding["roleRef"]["apiGroup"] == "rbac.authorization.k8s.io"
 
 
-def test_a_custom_resource_definition_names_itself_and_remembers_stored_versions():
+def test_crd_defaults_its_names_and_records_stored_versions():
     versions = [{"name": "v1", "storage": False}, {"name": "v2", "storage": True}]
     spec = {"names": {"plural": "foos", "kind": "Foo"}, "versions": versions}
     old = created(CUSTOM_RESOURCE_DEFINITION, spec=spec)
@@ -256,7 +256,7 @@ def test_a_custom_resource_definition_names_itself_and_remembers_stored_versions
     assert new["status"]["storedVersions"] == ["v3"]
 
 
-def test_an_address_of_a_load_balancer_is_a_virtual_one_unless_it_says_otherwise():
+def test_load_balancer_ip_mode_defaults_to_vip():
     points = [{"ip": "1.2.3.4"}, {"ip": "1.2.3.5", "ipMode": "Proxy"}, {"hostname": "a.example"}]
     service = {"metadata": {}, "spec": {"type": "LoadBalancer"}, "status": {"loadBalancer": {"ingress": points}}}
     core.SERVICE.default(service)
@@ -271,13 +271,13 @@ def test_an_address_of_a_load_balancer_is_a_virtual_one_unless_it_says_otherwise
         ({"serviceAccountName": "b"}, "b"),
     ],
 )
-def test_the_older_name_of_a_service_account_says_the_same(given, account):
+def test_deprecated_service_account_field_mirrors_the_name(given, account):
     pod = {"metadata": {}, "spec": {"containers": [], **given}}
     default_pod(pod)
     assert (pod["spec"]["serviceAccount"], pod["spec"]["serviceAccountName"]) == (account, account)
 
 
-def test_what_a_stateful_set_may_not_say_is_dropped_after_it_was_said():
+def test_stateful_set_max_unavailable_is_dropped_after_defaulting():
     rolling = {"partition": 1, "maxUnavailable": 1}
     stateful_set = {"metadata": {}, "spec": {"updateStrategy": {"type": "RollingUpdate", "rollingUpdate": rolling}}}
     default_stateful_set(stateful_set)
@@ -286,7 +286,7 @@ def test_what_a_stateful_set_may_not_say_is_dropped_after_it_was_said():
     assert rolling == {"partition": 1}
 
 
-def test_a_namespace_whose_phase_is_not_said_is_active():
+def test_namespace_phase_defaults_to_active():
     for status in ({}, {"status": {}}, {"status": {"phase": ""}}):
         namespace = {"metadata": {"name": "n"}, **status}
         core.NAMESPACE.default(namespace)
@@ -298,24 +298,24 @@ def test_a_namespace_whose_phase_is_not_said_is_active():
 
 @pytest.mark.parametrize("rules", [None, []])
 @pytest.mark.parametrize("resource", [rbac.ROLE, rbac.CLUSTER_ROLE])
-def test_a_role_without_rules_says_so(resource, rules):
+def test_role_without_rules_has_null_rules(resource, rules):
     assert created(resource, rules=rules)["rules"] is None
 
 
-def test_a_limit_range_without_limits_says_so():
+def test_limit_range_without_limits_has_null_limits():
     assert created(core.LIMIT_RANGE, spec={})["spec"] == {"limits": None}
 
 
-def test_a_failure_policy_without_rules_says_so():
+def test_failure_policy_without_rules_has_null_rules():
     spec = created(batch.JOB, spec={"template": template(), "podFailurePolicy": {}})["spec"]
     assert spec["podFailurePolicy"] == {"rules": None}
 
 
-def test_a_claim_without_requests_says_so():
+def test_claim_without_requests_has_null_requests():
     assert created(dynamic_resources.RESOURCE_CLAIM, spec={})["spec"] == {"devices": {"requests": None}}
 
 
-def test_a_node_without_storage_drivers_says_so():
+def test_csi_node_without_drivers_has_null_drivers():
     assert created(storage.CSI_NODE, spec={"drivers": []})["spec"] == {"drivers": None}
 
 

@@ -53,13 +53,13 @@ def test_index_lists_every_group_and_version(openapi: OpenApi) -> None:
 
 
 @pytest.mark.parametrize("path", ["api/v1", "apis/apps/v1", "apis/apiextensions.k8s.io/v1"])
-def test_every_reference_leads_somewhere(openapi: OpenApi, path: str) -> None:
+def test_every_reference_resolves(openapi: OpenApi, path: str) -> None:
     found = document(openapi, path)
     schemas = found["components"]["schemas"]
     assert {r.removeprefix("#/components/schemas/") for r in references(found)} <= set(schemas)
 
 
-def test_version_2_is_closed_too(openapi: OpenApi) -> None:
+def test_every_v2_reference_resolves(openapi: OpenApi) -> None:
     found = orjson.loads(openapi.v2().body)
     there = {f"#/{kind}/{name}" for kind in ("definitions", "parameters") for name in found[kind]}
     assert set(references(found)) == there & set(references(found))
@@ -67,7 +67,7 @@ def test_version_2_is_closed_too(openapi: OpenApi) -> None:
     assert found["definitions"]["io.k8s.apimachinery.pkg.api.resource.Quantity"]["type"] == "string"
 
 
-def test_operations_say_what_they_do_to_which_kind(openapi: OpenApi) -> None:
+def test_operations_have_action_and_kind_extensions(openapi: OpenApi) -> None:
     item = document(openapi, "apis/apps/v1")["paths"]["/apis/apps/v1/namespaces/{namespace}/deployments/{name}"]
     patch = item["patch"]
     assert patch["x-kubernetes-action"] == "patch"
@@ -88,7 +88,7 @@ def test_schemas_keep_patch_extensions_and_descriptions(openapi: OpenApi) -> Non
     assert "enum" not in pod["properties"]["kind"]
 
 
-def test_a_custom_kind_of_any_shape_names_no_field_in_version_2() -> None:
+def test_schemaless_custom_kind_has_no_properties_in_v2() -> None:
     anything = dataclasses.replace(WIDGET, schema={"type": "object", "x-kubernetes-preserve-unknown-fields": True})
     gvk = [{"group": "example.com", "version": "v1", "kind": "Widget"}]
     old = custom_definitions(anything, V2)["com.example.v1.Widget"]
@@ -97,7 +97,7 @@ def test_a_custom_kind_of_any_shape_names_no_field_in_version_2() -> None:
 
 
 @pytest.mark.parametrize("protobuf", [False, True])
-def test_version_2_is_the_same_made_at_once_or_part_by_part(protobuf: bool) -> None:
+def test_v2_is_identical_when_built_incrementally(protobuf: bool) -> None:
     registry = Registry()
     openapi = OpenApi(registry, "v1.36.2")
     openapi.v2(protobuf=protobuf)
@@ -130,12 +130,12 @@ def test_custom_resources_are_published_and_withdrawn() -> None:
     assert openapi.v3("apis/example.com/v1") is None
 
 
-def test_documents_are_made_once_until_something_changes() -> None:
+def test_documents_are_cached_until_the_registry_changes() -> None:
     openapi = OpenApi(Registry(), "v1.36.2")
     assert openapi.v3("apis/apps/v1") is openapi.v3("apis/apps/v1")
 
 
-def test_the_words_that_a_field_knows_are_published(openapi: OpenApi) -> None:
+def test_enums_are_published(openapi: OpenApi) -> None:
     schemas = document(openapi, "api/v1")["components"]["schemas"]
     assert schemas["io.k8s.api.core.v1.PodSpec"]["properties"]["restartPolicy"]["enum"] == [
         "Always",
@@ -150,13 +150,13 @@ def test_the_words_that_a_field_knows_are_published(openapi: OpenApi) -> None:
     assert "enum" in status["additionalProperties"]
 
 
-def test_words_are_known_of_fields_that_there_are(openapi: OpenApi) -> None:
+def test_enum_table_names_only_existing_fields(openapi: OpenApi) -> None:
     definitions = orjson.loads(openapi.v2().body)["definitions"]
     for name, fields in enums.known().items():
         assert set(fields) <= set(definitions[name]["properties"]), name
 
 
-def test_what_belongs_to_no_kind_has_documents_of_its_own(openapi: OpenApi) -> None:
+def test_non_resource_paths_have_their_own_documents(openapi: OpenApi) -> None:
     paths = openapi.v3_index()["paths"]
     general = {"api", "apis", "apis/apps", "version", "openid/v1/jwks", ".well-known/openid-configuration"}
     assert general <= set(paths)
@@ -168,7 +168,7 @@ def test_what_belongs_to_no_kind_has_documents_of_its_own(openapi: OpenApi) -> N
     assert "schemas" not in document(openapi, "openid/v1/jwks")["components"]
 
 
-def test_parameters_of_all_operations_belong_to_the_path(openapi: OpenApi) -> None:
+def test_common_parameters_are_declared_on_the_path(openapi: OpenApi) -> None:
     paths = document(openapi, "api/v1")["paths"]
     names = [p["name"] for p in paths["/api/v1/namespaces/{namespace}/pods/{name}"]["parameters"]]
     assert names == ["name", "namespace", "pretty"]
@@ -179,7 +179,7 @@ def test_parameters_of_all_operations_belong_to_the_path(openapi: OpenApi) -> No
     assert binding[3]["description"] == "name of the Binding"
 
 
-def test_version_2_says_a_parameter_once() -> None:
+def test_v2_shares_parameter_definitions() -> None:
     found = orjson.loads(OpenApi(Registry(), "v1.36.2").v2().body)
     operation = found["paths"]["/api/v1/namespaces/{namespace}/pods"]["post"]
     apart = [p["name"] for p in operation["parameters"] if "$ref" not in p]
@@ -201,12 +201,12 @@ def test_version_2_says_a_parameter_once() -> None:
         ("/api/v1/", "get", "getCoreV1APIResources"),
     ],
 )
-def test_operations_are_called(openapi: OpenApi, path: str, method: str, name: str) -> None:
+def test_operation_ids_and_tags(openapi: OpenApi, path: str, method: str, name: str) -> None:
     operation = document(openapi, "api/v1")["paths"][path][method]
     assert (operation["operationId"], operation["tags"]) == (name, ["core_v1"])
 
 
-def test_articles(openapi: OpenApi) -> None:
+def test_indefinite_articles_in_descriptions(openapi: OpenApi) -> None:
     core, networking = document(openapi, "api/v1")["paths"], document(openapi, "apis/networking.k8s.io/v1")["paths"]
     assert core["/api/v1/namespaces/{namespace}/endpoints"]["post"]["description"] == "create Endpoints"
     assert core["/api/v1/namespaces/{namespace}/pods"]["post"]["description"] == "create a Pod"
@@ -214,7 +214,7 @@ def test_articles(openapi: OpenApi) -> None:
     assert ingresses["post"]["description"] == "create an Ingress"
 
 
-def test_version_3_publishes_what_empty_fields_are(openapi: OpenApi) -> None:
+def test_v3_publishes_defaults_of_empty_fields(openapi: OpenApi) -> None:
     schemas = document(openapi, "api/v1")["components"]["schemas"]
     pod = schemas["io.k8s.api.core.v1.Pod"]["properties"]
     assert pod["spec"]["default"] == {} and pod["spec"]["allOf"][0]["$ref"].endswith("PodSpec")
@@ -226,14 +226,14 @@ def test_version_3_publishes_what_empty_fields_are(openapi: OpenApi) -> None:
     assert "default" not in old["name"]
 
 
-def test_a_document_tells_only_its_own_version_of_what_belongs_to_all(openapi: OpenApi) -> None:
+def test_shared_types_list_only_the_documents_group_version(openapi: OpenApi) -> None:
     for path, groups in (("apis/apps/v1", ["", "apps"]), ("api/v1", [""])):
         schemas = document(openapi, path)["components"]["schemas"]
         gvks = schemas["io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions"]["x-kubernetes-group-version-kind"]
         assert [gvk["group"] for gvk in gvks] == groups
 
 
-def test_custom_kinds_have_neither_old_watches_nor_strategic_patches_nor_lists_of_resources() -> None:
+def test_custom_kinds_omit_watch_paths_strategic_patch_and_discovery() -> None:
     registry = Registry()
     registry.add(WIDGET)
     openapi = OpenApi(registry, "v1.36.2")
@@ -271,7 +271,7 @@ EITHER = [{"type": "integer"}, {"type": "string"}]
         ({"type": "string", "nullable": False, "pattern": ""}, {"type": "string"}),
     ],
 )
-def test_version_3_says_all_of_a_custom_schema(schema: dict[str, Any], published: dict[str, Any]) -> None:
+def test_v3_publishes_the_whole_custom_schema(schema: dict[str, Any], published: dict[str, Any]) -> None:
     found = custom(schema, V3)
     found.pop("x-kubernetes-int-or-string", None)
     assert found == published
@@ -295,13 +295,13 @@ def test_version_3_says_all_of_a_custom_schema(schema: dict[str, Any], published
         ({"x-kubernetes-int-or-string": True}, {"x-kubernetes-int-or-string": True}),
     ],
 )
-def test_version_2_says_less_of_a_custom_schema(schema: dict[str, Any], published: dict[str, Any]) -> None:
+def test_v2_omits_unsupported_parts_of_a_custom_schema(schema: dict[str, Any], published: dict[str, Any]) -> None:
     found = custom(schema, V2)
     found.pop("x-kubernetes-preserve-unknown-fields", None)
     assert found == published
 
 
-def test_a_whole_object_inside_a_custom_kind_has_what_every_object_has() -> None:
+def test_embedded_resource_gets_type_and_object_metadata() -> None:
     found = custom({"type": "object", "x-kubernetes-embedded-resource": True, "required": ["kind"]}, V3)
     assert set(found["properties"]) == {"apiVersion", "kind", "metadata"} and found["required"] == [
         "kind",
@@ -309,7 +309,7 @@ def test_a_whole_object_inside_a_custom_kind_has_what_every_object_has() -> None
     ]
 
 
-def test_documents_of_custom_kinds_are_told_from_ours() -> None:
+def test_custom_kind_documents_differ_from_built_in_ones() -> None:
     fields = {"spec.color": lambda _: ""}
     kind = dataclasses.replace(
         WIDGET, list_kind="WidgetGroup", selectable_fields=fields, stored_field_names={"spec.color": "spec.color"}

@@ -113,5 +113,5 @@ def test_every_keyword_of_a_custom_schema_can_be_written() -> None:
         assert len(read(schema({keyword: VALUES.get(keyword, 1)}))) == 1, keyword
 
 
-def test_words_that_nobody_knows_are_left_out() -> None:
+def test_unknown_schema_keywords_are_omitted() -> None:
     assert read(schema({"type": "object", "surprise": {"a": 1}})) == read(schema({"type": "object"}))

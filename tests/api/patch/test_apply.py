@@ -43,7 +43,7 @@ def fields(obj: Object, manager: str) -> Any:
     return next(e["fieldsV1"] for e in obj["metadata"]["managedFields"] if e["manager"] == manager)
 
 
-def test_applying_owns_exactly_what_was_said() -> None:
+def test_manager_owns_exactly_the_applied_fields() -> None:
     obj = applied(None, deployment([{"name": "a", "image": "a:1"}], replicas=3), "m1")
     assert obj["metadata"]["managedFields"] == [
         {
@@ -64,14 +64,14 @@ def test_applying_owns_exactly_what_was_said() -> None:
     ]
 
 
-def test_what_is_no_longer_said_is_removed() -> None:
+def test_field_omitted_from_the_next_apply_is_removed() -> None:
     first = applied(None, config_map(a="1", b="2"), "m1")
     second = applied(first, config_map(a="1"), "m1", now=T2)
     assert second["data"] == {"a": "1"}
     assert second["metadata"]["managedFields"][0]["time"] == T2
 
 
-def test_what_another_manager_owns_too_stays() -> None:
+def test_omitted_field_stays_if_another_manager_owns_it() -> None:
     first = applied(None, config_map(a="1", b="2"), "m1")
     shared = applied(first, config_map(b="2"), "m2")
     assert managers_of(shared) == ["m2", "m1"]
@@ -80,7 +80,7 @@ def test_what_another_manager_owns_too_stays() -> None:
     assert left["data"] == {"a": "1", "b": "2"}
 
 
-def test_a_struct_goes_with_its_unowned_defaults() -> None:
+def test_removed_struct_takes_its_unowned_defaults_with_it() -> None:
     live = applied(None, deployment(strategy={"type": "RollingUpdate"}, replicas=1), "m1")
     live["spec"]["strategy"]["rollingUpdate"] = {"maxSurge": "25%"}
     assert applied(live, deployment(replicas=1), "m1")["spec"]["strategy"] == {}
@@ -101,7 +101,7 @@ def test_conflicts_name_manager_and_fields() -> None:
     )
 
 
-def test_conflicts_with_plain_writers_name_their_version() -> None:
+def test_conflict_with_an_update_manager_names_its_api_version() -> None:
     live = applied(None, deployment(replicas=3), "m1")
     edited = copy.deepcopy(live)
     edited["spec"]["replicas"] = 7
@@ -110,20 +110,20 @@ def test_conflicts_with_plain_writers_name_their_version() -> None:
         applied(edited, deployment(replicas=3), "m1")
 
 
-def test_force_takes_over() -> None:
+def test_force_takes_ownership() -> None:
     live = applied(None, deployment(replicas=3, minReadySeconds=1), "m1")
     taken = applied(live, deployment(replicas=5), "m2", force=True)
     assert taken["spec"]["replicas"] == 5
     assert fields(taken, "m1") == {"f:spec": {"f:minReadySeconds": {}}}
 
 
-def test_the_same_value_is_owned_together() -> None:
+def test_applying_an_equal_value_shares_ownership() -> None:
     live = applied(None, deployment(replicas=3), "m1")
     shared = applied(live, deployment(replicas=3), "m2")
     assert fields(shared, "m1") == fields(shared, "m2") == {"f:spec": {"f:replicas": {}}}
 
 
-def test_containers_of_two_managers_live_side_by_side() -> None:
+def test_containers_of_two_managers_are_merged() -> None:
     live = applied(None, deployment([{"name": "a", "image": "a:1"}]), "m1")
     both = applied(live, deployment([{"name": "side", "image": "s:1"}]), "m2")
     names = [c["name"] for c in both["spec"]["template"]["spec"]["containers"]]
@@ -132,27 +132,27 @@ def test_containers_of_two_managers_live_side_by_side() -> None:
     assert [c["name"] for c in left["spec"]["template"]["spec"]["containers"]] == ["a"]
 
 
-def test_ports_are_told_apart_by_their_defaulted_protocol() -> None:
+def test_ports_are_keyed_by_their_defaulted_protocol() -> None:
     live = applied(None, deployment([{"name": "a", "ports": [{"containerPort": 80}]}]), "m1")
     named = applied(live, deployment([{"name": "a", "ports": [{"containerPort": 80, "name": "web"}]}]), "m2")
     ports = named["spec"]["template"]["spec"]["containers"][0]["ports"]
     assert ports == [{"containerPort": 80, "name": "web"}]
 
 
-def test_equal_amounts_do_not_conflict() -> None:
+def test_equal_quantities_do_not_conflict() -> None:
     small = [{"name": "a", "resources": {"limits": {"memory": "1024Mi"}}}]
     same = [{"name": "a", "resources": {"limits": {"memory": "1Gi"}}}]
     live = applied(None, deployment(small), "m1")
     assert managers_of(applied(live, deployment(same), "m2")) == ["m2", "m1"]
 
 
-def test_amounts_conflict_as_they_are_written() -> None:
+def test_quantities_conflict_by_their_written_form() -> None:
     live = applied(None, deployment([{"name": "a", "resources": {"limits": {"memory": "1Gi"}}}]), "m1")
     with pytest.raises(Conflict, match=r"limits\.memory"):
         applied(live, deployment([{"name": "a", "resources": {"limits": {"memory": "1024Mi"}}}]), "m2")
 
 
-def test_a_conflict_is_told_before_a_value_that_cannot_be_read() -> None:
+def test_conflict_is_reported_before_a_parse_error() -> None:
     live = applied(None, deployment([{"name": "a", "resources": {"limits": {"memory": "1Gi"}}}]), "m1")
     wrong = deployment([{"name": "a", "resources": {"limits": {"memory": "much"}}}])
     with pytest.raises(Conflict, match=r"limits\.memory"):
@@ -161,7 +161,7 @@ def test_a_conflict_is_told_before_a_value_that_cannot_be_read() -> None:
         applied(live, wrong, "m2", force=True)
 
 
-def test_a_null_leaves_what_is_inside_and_is_owned() -> None:
+def test_null_keeps_nested_fields_and_owns_the_parent() -> None:
     strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1}}
     live = applied(None, deployment(strategy=strategy), "m1")
     both = applied(live, deployment(strategy=None), "m2")
@@ -170,7 +170,7 @@ def test_a_null_leaves_what_is_inside_and_is_owned() -> None:
 
 
 @pytest.mark.parametrize("value", [{}, []])
-def test_a_scalar_is_no_map_and_no_list(value: Any) -> None:
+def test_map_or_list_for_a_scalar_field_is_rejected(value: Any) -> None:
     config = deployment([{"name": "a", "resources": {"limits": {"memory": value}}}])
     with pytest.raises(StatusError, match="memory: expected any scalar, got &"):
         check_configuration(DEPLOYMENT, config)
@@ -185,7 +185,7 @@ def test_sets_are_merged_by_value() -> None:
     assert applied(both, config_map(), "m1", force=True)["metadata"]["finalizers"] == ["x/b"]
 
 
-def test_an_object_that_was_never_tracked_belongs_to_before_first_apply() -> None:
+def test_untracked_fields_belong_to_before_first_apply() -> None:
     live = config_map(a="1", b="2")
     obj = applied(live, config_map(a="1"), "m1")
     assert fields(obj, "before-first-apply") == {"f:data": {".": {}, "f:a": {}, "f:b": {}}}
@@ -222,14 +222,14 @@ def test_kubectl_takes_over_its_client_side_apply() -> None:
         ),
     ],
 )
-def test_a_configuration_is_of_its_schemas_types(config: Object, problem: str) -> None:
+def test_applied_configuration_must_match_schema_types(config: Object, problem: str) -> None:
     with pytest.raises(StatusError) as caught:
         check_configuration(DEPLOYMENT, config)
     assert caught.value.message.startswith("failed to create typed patch object (/d; apps/v1, Kind=Deployment): ")
     assert caught.value.message.endswith(problem)
 
 
-def test_a_wrong_string_is_shown_as_go_shows_it() -> None:
+def test_type_error_formats_a_string_as_go_does() -> None:
     config = {**config_map(), "data": {"a": {"k": [1, None, True, "x"]}}}
     with pytest.raises(StatusError) as caught:
         check_configuration(CONFIG_MAP, config)
@@ -240,7 +240,7 @@ def test_a_wrong_string_is_shown_as_go_shows_it() -> None:
     )
 
 
-def test_a_value_that_its_field_cannot_hold_is_not_convertible() -> None:
+def test_value_outside_its_field_type_fails_conversion() -> None:
     with pytest.raises(StatusError) as caught:
         applied(None, deployment([], replicas=1.5), "m1")
     assert caught.value.message == (
@@ -263,7 +263,7 @@ def test_managed_fields_cannot_be_applied(managed: list[Object]) -> None:
         ([], "error decoding YAML: error unmarshaling JSON: while decoding JSON: json: cannot unmarshal array into"),
     ],
 )
-def test_a_configuration_is_of_its_kind(document: Any, message: str) -> None:
+def test_applied_configuration_must_match_the_kind(document: Any, message: str) -> None:
     with pytest.raises(BadRequest) as caught:
         check_configuration(CONFIG_MAP, document)
     assert caught.value.message.startswith(message)
@@ -303,7 +303,7 @@ OPEN: Object = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
         ({"type": "object", "additionalProperties": OPEN}, {"a": "s"}, ".spec.a: expected map, got &{s}"),
     ],
 )
-def test_an_object_without_declared_fields_is_an_object_all_the_same(schema: Object, value: Any, problem: str) -> None:
+def test_object_schema_without_properties_is_still_a_map(schema: Object, value: Any, problem: str) -> None:
     whole: Object = {"type": "object", "properties": {"spec": schema}}
     kind = Resource(group="e.x", version="v1", kind="Custom", plural="custom_rules", schema=whole)
     with pytest.raises(StatusError) as caught:
@@ -311,7 +311,7 @@ def test_an_object_without_declared_fields_is_an_object_all_the_same(schema: Obj
     assert caught.value.message.endswith(problem)
 
 
-def test_a_map_whose_last_entry_goes_is_empty_and_not_null() -> None:
+def test_removing_the_last_map_entry_leaves_an_empty_map() -> None:
     """Clients in Rust refuse null for a map."""
     whole: Object = {"type": "object", "properties": {"spec": OPEN}}
     kind = Resource(group="e.x", version="v1", kind="Custom", plural="custom_rules", schema=whole)
@@ -328,7 +328,7 @@ configs = st.dictionaries(names, st.sampled_from("12"), max_size=3)
 
 
 @given(st.lists(st.tuples(st.sampled_from(["m1", "m2"]), configs), max_size=6))
-def test_every_manager_gets_what_it_forces_and_nothing_unowned_remains(steps: list[tuple[str, dict[str, str]]]) -> None:
+def test_forced_apply_owns_its_fields_and_leaves_nothing_unowned(steps: list[tuple[str, dict[str, str]]]) -> None:
     live: Object | None = None
     for manager, data in steps:
         live = applied(live, config_map(**data), manager, force=True)
@@ -343,7 +343,7 @@ def test_every_manager_gets_what_it_forces_and_nothing_unowned_remains(steps: li
         assert applied(live, config_map(**data), manager) == live, "applying again changes nothing"
 
 
-def test_who_applies_in_another_version_has_one_entry_and_loses_what_is_not_said_any_more() -> None:
+def test_apply_in_another_version_reuses_the_entry_and_prunes_fields() -> None:
     schema = {"type": "object", "properties": {"spec": {"type": "object", "additionalProperties": {"type": "string"}}}}
 
     def thing(version: str, **spec: str) -> tuple[Resource, Object]:
@@ -364,7 +364,7 @@ def test_who_applies_in_another_version_has_one_entry_and_loses_what_is_not_said
     assert live["spec"] == {"a": "1"}
 
 
-def test_nothing_is_applied_to_an_object_that_is_not_of_its_types() -> None:
+def test_apply_fails_if_the_live_object_violates_its_schema() -> None:
     schema = {"type": "object", "properties": {"spec": {"type": "object", "properties": {"n": {"type": "integer"}}}}}
     kind = Resource(group="e.x", version="v1", kind="Custom", plural="custom_rules", namespaced=False, schema=schema)
     live = {"apiVersion": "e.x/v1", "kind": "Custom", "metadata": {"name": "a"}, "spec": {"n": "x"}}
@@ -375,7 +375,7 @@ def test_nothing_is_applied_to_an_object_that_is_not_of_its_types() -> None:
         apply(kind, live, config, "me", "")
 
 
-def test_through_a_status_endpoint_nobody_conflicts_over_the_spec():
+def test_status_apply_never_conflicts_on_the_spec():
     live = deployment(replicas=1)
     update(DEPLOYMENT, live, None, "cr", T1)
     config = {**deployment(replicas=3), "status": {"replicas": 2}}
@@ -384,14 +384,14 @@ def test_through_a_status_endpoint_nobody_conflicts_over_the_spec():
     assert "f:replicas" in fields(merged, "cr")["f:spec"]
 
 
-def test_what_was_never_tracked_belongs_to_nobody_whom_the_endpoint_does_not_concern():
+def test_status_apply_to_an_untracked_object_adds_no_other_manager():
     live = deployment(replicas=1)
     config = {**deployment(), "status": {"replicas": 2}}
     merged = apply(DEPLOYMENT, live, config, "m", T2, subresource="status")
     assert managers_of(merged) == ["m"]
 
 
-def test_conflicts_are_told_in_the_order_of_upstreams_identities():
+def test_conflicts_are_sorted_by_manager_as_upstream():
     live = config_map(a="1", b="1")
     live["metadata"]["managedFields"] = [
         {"manager": "x", "operation": "Update", "apiVersion": "v1", "fieldsV1": {"f:data": {"f:a": {}}}},
@@ -427,13 +427,13 @@ def test_an_item_without_any_of_its_keys_is_refused_where_the_keys_have_no_defau
         (None, "associative list without keys has an element that's an explicit null"),
     ],
 )
-def test_a_set_has_scalars_only(item, why):
+def test_set_items_must_be_scalars(item, why):
     with pytest.raises(StatusError) as caught:
         check_configuration(CONFIG_MAP, config_map({"finalizers": ["a", item]}))
     assert caught.value.message.endswith(f".metadata.finalizers: element 1: {why}")
 
 
-def test_a_key_that_is_null_is_a_key():
+def test_null_is_a_valid_list_map_key():
     problems = check_configuration(DEPLOYMENT, deployment([{"name": None, "image": "i"}]))
     assert problems["spec"]["template"]["spec"]["containers"] == [{"name": None, "image": "i"}]
 
@@ -465,11 +465,11 @@ def problem_of(kind: Resource, spec: Object) -> str:
         ({"type": "string", "format": "anything"}, [], ".spec.f: expected any scalar, got &{[]}"),
     ],
 )
-def test_what_types_of_custom_schemas_leave_to_its_validation(schema: Object, value: Any, problem: str) -> None:
+def test_apply_leaves_some_custom_schema_types_to_validation(schema: Object, value: Any, problem: str) -> None:
     assert problem_of(custom({"f": schema}), {"f": value}) == problem
 
 
-def test_what_is_below_preserved_unknown_fields_may_be_unknown_too() -> None:
+def test_unknown_fields_are_allowed_below_preserve_unknown_fields() -> None:
     inner = {"type": "object", "properties": {"x": {"type": "integer"}}}
     kept = {"type": "object", "x-kubernetes-preserve-unknown-fields": True, "properties": {"c": inner}}
     kind = custom({"kept": kept, "other": inner})
@@ -478,7 +478,7 @@ def test_what_is_below_preserved_unknown_fields_may_be_unknown_too() -> None:
     assert problem_of(kind, {"other": {"y": 1}}) == ".spec.other.y: field not declared in schema"
 
 
-def test_objects_inside_of_others_have_metadata_of_its_type() -> None:
+def test_embedded_resources_have_typed_metadata() -> None:
     inside = {"type": "object", "x-kubernetes-embedded-resource": True, "properties": {"q": {"type": "integer"}}}
     kind = custom({"inside": inside})
     named = {"apiVersion": "v1", "kind": "X"}
@@ -487,7 +487,7 @@ def test_objects_inside_of_others_have_metadata_of_its_type() -> None:
     assert problem_of(kind, {"inside": named | {"z": 5}}) == ".spec.inside.z: field not declared in schema"
 
 
-def test_an_item_has_one_name_however_its_number_is_written_and_a_wrong_key_is_shown_by_what_is_in_it() -> None:
+def test_numeric_list_keys_are_normalized_and_invalid_keys_are_shown() -> None:
     items = {"type": "object", "properties": {"port": {"type": "number"}}}
     by_port = {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["port"]}
     kind = custom({"l": {"type": "array", "items": items, **by_port}})
@@ -496,7 +496,7 @@ def test_an_item_has_one_name_however_its_number_is_written_and_a_wrong_key_is_s
     assert problem_of(kind, {"l": [{"port": {"a": 1}}]}).startswith(".spec.l[port=a=1].port: expected numeric")
 
 
-def test_kubectl_is_told_only_of_conflicts_with_what_it_did_not_apply_itself() -> None:
+def test_kubectl_conflicts_only_on_fields_outside_its_last_applied_annotation() -> None:
     created = config_map(a="1")
     update(CONFIG_MAP, created, None, "creator", T1)
     live = config_map({"annotations": {LAST_APPLIED: orjson.dumps(config_map(b="1")).decode()}}, a="1", b="1")

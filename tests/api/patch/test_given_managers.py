@@ -25,12 +25,12 @@ def owners_after(given):
     return [entry.get("manager") for entry in new["metadata"].get("managedFields", ())]
 
 
-def test_what_can_be_read_takes_the_place_of_what_was_there():
+def test_valid_managed_fields_replace_the_stored_ones():
     assert owners_after([ENTRY]) == ["x", "ed"]
 
 
 @pytest.mark.parametrize("given", [[], [{}]])
-def test_nobody_owns_what_is_reset(given):
+def test_reset_clears_all_managers(given):
     assert owners_after(given) == []
 
 
@@ -49,7 +49,7 @@ def test_nobody_owns_what_is_reset(given):
         {"fieldsV1": []},
     ],
 )
-def test_one_entry_that_cannot_be_read_spoils_them_all(flaw):
+def test_one_invalid_entry_invalidates_all_entries(flaw):
     assert owners_after([ENTRY, {**ENTRY, **flaw}]) == ["first", "ed"]
 
 
@@ -57,7 +57,7 @@ def test_an_entry_without_fields_owns_nothing():
     assert owners_after([{**ENTRY, "fieldsV1": None}]) == ["ed"]
 
 
-def test_entries_of_a_version_that_the_kind_never_had_go():
+def test_entries_of_an_unknown_version_are_dropped():
     assert owners_after([{**ENTRY, "apiVersion": "zz.z/v1"}]) == ["ed"]
     assert owners_after([{**ENTRY, "apiVersion": "a/b/c"}]) == []
     assert knows(CONFIG_MAP, "extensions/v1beta1") and not knows(CONFIG_MAP, "apps/v1")
@@ -67,5 +67,5 @@ def test_a_manager_without_a_name_is_written_without_one():
     assert owners_after([{**ENTRY, "manager": ""}]) == [None, "ed"]
 
 
-def test_elements_of_kinds_yet_unknown_are_no_flaw():
+def test_unknown_path_element_types_are_accepted():
     assert readable([{**ENTRY, "fieldsV1": {"z:new": {}, ".": {}, "v:1": {}, 'k:{"a":1}': {}, "i:-1": {}}}])

@@ -64,7 +64,7 @@ def write(obj: Object, old: Object | None, manager: str, now: str = T1, resource
     return new
 
 
-def test_a_create_owns_what_it_set() -> None:
+def test_create_owns_the_fields_that_it_set() -> None:
     created = write(deployment(), None, "kubectl", T1, DEPLOYMENT)
     assert created["metadata"]["managedFields"] == [
         {
@@ -106,12 +106,12 @@ def test_a_create_owns_what_it_set() -> None:
     ]
 
 
-def test_a_custom_resource_owns_its_spec_itself() -> None:
+def test_creator_of_a_custom_resource_owns_the_spec_node() -> None:
     widget = {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "w"}, "spec": {"size": 1}}
     assert fields(write(widget, None, "m", T1, WIDGET), "m") == {"f:spec": {".": {}, "f:size": {}}}
 
 
-def test_data_of_any_shape_is_owned_as_a_whole() -> None:
+def test_schemaless_data_is_owned_atomically() -> None:
     revision = {
         "apiVersion": "apps/v1",
         "kind": "ControllerRevision",
@@ -121,14 +121,14 @@ def test_data_of_any_shape_is_owned_as_a_whole() -> None:
     assert fields(write(revision, None, "m", T1, CONTROLLER_REVISION), "m") == {"f:data": {}}
 
 
-def test_a_change_passes_from_one_manager_to_another() -> None:
+def test_changing_a_field_transfers_its_ownership() -> None:
     created = write(config_map(a="1", b="2"), None, "first")
     changed = write(config_map(a="1", b="3", c="4"), created, "second", T2)
     assert fields(changed, "first") == {"f:data": {".": {}, "f:a": {}}}
     assert fields(changed, "second") == {"f:data": {"f:b": {}, "f:c": {}}}
 
 
-def test_what_is_removed_belongs_to_nobody() -> None:
+def test_removed_field_has_no_owner() -> None:
     created = write(config_map(a="1", b="2"), None, "first")
     changed = write(config_map(a="1"), created, "second", T2)
     assert managers_of(changed) == ["first"]
@@ -141,7 +141,7 @@ def test_a_write_that_changes_nothing_changes_no_entry() -> None:
     assert write(config_map(a="1"), created, "second", T2) == created
 
 
-def test_the_system_s_own_metadata_has_no_manager() -> None:
+def test_server_set_metadata_has_no_manager() -> None:
     obj = config_map(a="1")
     obj["metadata"] |= {"uid": "u", "resourceVersion": "7", "creationTimestamp": T1, "namespace": "n"}
     assert fields(write(obj, None, "m"), "m") == {"f:data": {".": {}, "f:a": {}}}
@@ -155,7 +155,7 @@ def test_an_untracked_object_stays_untracked_and_a_tracked_one_can_be_cleared() 
     assert "managedFields" not in write(cleared, created, "m")["metadata"]
 
 
-def test_clients_that_know_nothing_of_managed_fields_keep_them() -> None:
+def test_update_without_managed_fields_keeps_them() -> None:
     created = write(config_map(a="1"), None, "first")
     assert managers_of(write(config_map(a="1", b="2"), created, "second", T2)) == ["first", "second"]
 
@@ -185,7 +185,7 @@ def test_old_update_managers_are_merged() -> None:
     assert fields(obj, "ancient-changes")["f:data"].keys() >= {"f:k", "f:k1", "f:k2"}
 
 
-def test_shown_paths() -> None:
+def test_field_path_formatting() -> None:
     path = ("f:spec", "f:containers", 'k:{"containerPort":80,"protocol":"TCP"}', "f:image")
     assert shown(path) == '.spec.containers[containerPort=80,protocol="TCP"].image'
     assert shown(("f:metadata", "f:finalizers", 'v:"x"')) == '.metadata.finalizers[="x"]'
@@ -220,13 +220,13 @@ NODE = node_of(POD.definition)
 
 
 @given(pods)
-def test_field_sets_survive_their_written_form(pod: Object) -> None:
+def test_field_sets_round_trip_through_fields_v1(pod: Object) -> None:
     members = field_set(NODE, pod)
     assert from_fields_v1(to_fields_v1(members)) == members
 
 
 @given(pods, pods)
-def test_comparing_both_ways_mirrors(old: Object, new: Object) -> None:
+def test_comparison_is_symmetric(old: Object, new: Object) -> None:
     there, back = compare(NODE, old, new), compare(NODE, new, old)
     assert there.added == back.removed and there.removed == back.added and there.modified == back.modified
 
@@ -238,7 +238,7 @@ def test_an_object_does_not_differ_from_itself(pod: Object) -> None:
 
 
 @given(pods, pods)
-def test_merging_wins_and_is_idempotent(live: Object, config: Object) -> None:
+def test_merge_prefers_the_applied_value_and_is_idempotent(live: Object, config: Object) -> None:
     before = copy.deepcopy((live, config))
     merged = merge(NODE, live, config)
     assert (live, config) == before, "merging changes neither side"
@@ -265,14 +265,14 @@ def test_an_empty_list_of_entries_clears_them() -> None:
     assert "managedFields" not in new["metadata"]
 
 
-def test_of_two_entries_of_one_owner_the_last_counts() -> None:
+def test_last_duplicate_entry_of_a_manager_wins() -> None:
     entry = {"manager": "a", "operation": "Update", "apiVersion": "v1"}
     entries = [{**entry, "fieldsV1": {"f:data": {f"f:{key}": {}}}} for key in "xy"]
     (owned,) = read_managers(entries).values()
     assert owned.fields == {("f:data", "f:y")}
 
 
-def test_long_names_are_not_remembered() -> None:
+def test_long_manager_names_are_not_cached() -> None:
     """Anybody can send them, and nobody has checked them yet."""
 
     def fields_below_data(name: str) -> Any:

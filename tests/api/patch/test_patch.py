@@ -90,14 +90,14 @@ def test_json_patch_is_as_lax_as_upstream_s() -> None:
     assert spec == {"x": [1]}
 
 
-def test_json_patch_must_be_a_list_of_a_bearable_length() -> None:
+def test_json_patch_must_be_a_list_of_bounded_length() -> None:
     with pytest.raises(BadRequest, match=r"cannot unmarshal object into Go value of type jsonpatch\.Patch"):
         json_patch.apply(pod(), {"op": "add"})
     with pytest.raises(RequestEntityTooLarge, match="maximum operations in a JSON patch is 10000, got 10001"):
         json_patch.apply(pod(), [{"op": "test", "path": ""}] * 10_001)
 
 
-def test_json_patch_cannot_double_a_document_without_end() -> None:
+def test_json_patch_copy_growth_is_bounded() -> None:
     copies = [{"op": "copy", "from": "/spec", "path": f"/spec/x{n}"} for n in range(40)]
     assert len(json_patch.apply(pod(), copies[:5])["spec"]) == 5
     with pytest.raises(Invalid):
@@ -252,7 +252,7 @@ def test_strategic_conditions_merge_by_type() -> None:
     ]
 
 
-def test_strategic_values_that_are_new_lose_what_is_marked_and_their_nulls() -> None:
+def test_strategic_patch_strips_deletions_and_nulls_from_new_values() -> None:
     marked = {"seLinuxOptions": {"$patch": "delete"}, "fsGroup": 1, "runAsUser": None}
     patch = {"spec": {"securityContext": {"$retainKeys": ["fsGroup"], **marked}}}
     assert strategic.apply(pod(), patch, POD)["spec"] == {
@@ -293,7 +293,7 @@ container_lists = st.lists(items, max_size=5, unique_by=lambda c: c["name"])
 
 
 @given(container_lists, container_lists)
-def test_strategic_patch_holds_and_holds_again(present: list[Any], wanted: list[Any]) -> None:
+def test_strategic_patch_is_idempotent(present: list[Any], wanted: list[Any]) -> None:
     obj = pod(containers=copy.deepcopy(present))
     patch = {"spec": {"containers": wanted, "$setElementOrder/containers": [{"name": c["name"]} for c in wanted]}}
     patched = strategic.apply(obj, patch, POD)
@@ -305,7 +305,7 @@ def test_strategic_patch_holds_and_holds_again(present: list[Any], wanted: list[
     assert strategic.apply(patched, patch, POD) == patched
 
 
-def test_refusals_show_the_patch() -> None:
+def test_errors_quote_the_patch() -> None:
     error = bad_strategic_result({"spec": {"replicas": "three"}}, "unrecognized type: int32")
     assert error.message == (
         ' "" is invalid: patch: Invalid value: "map[spec:map[replicas:three]]": unrecognized type: int32'
@@ -368,7 +368,7 @@ def test_refusals_show_the_patch() -> None:
         ({"op": "remove", "path": "a"}, 'remove operation does not apply: doc is missing path: "a": missing value'),
     ],
 )
-def test_who_patches_for_others_is_told_why_it_does_not_apply(operation: dict[str, Any], why: str) -> None:
+def test_inapplicable_json_patch_carries_its_detailed_reason(operation: dict[str, Any], why: str) -> None:
     with pytest.raises(json_patch.Inapplicable) as refused:
         json_patch.apply({"a": 1, "l": [1]}, [operation])
     assert refused.value.why == why

@@ -91,7 +91,7 @@ def without_nothing(value):
 
 
 @pytest.mark.parametrize("name", sorted(SPECS))
-def test_what_kubectl_sends_is_the_document_that_it_means(name):
+def test_kubectl_protobuf_decodes_to_the_equivalent_json(name):
     document = decode_protobuf(base64.b64decode(SENT[name]))
     resource = Registry().by_kind(document["apiVersion"], document["kind"])
     if resource is not None:
@@ -135,7 +135,7 @@ def test_every_field_of_every_served_kind_has_a_number():
     assert missing == []
 
 
-def test_unknown_kinds_are_asked_for_as_json():
+def test_unknown_kind_is_rejected_with_a_hint_to_use_json():
     envelope = b"k8s\x00" + bytes([10, 10, 10, 4]) + b"x/v1" + bytes([18, 2]) + b"No"
     for _ in range(2):  # twice, because the first lookup must not make the kind known
         with pytest.raises(BadRequest, match="send custom resources as JSON"):
@@ -145,7 +145,7 @@ def test_unknown_kinds_are_asked_for_as_json():
 
 
 @given(st.sampled_from(sorted(SENT)), st.data())
-def test_damaged_bytes_are_refused_or_read_but_never_a_fault(name, data):
+def test_corrupt_bytes_are_rejected_or_decoded_without_a_crash(name, data):
     body = bytearray(base64.b64decode(SENT[name]))
     for _ in range(data.draw(st.integers(1, 4))):
         position = data.draw(st.integers(4, len(body) - 1))
@@ -156,7 +156,7 @@ def test_damaged_bytes_are_refused_or_read_but_never_a_fault(name, data):
 
 
 @given(st.integers(-(2**63), 2**63 - 1))
-def test_numbers_of_the_wire(number):
+def test_wire_format_numbers(number):
     encoded = bytearray()
     rest = number & (2**64 - 1)
     while True:
@@ -168,7 +168,7 @@ def test_numbers_of_the_wire(number):
     assert signed(value) == number and end == len(encoded)
 
 
-def test_a_message_that_is_cut_off():
+def test_truncated_message_is_rejected():
     for broken in (b"\x08", b"\x0a\x05ab", b"\x09\x00", b"\x0d\x00", b"\x0b", b"\x08" + b"\xff" * 11):
         with pytest.raises(Malformed):
             list(fields(memoryview(broken)))
@@ -211,12 +211,12 @@ def sent_lease(moment):
         (253_402_300_799, 999_999_999, "9999-12-31T23:59:59.999999Z"),
     ],
 )
-def test_times_are_exact_however_far_away(seconds, nanoseconds, text):
+def test_distant_timestamps_are_exact(seconds, nanoseconds, text):
     document = decode_protobuf(sent_lease(message((1, seconds), (2, nanoseconds))))
     assert document["spec"]["acquireTime"] == text
 
 
-def test_a_time_beyond_the_calendar_is_refused():
+def test_out_of_range_timestamp_is_rejected():
     with pytest.raises(BadRequest, match="years 1 to 9999"):
         decode_protobuf(sent_lease(message((1, 253_402_300_800))))
 
@@ -235,7 +235,7 @@ METADATA = {
 }
 
 
-def test_metadata_is_read_as_it_was_written():
+def test_metadata_round_trips():
     # A ConfigMap has its metadata in the same field.
     assert decode_protobuf(encode_metadata({"kind": "ConfigMap", "apiVersion": "v1", "metadata": METADATA})) == {
         "kind": "ConfigMap",
@@ -244,7 +244,7 @@ def test_metadata_is_read_as_it_was_written():
     }
 
 
-def test_an_event_has_its_length_before_it_and_tells_the_kind():
+def test_watch_event_is_length_prefixed_and_has_its_kind():
     event = {"type": "ADDED", "object": {"kind": "ConfigMap", "apiVersion": "v1", "metadata": METADATA}}
     frame = encode_event(event)
     assert int.from_bytes(frame[:4], "big") == len(frame) - 4
@@ -254,7 +254,7 @@ def test_an_event_has_its_length_before_it_and_tells_the_kind():
     assert decode_protobuf(bytes(raw)) == event["object"]
 
 
-def test_a_watch_that_failed_says_why():
+def test_watch_error_event_has_its_status():
     status = {
         "kind": "Status",
         "apiVersion": "v1",

@@ -53,7 +53,7 @@ def refusal(resource: Resource, obj: dict[str, Any]) -> str:
     return caught.value.message.removeprefix(prefix)
 
 
-def test_unknown_fields_are_pruned_and_told() -> None:
+def test_unknown_fields_are_pruned_and_reported() -> None:
     obj = deployment(bogus=1)
     obj["spec"]["template"]["spec"]["containers"][0]["foo"] = {"x": 1}
     assert conform(DEPLOYMENT, obj) == ["spec.template.spec.containers[0].foo", "spec.bogus"]
@@ -154,7 +154,7 @@ def test_unknown_fields_are_pruned_and_told() -> None:
         (SECRET, {"metadata": {"creationTimestamp": "2026-13-01T00:00:00Z"}}, "month out of range"),
     ],
 )
-def test_wrong_types_in_upstreams_words(resource: Resource, obj: dict[str, Any], words: str) -> None:
+def test_type_errors_have_upstreams_messages(resource: Resource, obj: dict[str, Any], words: str) -> None:
     assert refusal(resource, obj).endswith(words)
 
 
@@ -168,7 +168,7 @@ def test_nulls_and_optional_empties_are_dropped() -> None:
     assert "revisionHistoryLimit" not in obj["spec"]
 
 
-def test_structs_are_always_there() -> None:
+def test_non_pointer_structs_are_always_present() -> None:
     obj = deployment()
     conform(DEPLOYMENT, obj)
     assert obj["status"] == {} and obj["spec"]["strategy"] == {}
@@ -194,7 +194,7 @@ def test_canonical_scalars() -> None:
     assert secret["data"] == {"a": "YWJj"}
 
 
-def test_bytes_one_by_one() -> None:
+def test_bytes_field_accepts_a_list_of_numbers() -> None:
     secret = {"metadata": {"name": "s"}, "data": {"a": [104, 105, None]}}
     conform(SECRET, secret)
     assert secret["data"] == {"a": "aGkA"}
@@ -234,7 +234,7 @@ def test_schemas_inside_custom_resource_definitions_recurse() -> None:
     assert schema["properties"] == {"a": {"type": "array", "items": {"type": "object", "additionalProperties": True}}}
 
 
-def test_repeated_keys_are_found() -> None:
+def test_duplicate_keys_are_detected() -> None:
     assert duplicate_fields(b'{"a":1,"b":{"c":[{"d":1}]}}\n') == []
     assert duplicate_fields(b'{ "a" : 1, "b" : {"a": "x\\u003c"} }') == []
     assert duplicate_fields(b'{"a": 1, "b": {"c\\\\": "\\":"}, "d": 1e20}') == []
@@ -252,7 +252,7 @@ def test_strict_error() -> None:
     )
 
 
-def test_complaints_of_a_built_in_kind_stand_in_the_order_of_the_document() -> None:
+def test_built_in_kind_errors_are_in_document_order() -> None:
     body = b'{"x":1,"data":{"a":"1","a":"2","a":"3"},"y":[{"z":1}]}'
     assert strict_messages(["y", "x"], ["data.a"], body) == [
         'unknown field "x"',
@@ -294,7 +294,7 @@ def test_a_time_is_accepted_only_on_a_day_that_exists(parse: Any, end: str) -> N
                 parse(text)
 
 
-def test_a_type_with_a_decoder_of_its_own_is_refused_before_others() -> None:
+def test_custom_decoder_errors_are_reported_first() -> None:
     """Go's decoder continues after a wrong type, but not after the error of a type's own decoder."""
     schema = {"items": {"externalDocs": {"description": 1}}}
     spec = {"group": 1, "versions": [{"name": "v1", "schema": {"openAPIV3Schema": schema}}]}
@@ -331,7 +331,7 @@ def test_an_update_conforms_as_it_would_without_the_stored_object(part: str) -> 
 
 
 @pytest.mark.parametrize("replicas", [True, 1.0])
-def test_a_value_of_another_type_does_not_pass_for_the_stored_one(replicas: Any) -> None:
+def test_value_of_another_type_is_not_treated_as_unchanged(replicas: Any) -> None:
     sent = stored_deployment()
     sent["spec"]["replicas"] = replicas
     with pytest.raises(BadRequest, match=r"spec\.replicas of type int32"):

@@ -85,7 +85,7 @@ def test_prune_reports_and_removes_what_is_not_specified() -> None:
     )
 
 
-def test_any_key_beside_known_ones_but_nothing_inside() -> None:
+def test_additional_properties_true_keeps_keys_but_prunes_nested_fields() -> None:
     spec = {"type": "object", "properties": {"known": {"type": "string"}}, "additionalProperties": True}
     obj = {"spec": {"known": "x", "other": 1, "deep": {"a": {"b": 1}}}}
     assert prune({"type": "object", "properties": {"spec": spec}}, obj) == ["spec.deep.a"]
@@ -103,7 +103,7 @@ def test_defaults() -> None:
     assert obj == {"spec": {"size": 1, "mode": "a", "name": None, "when": None, "items": [{"name": "a", "level": 3}]}}
 
 
-def test_a_null_that_is_not_allowed_counts_as_absent_where_a_document_is_decoded() -> None:
+def test_non_nullable_null_is_dropped_on_decode() -> None:
     obj = {"spec": {"size": 1, "mode": None, "name": None, "when": None, "env": {"a": None}, "items": [{"name": None}]}}
     drop_nulls(SCHEMA, obj)
     assert obj == {"spec": {"size": 1, "mode": None, "when": None, "env": {}, "items": [{}]}}
@@ -147,7 +147,7 @@ def test_validation(spec: dict[str, Any], expected: list[str]) -> None:
     assert messages(spec) == expected
 
 
-def test_a_pattern_that_python_cannot_read_refuses_nothing() -> None:
+def test_unsupported_pattern_rejects_nothing() -> None:
     assert not validate({"properties": {"s": {"type": "string", "pattern": r"\pL+"}}}, {"s": "x"})
 
 
@@ -193,13 +193,13 @@ def test_numbers_and_types(schema: dict[str, Any], value: Any, expected: list[st
         ("unknown", ["x"], []),
     ],
 )
-def test_formats_of_texts(form: str, right: list[str], wrong: list[str]) -> None:
+def test_string_formats(form: str, right: list[str], wrong: list[str]) -> None:
     schema = {"properties": {"s": {"type": "string", "format": form}}}
     assert [text for text in right if validate(schema, {"s": text})] == []
     assert [text for text in wrong if not validate(schema, {"s": text})] == []
 
 
-def test_junctors() -> None:
+def test_one_of_any_of_all_of_and_not() -> None:
     one = {"oneOf": [{"required": ["a"]}, {"required": ["b"]}], "type": "object"}
     assert not validate({"properties": {"s": one}}, {"s": {"a": 1}})
     both = validate({"properties": {"s": one}}, {"s": {"a": 1, "b": 1}})
@@ -225,7 +225,7 @@ def test_compiled_schema_knows_lists_by_key() -> None:
     assert node.fields["metadata"].node.fields["labels"].node.kind == "map"
 
 
-def test_the_order_of_a_list_by_key_is_no_change_that_makes_old_errors_count() -> None:
+def test_reordering_a_map_list_keeps_errors_ratcheted() -> None:
     item = {"type": "object", "properties": {"k": {"type": "string"}, "v": {"type": "string"}}}
     by_key = {"type": "array", "items": item, "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["k"]}
     schema = {"type": "object", "properties": {"l": by_key, "a": {"type": "array", "items": item}}}

@@ -44,7 +44,7 @@ def messages(version: dict[str, Any], **spec: Any) -> list[str]:
         (".metadata.name", "must not point to fields in metadata"),
     ],
 )
-def test_fields_to_select_by_are_scalars_of_the_schema(path: str, why: str) -> None:
+def test_selectable_fields_must_be_scalars_of_the_schema(path: str, why: str) -> None:
     found = messages({"selectableFields": [{"jsonPath": path}]})
     if not why:
         assert found == []
@@ -53,12 +53,12 @@ def test_fields_to_select_by_are_scalars_of_the_schema(path: str, why: str) -> N
         assert message.startswith(f'spec.versions[1].selectableFields[0].jsonPath: Invalid value: "{path}": {why}')
 
 
-def test_there_are_eight_of_them_at_most_and_each_once() -> None:
+def test_selectable_fields_are_unique_and_at_most_eight() -> None:
     twice = messages({"selectableFields": [{"jsonPath": ".spec.host"}] * 2})
     assert twice == ['spec.versions[1].selectableFields[1].jsonPath: Duplicate value: ".spec.host"']
 
 
-def test_a_warning_belongs_to_a_deprecated_version() -> None:
+def test_deprecation_warning_requires_a_deprecated_version() -> None:
     (message,) = messages({"deprecationWarning": "old"})
     assert message.endswith("can only be set for deprecated versions")
     assert messages({"deprecated": True, "deprecationWarning": "old"}) == []
@@ -66,13 +66,13 @@ def test_a_warning_belongs_to_a_deprecated_version() -> None:
     assert message.endswith("non-printable character found at index 1")
 
 
-def test_unknown_fields_are_kept_by_the_schema_alone() -> None:
+def test_preserve_unknown_fields_is_allowed_only_in_the_schema() -> None:
     (message,) = messages({}, preserveUnknownFields=True)
     assert message.startswith("spec.preserveUnknownFields: Invalid value: true: cannot set to true")
 
 
 @pytest.mark.parametrize(("additional", "refused"), [(True, 0), (False, 1), ({"type": "string"}, 1)])
-def test_other_keys_beside_known_ones_are_admitted_as_they_are_or_not_at_all(additional: Any, refused: int) -> None:
+def test_additional_properties_beside_properties_must_be_true(additional: Any, refused: int) -> None:
     inner = {"type": "object", "properties": {"a": {"type": "string"}}, "additionalProperties": additional}
     found = messages({"schema": {"openAPIV3Schema": {"type": "object", "properties": {"spec": inner}}}})
     assert [message for message in found if "mutual exclusive" in message] == found
@@ -163,7 +163,7 @@ def test_unknown_fields_cannot_be_kept_beside_defaults():
     )
 
 
-def test_only_objects_have_a_status():
+def test_status_subresource_requires_an_object_schema():
     versions = [
         {
             "name": "v1",
@@ -180,7 +180,7 @@ def test_only_objects_have_a_status():
     ]
 
 
-def test_what_a_junctor_of_the_root_speaks_of_is_there():
+def test_field_in_a_root_junctor_must_be_in_the_properties():
     schema = {"type": "object", "not": {"properties": {"x": {"minLength": 1}}}}
     versions = [{"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}]
     root = "spec.validation.openAPIV3Schema"
@@ -196,7 +196,7 @@ def schema_messages(spec: dict[str, Any], **root: Any) -> list[str]:
     return [message.removeprefix("spec.validation.openAPIV3Schema.") for message in found]
 
 
-def test_a_default_breaks_no_rule_of_its_schema() -> None:
+def test_default_must_satisfy_its_schema() -> None:
     rule = {"rule": "self.startsWith('a')", "message": "must begin with a"}
     text = {"type": "string", "default": "b", "x-kubernetes-validations": [rule]}
     spec = {"type": "object", "properties": {"name": text}}
@@ -206,7 +206,7 @@ def test_a_default_breaks_no_rule_of_its_schema() -> None:
     assert schema_messages(spec) == [f'{at}: Invalid value: "b": must begin with a']
 
 
-def test_a_schema_with_an_error_leaves_the_rules_beside_it_judged() -> None:
+def test_schema_error_does_not_skip_sibling_cel_rules() -> None:
     bad = {"type": "string", "x-kubernetes-validations": [{"rule": "self > 1"}]}
     spec = {"type": "object", "properties": {"name": bad, "other": {"type": "string", "uniqueItems": True}}}
     unique, rule = schema_messages(spec)
@@ -215,7 +215,7 @@ def test_a_schema_with_an_error_leaves_the_rules_beside_it_judged() -> None:
     assert "\\u003e 1" in rule
 
 
-def test_items_of_sets_are_atomic_and_keys_of_maps_are_there() -> None:
+def test_set_items_must_be_atomic_and_map_keys_must_exist() -> None:
     items = {"type": "object", "nullable": True, "properties": {"k": {"type": "string", "nullable": True}}}
     found = schema_messages({"type": "array", "x-kubernetes-list-type": "set", "items": items})
     assert [message.partition(":")[0] for message in found] == [
@@ -228,12 +228,12 @@ def test_items_of_sets_are_atomic_and_keys_of_maps_are_there() -> None:
     assert any(message.endswith("so it cannot be nullable") for message in found)
 
 
-def test_what_is_about_the_object_itself_has_no_default() -> None:
+def test_top_level_kind_cannot_have_a_default() -> None:
     found = schema_messages({"type": "object"}, properties={"kind": {"type": "string", "default": "Widget"}})
     assert found == ["properties[kind].default: Forbidden: must not be set in top-level kind"]
 
 
-def test_a_default_with_a_whole_object_inside_says_what_it_is() -> None:
+def test_embedded_resource_default_needs_kind_and_api_version() -> None:
     inner = {"type": "object", "x-kubernetes-embedded-resource": True, "x-kubernetes-preserve-unknown-fields": True}
     found = schema_messages({"type": "object", "properties": {"t": inner | {"default": {"metadata": {"name": "a/b"}}}}})
     assert [message.removeprefix("properties[spec].properties[t].default.") for message in found] == [
@@ -245,7 +245,7 @@ def test_a_default_with_a_whole_object_inside_says_what_it_is() -> None:
     assert found == ["properties[spec].properties[t].default.apiVersion: Invalid value: 1: must be a string"]
 
 
-def test_where_fields_to_select_by_are_said_their_schema_is_said_too() -> None:
+def test_per_version_selectable_fields_require_a_per_version_schema() -> None:
     plain = {"type": "object", "properties": {"a": {"type": "string"}}}
     one = {
         "name": "v1",
@@ -266,12 +266,12 @@ def test_a_path_is_read_as_far_as_its_fields_are_known() -> None:
     assert message.endswith("is an invalid path: array notation is not allowed")
 
 
-def test_a_schema_that_cannot_be_structural_is_not_told_what_else_is_not() -> None:
+def test_non_structural_schema_reports_no_follow_up_errors() -> None:
     (message,) = schema_messages({"type": "object", "properties": {"a": {"items": [{"type": "string"}]}}})
     assert message == "properties[spec].properties[a].items: Forbidden: items must be a schema object and not an array"
 
 
-def test_a_refusal_shows_the_schema_that_versions_do_not_share() -> None:
+def test_error_shows_the_per_version_schema() -> None:
     rule = {"rule": "true"}
     schema = {
         "type": "object",

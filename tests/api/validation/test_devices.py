@@ -32,7 +32,7 @@ A = "device.attributes['d.x']"
         ("true" + " " * 10240, "may not be more than 10240 bytes"),
     ],
 )
-def test_an_expression_that_selects_devices(source: str, wrong: str) -> None:
+def test_device_selector_expression(source: str, wrong: str) -> None:
     error = selector_error("spec", source)
     assert (error is None) == (not wrong) and wrong in str(error or "")
 
@@ -113,11 +113,11 @@ SHARED = {"allowMultipleAllocations": True}
         ),
     ],
 )
-def test_a_device(fields, wrong):
+def test_device_validation(fields, wrong):
     assert device(**fields) == wrong
 
 
-def test_a_slice():
+def test_resource_slice_validation():
     assert slices(devices=[{"name": "d"}], sharedCounters=[]) == [
         'spec: Invalid value: "": only one of `sharedCounters` or `devices` is allowed'
     ]
@@ -137,7 +137,7 @@ def test_a_slice():
     ]
 
 
-def test_a_class_of_devices():
+def test_device_class_validation():
     def found(**spec):
         return [str(e) for e in dynamic_resources.DEVICE_CLASS.validate({"metadata": {"name": "c"}, "spec": spec})]
 
@@ -148,7 +148,7 @@ def test_a_class_of_devices():
     ]
 
 
-def test_a_taint_is_as_old_as_its_slice():
+def test_device_taint_time_added_is_defaulted():
     obj = {
         "metadata": {"name": "s", "creationTimestamp": "2026-01-01T00:00:00Z"},
         "spec": {"devices": [{"name": "d", "taints": [{"key": "k"}, {"key": "l", "timeAdded": "then"}]}]},

@@ -69,7 +69,7 @@ def validate(resource: Resource, at: Path, node: Node) -> Iterator[None]:
     yield
 
 
-def test_no_validation_makes_an_error_for_every_item_of_a_long_list(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_errors_for_a_long_list_are_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     for module in (field_errors, metadata, object_metadata, import_module("kajitori.api.validation.volumes")):
         monkeypatch.setattr(module, "ERRORS_MAX", ERRORS_MAX)
     made: list[None] = []

@@ -41,7 +41,7 @@ def of_events(**fields):
         ),
     ],
 )
-def test_an_event_of_the_core_group(fields, wrong):
+def test_core_event_validation(fields, wrong):
     assert of_core(**fields) == wrong
 
 
@@ -60,7 +60,7 @@ def test_an_event_of_the_core_group(fields, wrong):
         ({"deprecatedSource": {"host": "h"}}, ['source: Invalid value: "": needs to be unset']),
     ],
 )
-def test_an_event_of_its_own_group(fields, wrong):
+def test_events_group_event_validation(fields, wrong):
     assert of_events(**fields) == wrong
 
 
@@ -73,5 +73,5 @@ def test_an_event_of_its_own_group(fields, wrong):
         ({"series": {"count": 2, "lastObservedTime": "2026-01-01T00:00:00.000000Z"}}, []),
     ],
 )
-def test_an_event_that_changes_is_still_one(changed, fields):
+def test_event_update_validation(changed, fields):
     assert [error.field for error in events.EVENT.revalidate({**NEW, **changed}, NEW)] == fields

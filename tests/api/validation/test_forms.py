@@ -9,7 +9,7 @@ from kajitori.api.formats import LABEL_RULE, canonical_ip_errors, cidr_errors, i
     ("text", "expected"),
     [("a-b", []), ("a.b", ["must not contain dots"]), ("A.b", [LABEL_RULE]), ("", [LABEL_RULE])],
 )
-def test_labels(text: str, expected: list[str]) -> None:
+def test_label_validation(text: str, expected: list[str]) -> None:
     assert label_errors(text) == expected
 
 
@@ -26,11 +26,11 @@ def test_labels(text: str, expected: list[str]) -> None:
         ("fe80::1%eth0", "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"),
     ],
 )
-def test_addresses(text: str, problem: str) -> None:
+def test_ip_address_validation(text: str, problem: str) -> None:
     assert ip_errors(text) == ([problem] if problem else [])
 
 
-def test_newer_fields_want_the_canonical_form() -> None:
+def test_newer_fields_require_the_canonical_form() -> None:
     assert canonical_ip_errors("FE80::1") == ['must be in canonical form ("fe80::1")']
     assert canonical_ip_errors("fe80::1") == []
 
@@ -47,5 +47,5 @@ def test_newer_fields_want_the_canonical_form() -> None:
         ("10.0.0.0/255.0.0.0", "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"),
     ],
 )
-def test_ranges(text: str, problem: str) -> None:
+def test_cidr_validation(text: str, problem: str) -> None:
     assert cidr_errors(text) == ([problem] if problem else [])

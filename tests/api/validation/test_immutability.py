@@ -52,23 +52,23 @@ def refused(resource, new, old):
         ),
     ],
 )
-def test_a_change_is_refused(resource, new, old, expected):
+def test_change_of_an_immutable_field_is_rejected(resource, new, old, expected):
     assert refused(resource, new, old) == [f"{expected}: field is immutable"]
 
 
-def test_how_many_volumes_fit_may_change():
+def test_allocatable_volume_count_is_mutable():
     new, old = ({"spec": {"drivers": [{"name": "d", "allocatable": {"count": count}}]}} for count in (1, 2))
     assert refused(storage.CSI_NODE, new, old) == []
 
 
-def test_of_a_claim_only_the_change_is_judged():
+def test_resource_claim_update_rejects_only_a_changed_spec():
     rule = dynamic_resources.RESOURCE_CLAIM.revalidate
     assert rule({"spec": {}}, {"spec": {}}) == []
     (error,) = rule({"spec": {"devices": {"requests": [{"name": "r"}]}}}, {"spec": {}})
     assert str(error).startswith('spec: Invalid value: {"Devices":{"Requests":[{"Name":"r","Exactly":null,')
 
 
-def test_generations_that_are_counted_in_part():
+def test_generation_increments_only_for_some_fields():
     driver = {"metadata": {}, "spec": {"podInfoOnMount": True}}
     storage.CSI_DRIVER.prepare_update(driver, {"metadata": {}, "spec": {}})
     priority_class = {"metadata": {}}

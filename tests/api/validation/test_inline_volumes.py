@@ -101,7 +101,7 @@ def test_a_nodes_amounts():
     ]
 
 
-def test_what_v1_36_has_switched_off_is_not_kept():
+def test_fields_disabled_in_v1_36_are_dropped():
     lease = {"metadata": {}, "spec": {"holderIdentity": "h", "strategy": "s", "preferredHolder": "p"}}
     coordination.LEASE.default(lease)
     assert lease["spec"] == {"holderIdentity": "h"}

@@ -34,7 +34,7 @@ def errors(new, old, **spec):
         (ended("Complete", completionTime=ENDED, observedGeneration=2), ended("Complete", completionTime=ENDED)),
     ],
 )
-def test_a_job_runs_and_ends(new, old):
+def test_job_status_accepts_normal_transitions(new, old):
     assert errors(new, old) == []
 
 
@@ -76,7 +76,7 @@ def test_a_job_runs_and_ends(new, old):
         ),
     ],
 )
-def test_a_job_does_not_go_back_or_contradict_itself(new, old, said):
+def test_job_status_rejects_regressions_and_contradictions(new, old, said):
     assert said in errors(new, old)
 
 
@@ -89,7 +89,7 @@ def test_a_job_does_not_go_back_or_contradict_itself(new, old, said):
         ("0", "a", 'failedIndexes: Invalid value: "a": error parsing failedIndexes: cannot convert string to integer'),
     ],
 )
-def test_indexes_are_those_of_the_job(done, failed, said):
+def test_job_status_indexes_must_be_in_range(done, failed, said):
     status = {**RUNNING, "completedIndexes": done} | ({"failedIndexes": failed} if failed else {})
     found = errors(status, RUNNING, **INDEXED)
     assert found == [] if said is None else found[0].startswith(f"status.{said}")

@@ -424,7 +424,7 @@ def webhooks(**changes):
         ),
     ],
 )
-def test_new_object(resource, fields, expected):
+def test_create_validation(resource, fields, expected):
     found = messages(resource, made(resource, **fields))
     assert len(found) == len(expected), found
     for message, beginning in zip(found, expected, strict=True):
@@ -540,7 +540,7 @@ def test_new_object(resource, fields, expected):
         ),
     ],
 )
-def test_change(resource, old, new, expected):
+def test_update_validation(resource, old, new, expected):
     judge = resource.revalidate or resource.validate_update
     found = [f"{e.field}: {e.message}" for e in judge(made(resource, **new), made(resource, **old))]
     assert len(found) == len(expected), found
@@ -548,7 +548,7 @@ def test_change(resource, old, new, expected):
         assert message.startswith(beginning), message
 
 
-def test_a_bound_claim_may_ask_for_more():
+def test_bound_claim_may_be_expanded():
     old = made(core.PERSISTENT_VOLUME_CLAIM, spec=CLAIM) | {
         "status": {"phase": "Bound", "capacity": {"storage": "1Gi"}}
     }
@@ -570,7 +570,7 @@ def test_a_bound_claim_may_ask_for_more():
         (["pods", "*/*"], ["if '*/*' is present, must not specify other resources"]),
     ],
 )
-def test_wildcards_among_the_resources_of_a_rule_rule_out_what_they_already_say(resources, wrong):
+def test_rule_wildcards_reject_overlapping_resources(resources, wrong):
     rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": resources}
     found = messages(admissionregistration.VALIDATING_WEBHOOK_CONFIGURATION, webhooks(rules=[rule]))
     assert [message.rpartition(": ")[2] for message in found] == wrong

@@ -76,7 +76,7 @@ def test_an_app_armor_profile(profile, wrong):
         ("u" * 105, ["'s User length must not be longer than 104 characters"]),
     ],
 )
-def test_an_account_of_windows(account, wrong):
+def test_windows_options_validation(account, wrong):
     found = [error.detail for error in windows_options("w", {"runAsUserName": account})]
     assert found == [f"runAsUserName{'' if why.startswith(chr(39)) else ' '}{why}" for why in wrong]
 
@@ -124,7 +124,7 @@ def test_an_account_of_windows(account, wrong):
         ),
     ],
 )  # fmt: skip
-def test_a_pod(spec, wrong):
+def test_pod_security_context_validation(spec, wrong):
     found = messages(**spec)
     assert len(found) == len(wrong), found
     assert all(message.startswith(beginning) for message, beginning in zip(found, wrong, strict=True)), found
@@ -134,7 +134,7 @@ def with_resources(limits=None, requests=None):
     return {"resources": {"limits": limits or {}, "requests": requests or {}}}
 
 
-def test_a_whole_pod_has_what_its_containers_need():
+def test_pod_level_resources_must_cover_the_containers():
     containers = [
         {**CONTAINER, **with_resources({"cpu": "3"}, {"cpu": "1500m"})},
         {**CONTAINER, "name": "d", **with_resources(requests={"cpu": "1"})},
@@ -146,7 +146,7 @@ def test_a_whole_pod_has_what_its_containers_need():
     ]
 
 
-def test_what_a_whole_pod_does_not_say_comes_from_its_containers():
+def test_pod_level_resources_default_from_the_containers():
     containers = [{**CONTAINER, **with_resources({"memory": "1Gi", "hugepages-2Mi": "2Mi"})}]
     init = [{**CONTAINER, "name": "i", **with_resources(requests={"cpu": "3"})}]
     pod = {"metadata": {}, "spec": {"containers": containers, "initContainers": init, **with_resources({"cpu": "4"})}}
@@ -157,7 +157,7 @@ def test_what_a_whole_pod_does_not_say_comes_from_its_containers():
     }
 
 
-def test_a_negative_grace_period_is_the_shortest():
+def test_negative_grace_period_becomes_one_second():
     pod = {"metadata": {}, "spec": {"containers": [CONTAINER], "terminationGracePeriodSeconds": -5}}
     core.POD.default(pod)
     assert pod["spec"]["terminationGracePeriodSeconds"] == 1

@@ -23,7 +23,7 @@ def near(expressions):
     return {"nodeAffinity": {TERMS: {"nodeSelectorTerms": [{"matchExpressions": expressions}]}}}
 
 
-def test_a_refusal_shows_the_lines_that_changed_in_the_internal_form():
+def test_error_shows_a_diff_of_the_internal_form():
     old = pod(terminationGracePeriodSeconds=30)
     (message,) = refused(pod(terminationGracePeriodSeconds=31), old)
     assert message.startswith(
@@ -49,11 +49,11 @@ def test_embedded_structs_are_shown_in_place_and_tagged_ones_leave_out_what_is_e
     }
 
 
-def test_angle_brackets_are_escaped_in_a_difference():
+def test_angle_brackets_are_escaped_in_a_diff():
     assert "\\u003cb\\u003e" in difference("core.HostAlias", {"ip": "a"}, {"ip": "<b>"})
 
 
-def test_nothing_and_empty_are_the_same():
+def test_absent_and_empty_fields_are_equal():
     assert refused(pod(nodeSelector={}, hostAliases=[]), pod()) == []
 
 
@@ -72,7 +72,7 @@ def test_a_gated_pod_may_be_restricted_further(spec, expected):
     assert all(message.startswith(beginning) for message, beginning in zip(found, expected, strict=True))
 
 
-def test_terms_of_a_gated_pod_only_grow():
+def test_gated_pod_affinity_terms_can_only_be_added():
     gate = [{"name": "a.b/g"}]
     one, two = {"key": "k", "operator": "Exists"}, {"key": "l", "operator": "Exists"}
     old = pod(schedulingGates=gate, affinity=near([one]))
@@ -84,7 +84,7 @@ def test_terms_of_a_gated_pod_only_grow():
     )
 
 
-def test_the_mirror_annotation_stays():
+def test_mirror_annotation_is_immutable():
     assert refused(pod(), pod({"kubernetes.io/config.mirror": "x"})) == [
         "metadata.annotations[kubernetes.io/config.mirror]: Forbidden: may not remove or update mirror pod annotation"
     ]
@@ -112,7 +112,7 @@ def test_an_ephemeral_container_that_changed_is_shown():
         ),
     ],
 )
-def test_a_resize_changes_amounts_of_cpu_and_memory(resources, expected):
+def test_resize_changes_only_cpu_and_memory(resources, expected):
     def sized(amounts):
         return pod(containers=[{"name": "c", "image": "i", "resources": amounts}])
 
@@ -132,7 +132,7 @@ def test_a_resize_changes_amounts_of_cpu_and_memory(resources, expected):
         ({"requests": {"cpu": "1"}}, None, ["spec.resources: Forbidden: pod-level resources cannot be removed"]),
     ],
 )
-def test_a_resize_may_give_the_whole_pod_its_first_amounts(before, after, expected):
+def test_resize_may_add_pod_level_resources(before, after, expected):
     def sized(amounts):
         own = {"requests": {"cpu": "1", "memory": "1"}}
         more = {"resources": amounts} if amounts else {}

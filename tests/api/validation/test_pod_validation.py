@@ -21,7 +21,7 @@ def errors(given):
     return [f"{e.field}: {e.message}" for e in core.POD.validate(given)]
 
 
-def test_a_plain_pod_is_fine():
+def test_minimal_pod_is_valid():
     assert errors(pod()) == []
     assert errors(pod(imagePullSecrets=[{}])) == []
 
@@ -124,7 +124,7 @@ SPREAD = {"maxSkew": 1, "topologyKey": "z", "whenUnsatisfiable": "DoNotSchedule"
         ),
     ],
 )
-def test_container(container, expected):
+def test_container_validation(container, expected):
     found = errors(pod(container))
     assert len(found) == len(expected), found
     for message, beginning in zip(found, expected, strict=True):
@@ -256,7 +256,7 @@ def test_container(container, expected):
         ),
     ],
 )
-def test_spec(spec, expected):
+def test_pod_spec_validation(spec, expected):
     found = errors(pod(**spec))
     assert len(found) == len(expected), found
     for message, beginning in zip(found, expected, strict=True):
@@ -274,7 +274,7 @@ def test_spec(spec, expected):
         ),
     ],
 )
-def test_files_of_variables_lie_in_an_empty_dir(volume, expected):
+def test_env_file_volume_must_be_an_empty_dir(volume, expected):
     reference = {"volumeName": "v", "path": "env", "key": "A"}
     given = pod(volumes=[volume])
     given["spec"]["containers"][0]["env"] = [{"name": "A", "valueFrom": {"fileKeyRef": reference}}]
@@ -300,7 +300,7 @@ def changed(**fields):
     return [e.field for e in core.POD.validate_update(new, old)]
 
 
-def test_an_image_a_deadline_and_more_tolerations_may_change():
+def test_image_deadline_and_tolerations_are_mutable():
     containers = pod({"image": "other:2"})["spec"]["containers"]
     more = [{"key": "k", "operator": "Exists"}, {"key": "l", "operator": "Exists"}]
     assert changed(containers=containers, activeDeadlineSeconds=5, tolerations=more) == []
@@ -316,7 +316,7 @@ def test_an_image_a_deadline_and_more_tolerations_may_change():
         ({"schedulingGates": [{"name": "a.b/g"}]}, ["spec.schedulingGates[0].name"]),
     ],
 )
-def test_nothing_else_may_change(fields, where):
+def test_other_spec_fields_are_immutable(fields, where):
     assert changed(**fields) == where
 
 
@@ -327,7 +327,7 @@ def test_a_gated_pod_may_lose_its_gate():
     assert core.POD.validate_update(new, old) == []
 
 
-def test_a_deadline_may_only_come_closer():
+def test_active_deadline_may_only_decrease():
     old, new = pod(activeDeadlineSeconds=5), pod(activeDeadlineSeconds=6)
     assert [e.field for e in core.POD.validate_update(new, old)] == ["spec.activeDeadlineSeconds"]
 
@@ -349,7 +349,7 @@ def test_ephemeral_containers_can_only_be_added():
     assert len(rule(pod(ephemeralContainers=[two]), pod(ephemeralContainers=[one]))) == 1
 
 
-def test_what_only_a_later_request_may_say():
+def test_fields_forbidden_on_create():
     """Debug containers can only be added to an existing pod, and a node only be chosen once no gate holds back the
     pod."""
     debugged = {"ephemeralContainers": [{"name": "debug", "image": "i"}]}
@@ -361,7 +361,7 @@ def test_what_only_a_later_request_may_say():
     assert core.POD.revalidate(running, running) == []
 
 
-def test_only_volumes_that_are_right_can_be_mounted():
+def test_mount_of_an_invalid_volume_is_rejected():
     mounting = {"volumeMounts": [{"name": "v", "mountPath": "/v"}]}
     wrong = [{"name": "v", "emptyDir": {}, "hostPath": {"path": "/x"}}]
     assert errors(pod(mounting, volumes=wrong)) == [

@@ -72,7 +72,7 @@ def test_a_persistent_volume(source, expected):
     assert [m.partition(":")[0] for m in messages(core.PERSISTENT_VOLUME, spec=spec)] == expected
 
 
-def test_what_is_switched_off_is_dropped():
+def test_disabled_fields_are_dropped():
     volume = {"name": "v", "projected": {"sources": [{"clusterTrustBundle": {"name": "b", "path": "p"}}]}}
     default_volume(volume)
     assert volume["projected"]["sources"] == [{}]
@@ -91,7 +91,7 @@ def test_what_is_switched_off_is_dropped():
         ({"dataSourceRef": {"kind": "PersistentVolumeClaim", "name": "n", "namespace": "o"}}, None, None),
     ],
 )
-def test_where_a_claims_data_comes_from_is_said_twice_or_not_at_all(said, source, reference):
+def test_data_source_and_data_source_ref_are_synchronized(said, source, reference):
     claim = {"metadata": {"name": "c"}, "spec": said}
     prepare_claim(claim)
     found = claim["spec"].get("dataSource"), claim["spec"].get("dataSourceRef")
@@ -252,14 +252,14 @@ def test_a_device_claim(devices, expected):
         ),
     ],
 )
-def test_others(resource, fields, expected):
+def test_validation_of_other_fields(resource, fields, expected):
     found = messages(resource, **fields)
     assert len(found) == len(expected), found
     for message, beginning in zip(found, expected, strict=True):
         assert message.startswith(beginning), message
 
 
-def test_a_limit_that_is_too_wide_shows_what_it_exceeds():
+def test_limit_range_error_shows_the_exceeded_bound():
     limits = [{"type": "Container", "max": {"cpu": "1"}, "default": {"cpu": "2"}, "defaultRequest": {"cpu": "1"}}]
     found = messages(core.LIMIT_RANGE, spec={"limits": limits})
     assert found == [
@@ -267,13 +267,13 @@ def test_a_limit_that_is_too_wide_shows_what_it_exceeds():
     ]
 
 
-def test_a_request_is_named_once_by_a_configuration():
+def test_device_configuration_rejects_duplicate_requests():
     config = [{"requests": ["r", "r"], "opaque": {"driver": "d.x", "parameters": {}}}]
     found = messages(dynamic_resources.RESOURCE_CLAIM, spec={"devices": {"requests": [REQUEST], "config": config}})
     assert found == ['spec.devices.config[0].requests[1]: Duplicate value: "r"']
 
 
-def test_the_group_of_a_backend_is_a_domain():
+def test_backend_api_group_must_be_a_domain():
     backend = {"resource": {"apiGroup": "-", "kind": "K", "name": "n"}}
     found = messages(networking.INGRESS, spec={"defaultBackend": backend})
     assert [message.partition(":")[0] for message in found] == ["spec.defaultBackend.resource.apiGroup"]
@@ -320,11 +320,11 @@ _SUBSET = {"addresses": [{"ip": "10.0.0.1"}], "ports": [{"port": 80, "appProtoco
         (storage.STORAGE_CLASS, {"provisioner": "a.test/p", "reclaimPolicy": ""}, set()),
     ],
 )
-def test_an_empty_text_is_a_value_where_upstream_tells_it_from_none(resource, fields, refused):
+def test_empty_string_is_validated_where_upstream_distinguishes_it_from_unset(resource, fields, refused):
     assert {message.partition(":")[0] for message in messages(resource, **fields)} == refused
 
 
 @pytest.mark.parametrize("policy", ["Always", ""])
-def test_a_debug_container_has_no_restart_policy(policy):
+def test_ephemeral_container_rejects_a_restart_policy(policy):
     found = messages(core.POD, **_pod(ephemeralContainers=[{"name": "e", "image": "i", "restartPolicy": policy}]))
     assert "spec.ephemeralContainers[0].restartPolicy: Forbidden: cannot be set for an Ephemeral Container" in found

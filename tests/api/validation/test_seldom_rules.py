@@ -40,7 +40,7 @@ def of_limit(**item):
         ),
     ],
 )
-def test_limits(item, wrong):
+def test_limit_range_validation(item, wrong):
     assert of_limit(**item) == wrong
 
 
@@ -59,7 +59,7 @@ def test_a_scope_of_a_quota_without_values():
     ]
 
 
-def test_choices_stand_in_upstreams_order():
+def test_supported_values_are_listed_in_upstreams_order():
     found = messages(scheduling.PRIORITY_CLASS, value=1, preemptionPolicy="x")
     assert found == ['preemptionPolicy: Unsupported value: "x": supported values: "PreemptLowerPriority", "Never"']
 
@@ -96,7 +96,7 @@ def test_a_metric_has_the_source_of_its_type(metric, wrong):
 
 
 @pytest.mark.parametrize("text", ["-1", "x", '"s"', "[1]", "null", "{}"])
-def test_annotations_of_an_old_autoscaler_that_say_nothing_are_ignored(text):
+def test_empty_hpa_v1_annotations_are_ignored(text):
     prefix = "autoscaling.alpha.kubernetes.io/"
     annotations = {f"{prefix}{name}": text for name in ("metrics", "behavior", "conditions", "current-metrics")}
     old = {"metadata": {"name": "h", "annotations": annotations}, "spec": {"maxReplicas": 1}}
@@ -127,7 +127,7 @@ def test_selectors_of_an_access_review(asked, wrong):
     assert [error.field.removeprefix("spec.resourceAttributes.") for error in found] == wrong
 
 
-def test_labels_of_a_stateful_sets_template_are_looked_at_twice():
+def test_stateful_set_template_label_errors_are_reported_twice():
     template = {"metadata": {"labels": {"a": "-"}}, "spec": {"containers": CONTAINERS}}
     selector = {"matchLabels": {"a": "b"}}
     spec = {"selector": selector, "template": template, "revisionHistoryLimit": -1}
@@ -159,7 +159,7 @@ def test_full_names_of_a_slice(address, wrong):
     assert found == wrong
 
 
-def test_a_policys_last_port_is_told_by_its_first():
+def test_network_policy_end_port_error_shows_the_start_port():
     ports = [{"port": 80, "endPort": 70}]
     found = messages(networking.NETWORK_POLICY, spec={"podSelector": {}, "ingress": [{"ports": ports}]})
     assert found == ["spec.ingress[0].ports[0].endPort: Invalid value: 80: must be greater than or equal to `port`"]
@@ -184,7 +184,7 @@ def test_a_driver_is_not_asked_too_often():
     ]
 
 
-def test_a_schema_that_says_nothing_is_a_schema():
+def test_empty_schema_is_accepted():
     properties = {"a": {"items": {}}, "b": {"items": "x"}, "c": {"additionalProperties": {}}}
     versions = [{"name": "v1", "schema": {"openAPIV3Schema": {"properties": properties}}}]
     definition = {"metadata": {}, "spec": {"versions": versions}}

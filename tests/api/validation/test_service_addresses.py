@@ -110,12 +110,12 @@ def test_a_service_that_prefers_both_stays_as_it_is_when_the_cluster_gains_a_fam
         ({"clusterIP": "", "clusterIPs": []}, "10.96.0.5"),
     ],
 )
-def test_who_leaves_an_address_out_keeps_it(said, address):
+def test_update_that_omits_the_cluster_ip_keeps_it(said, address):
     spec = settled({"type": "NodePort", **said}, GIVEN)
     assert (spec["clusterIP"], spec["clusterIPs"], spec["ipFamilies"]) == (address, [address], ["IPv4"])
 
 
-def test_the_second_family_is_given_back_with_the_policy_that_wanted_it():
+def test_single_stack_policy_releases_the_second_family():
     assert settled({**ASIDE, "ipFamilyPolicy": "SingleStack"}, ASIDE)["ipFamilies"] == ["IPv4"]
     found = complaints({**ASIDE, "ipFamilies": ["IPv4"]}, ASIDE)
     assert len(found) == 1 and found[0].endswith("must be 'SingleStack' to release the secondary IP family"), found
@@ -136,7 +136,7 @@ def test_the_second_family_is_given_back_with_the_policy_that_wanted_it():
         ({"ipFamilyPolicy": "RequireDualStack"}, "this cluster is not configured for dual-stack services"),
     ],
 )
-def test_what_cannot_be_meant_is_refused(asked, complaint):
+def test_contradictory_ip_families_are_rejected(asked, complaint):
     found = complaints({"type": "ClusterIP", **asked})
     assert len(found) == 1 and complaint in found[0], found
 
@@ -152,7 +152,7 @@ def test_what_cannot_be_meant_is_refused(asked, complaint):
         ),
     ],
 )
-def test_an_address_does_not_change(said, complaint):
+def test_cluster_ip_is_immutable(said, complaint):
     found = complaints({**GIVEN, **said}, GIVEN)
     assert len(found) == 1 and found[0].startswith(complaint), found
     assert complaints({"type": "ExternalName"}, GIVEN) == []

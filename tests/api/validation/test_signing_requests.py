@@ -64,7 +64,7 @@ def condition(type: str, status: str = "True", **more: str) -> dict[str, str]:
         ({"expirationSeconds": 599}, ["may not specify a duration less than 600 seconds"]),
     ],
 )
-def test_what_may_be_asked_for(spec: dict[str, Any], expected: list[str]) -> None:
+def test_request_validation(spec: dict[str, Any], expected: list[str]) -> None:
     texts = {
         "flipped": asked().replace(b"\nMI", b"\nMJ"),
         "other": asked().replace(b"CERTIFICATE REQUEST", b"CERTIFICATE"),
@@ -106,7 +106,7 @@ def test_conditions(before: tuple[Any, ...], after: tuple[Any, ...], expected: s
         (b"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", "x509: malformed certificate"),
     ],
 )
-def test_a_certificate_is_one(certificate: bytes, expected: str) -> None:
+def test_status_certificate_must_be_valid_pem(certificate: bytes, expected: str) -> None:
     new = request(certificate=certificate)
     (error,) = signing_requests.revalidate_signing_request(new, request())
     assert f'status.certificate: Invalid value: "<certificate data>": {expected}' in str(error)
@@ -128,19 +128,21 @@ def test_a_certificate_is_one(certificate: bytes, expected: str) -> None:
         (signing_requests.validate_approval, (condition("Ready"),), (), ""),
     ],
 )
-def test_who_decides_and_what_stays(check: Any, before: tuple[Any, ...], after: tuple[Any, ...], expected: str) -> None:
+def test_approval_conditions_are_restricted_to_their_subresource(
+    check: Any, before: tuple[Any, ...], after: tuple[Any, ...], expected: str
+) -> None:
     errors = check(request(*after), request(*before))
     assert expected in "".join(map(str, errors)) and bool(errors) == bool(expected)
 
 
-def test_a_certificate_is_given_once_and_by_the_signer() -> None:
+def test_certificate_is_set_once_through_the_status() -> None:
     approval, status = signing_requests.validate_approval, signing_requests.validate_certification
     assert "updates may not set certificate content" in str(approval(request(certificate=b"a"), request()))
     assert status(request(certificate=b"a"), request()) == []
     assert "updates may not modify existing" in str(status(request(certificate=b"b"), request(certificate=b"a")))
 
 
-def test_decisions_are_dated_and_kept() -> None:
+def test_approval_conditions_are_timestamped_and_preserved() -> None:
     new = request(condition("Approved"), condition("Ready", "True"))
     date_conditions(new, request(condition("Ready", "True", lastTransitionTime="then")), NOW)
     dates = [(c["lastUpdateTime"], c["lastTransitionTime"]) for c in new["status"]["conditions"]]
@@ -161,5 +163,5 @@ def test_any_text_is_read_as_pem(parts: list[bytes]) -> None:
         assert isinstance(block.der, bytes)
 
 
-def test_many_beginnings_take_no_longer_than_their_length() -> None:
+def test_many_pem_headers_parse_in_linear_time() -> None:
     assert list(pem.blocks(b"-----BEGIN X-----\n" * 200_000)) == []

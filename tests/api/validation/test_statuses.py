@@ -111,11 +111,11 @@ def refused(resource, status, old=None, spec=None, **metadata):
         (core.POD, {"qosClass": "Burstable"}, ['qosClass: Invalid value: "Burstable": field is immutable']),
     ],
 )
-def test_a_status_is_judged(resource, status, expected):
+def test_status_validation(resource, status, expected):
     assert refused(resource, status) == [f"status.{message}" for message in expected]
 
 
-def test_collisions_are_not_forgotten():
+def test_collision_count_cannot_decrease():
     assert refused(apps.DEPLOYMENT, {}, {"collisionCount": 1}) == [
         "status.collisionCount: Invalid value: 0: cannot be decremented"
     ]
@@ -129,7 +129,7 @@ def test_a_load_balancers_address_needs_its_mode():
 @pytest.mark.parametrize(
     ("restart", "code", "allowed"), [("Never", 1, False), ("OnFailure", 1, True), ("OnFailure", 0, False)]
 )
-def test_a_container_that_ended_for_good_does_not_run_again(restart, code, allowed):
+def test_permanently_terminated_container_cannot_run_again(restart, code, allowed):
     spec = {"restartPolicy": restart, "containers": [{"name": "c"}]}
     ended = {"containerStatuses": [{"name": "c", "state": {"terminated": {"exitCode": code}}}]}
     running = {"containerStatuses": [{"name": "c", "state": {"running": {}}}]}

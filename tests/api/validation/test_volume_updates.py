@@ -32,7 +32,7 @@ def test_a_source_that_changed_is_shown():
     )
 
 
-def test_a_term_may_take_the_stable_name_of_a_label():
+def test_node_affinity_may_move_to_a_stable_label_name():
     def near(key, value="a"):
         term = {"matchExpressions": [{"key": key, "operator": "In", "values": [value]}]}
         spec = {"required": {"nodeSelectorTerms": [term]}}
@@ -52,7 +52,7 @@ def test_an_unbound_claim_keeps_its_size_and_is_bound_once():
     assert refused(core.PERSISTENT_VOLUME_CLAIM, claim(volumeName="v"), claim()) == []
 
 
-def test_a_bound_claim_grows_but_does_not_shrink_below_what_it_has():
+def test_bound_claim_cannot_shrink_below_its_capacity():
     bound = {"phase": "Bound", "capacity": {"storage": "1Gi"}}
     assert refused(core.PERSISTENT_VOLUME_CLAIM, claim(bound, storage="2Gi"), claim(bound)) == []
     assert refused(core.PERSISTENT_VOLUME_CLAIM, claim(bound, storage="1Mi"), claim(bound)) == [

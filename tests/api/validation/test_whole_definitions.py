@@ -54,7 +54,7 @@ def test_structural_schema(schema, expected):
         assert message.startswith(beginning), message
 
 
-def test_a_definition_is_named_for_what_it_defines():
+def test_crd_name_must_be_plural_dot_group():
     wrong = definition()
     wrong["metadata"]["name"] = "bars.example.com"
     assert messages(wrong) == [
@@ -62,7 +62,7 @@ def test_a_definition_is_named_for_what_it_defines():
     ]
 
 
-def test_a_definition_stores_one_version_and_each_has_a_schema():
+def test_crd_needs_one_storage_version_and_a_schema_for_each():
     wrong = definition()
     wrong["spec"]["versions"][0] |= {"storage": False, "schema": {}}
     found = "\n".join(messages(wrong))
@@ -70,7 +70,7 @@ def test_a_definition_stores_one_version_and_each_has_a_schema():
     assert "must have exactly one version marked as storage version" in found
 
 
-def test_groups_of_the_project_need_its_approval():
+def test_kubernetes_groups_need_the_approval_annotation():
     wrong = definition(group="apps.k8s.io")
     wrong["metadata"]["name"] = "foos.apps.k8s.io"
     (found,) = messages(wrong)
@@ -79,7 +79,7 @@ def test_groups_of_the_project_need_its_approval():
     assert messages(wrong) == []
 
 
-def test_an_established_definition_keeps_its_scope_and_kind():
+def test_established_crd_has_immutable_scope_and_kind():
     old = definition()
     old["status"]["conditions"] = [{"type": "Established", "status": "True"}]
     new = definition(scope="Cluster", names={"plural": "foos", "kind": "Bar"})
@@ -87,7 +87,7 @@ def test_an_established_definition_keeps_its_scope_and_kind():
     assert [e.field for e in found] == ["spec.scope", "spec.names.kind"]
 
 
-def test_the_name_of_a_definition_is_not_judged_again_and_its_status_alone():
+def test_crd_update_does_not_revalidate_the_name():
     kind, old = CUSTOM_RESOURCE_DEFINITION, definition()
     found = kind.validate_update(definition(group="other.example"), old)
     assert [e.field for e in found] == ["spec.group"]
@@ -99,7 +99,7 @@ def test_the_name_of_a_definition_is_not_judged_again_and_its_status_alone():
     assert kind.revalidate(new, old) == []
 
 
-def test_a_version_that_was_stored_may_not_disappear():
+def test_stored_version_cannot_be_removed():
     old = definition()
     renamed = [{**old["spec"]["versions"][0], "name": "v2"}]
     new = deepcopy(old) | {"spec": {**old["spec"], "versions": renamed}}

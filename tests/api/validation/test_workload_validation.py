@@ -33,7 +33,7 @@ def messages(resource, obj):
 
 
 @pytest.mark.parametrize("resource", [apps.DEPLOYMENT, apps.REPLICA_SET, apps.STATEFUL_SET, apps.DAEMON_SET])
-def test_a_plain_one_is_fine(resource):
+def test_minimal_workload_is_valid(resource):
     assert messages(resource, workload(resource)) == []
 
 
@@ -47,20 +47,20 @@ def test_the_selector_must_match_the_template(resource):
     ("resource", "kind"),
     [(apps.DEPLOYMENT, "deployment"), (apps.STATEFUL_SET, "statefulset"), (apps.DAEMON_SET, "daemonset")],
 )
-def test_a_selector_must_select_something(resource, kind):
+def test_empty_selector_is_rejected(resource, kind):
     assert messages(resource, workload(resource, selector={})) == [
         f"spec.selector: Invalid value: {{}}: empty selector is invalid for {kind}"
     ]
 
 
 @pytest.mark.parametrize("resource", [apps.DEPLOYMENT, apps.REPLICA_SET, apps.STATEFUL_SET, apps.DAEMON_SET])
-def test_its_pods_run_for_ever(resource):
+def test_restart_policy_must_be_always(resource):
     found = messages(resource, workload(resource, template=template(restartPolicy="Never")))
     assert found == ['spec.template.spec.restartPolicy: Unsupported value: "Never": supported values: "Always"']
 
 
 @pytest.mark.parametrize("resource", [apps.DEPLOYMENT, apps.REPLICA_SET, apps.DAEMON_SET])
-def test_the_selector_is_for_life(resource):
+def test_selector_is_immutable(resource):
     old, new = workload(resource), workload(resource, selector={"matchLabels": {"a": "b", "c": "d"}})
     (error,) = resource.validate_update(new, old)
     assert str(error) == 'spec.selector: Invalid value: {"matchLabels":{"a":"b","c":"d"}}: field is immutable'
@@ -121,7 +121,7 @@ def test_an_unknown_strategy_is_shown_whole():
     assert found == [f'spec.strategy: Unsupported value: {shown}: supported values: "Recreate", "RollingUpdate"']
 
 
-def test_little_of_a_stateful_set_may_change():
+def test_most_stateful_set_fields_are_immutable():
     old = workload(apps.STATEFUL_SET, serviceName="s")
     assert apps.STATEFUL_SET.validate_update(workload(apps.STATEFUL_SET, serviceName="s", replicas=5), old) == []
     (error,) = apps.STATEFUL_SET.validate_update(workload(apps.STATEFUL_SET, serviceName="t"), old)
@@ -148,7 +148,7 @@ def job(**spec):
     return made(batch.JOB, **{"template": template(restartPolicy="Never"), **spec})
 
 
-def test_a_plain_job_is_fine():
+def test_minimal_job_is_valid():
     assert messages(batch.JOB, job()) == []
 
 
@@ -237,20 +237,20 @@ def test_the_limits_of_an_indexed_job(spec, expected):
         ("0-1,1", "non-increasing order, previous: 1, current: 1"),
     ],
 )
-def test_the_indexes_that_decide_about_success(indexes, why):
+def test_success_policy_indexes(indexes, why):
     found = messages(batch.JOB, indexed(successPolicy={"rules": [{"succeededIndexes": indexes}]}))
     start = "spec.successPolicy.rules[0].succeededIndexes: Invalid value: "
     expected = [f'{start}"{indexes}": error parsing succeededIndexes: {why}'] if why else []
     assert [message[: len(expected[0])] for message in found] == expected
 
 
-def test_no_more_indexes_can_succeed_than_are_named():
+def test_succeeded_count_cannot_exceed_the_listed_indexes():
     rule = {"succeededIndexes": "0,2-3", "succeededCount": 4}
     (message,) = messages(batch.JOB, indexed(successPolicy={"rules": [rule]}))
     assert message.endswith("to 3 (the number of indexes in the specified succeededIndexes field)")
 
 
-def test_an_indexed_job_that_an_earlier_version_took_goes_on():
+def test_indexed_job_stored_by_an_earlier_version_can_be_updated():
     old = indexed(backoffLimitPerIndex=1, maxFailedIndexes=5, successPolicy={"rules": [{"succeededIndexes": "x"}]})
     new = deepcopy(old)
     new["spec"]["suspend"] = True
@@ -259,7 +259,7 @@ def test_an_indexed_job_that_an_earlier_version_took_goes_on():
     assert {error.field for error in batch.JOB.revalidate(new, old)} >= {"spec.maxFailedIndexes"}
 
 
-def test_a_jobs_template_is_fixed_once_it_has_begun():
+def test_job_template_is_immutable_after_the_start():
     old, new = job(suspend=True), job(suspend=True)
     new["spec"]["template"]["spec"]["nodeSelector"] = {"a": "b"}
     assert batch.JOB.revalidate(new, old) == []
@@ -271,7 +271,7 @@ def test_a_jobs_template_is_fixed_once_it_has_begun():
     assert [e.field for e in batch.JOB.revalidate(new, old)] == ["spec.template"]
 
 
-def test_a_resting_job_may_be_given_other_resources_and_nothing_else():
+def test_suspended_job_may_change_only_resources():
     old, new = job(suspend=True), job(suspend=True)
     new["spec"]["template"]["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "2"}}
     assert batch.JOB.revalidate(new, old) == []
@@ -283,7 +283,7 @@ def test_a_resting_job_may_be_given_other_resources_and_nothing_else():
     assert [e.field for e in batch.JOB.revalidate(new, old)] == ["spec.template"]
 
 
-def test_an_indexed_job_is_elastic_only_in_tandem():
+def test_elastic_indexed_job_changes_completions_with_parallelism():
     def indexed(parallelism, completions):
         return job(completionMode="Indexed", parallelism=parallelism, completions=completions)
 
@@ -325,7 +325,7 @@ def test_cron_job(spec, expected):
     assert messages(batch.CRON_JOB, cron_job(**spec)) == expected
 
 
-def test_the_jobs_of_a_cron_job_choose_their_own_selector():
+def test_cron_job_template_rejects_a_manual_selector():
     inner = {"spec": {"template": template(restartPolicy="Never"), "selector": {"matchLabels": {"a": "b"}}}}
     (message,) = messages(batch.CRON_JOB, cron_job(jobTemplate=inner))
     assert message.startswith('spec.jobTemplate.spec.selector: Invalid value: {"matchLabels":{"a":"b"}')
@@ -350,7 +350,7 @@ def test_the_jobs_of_a_cron_job_choose_their_own_selector():
         ("@sometimes", "unrecognized descriptor: @sometimes"),
     ],
 )
-def test_a_schedule_that_makes_no_sense(text, why):
+def test_invalid_schedule_is_rejected(text, why):
     with pytest.raises(InvalidSchedule) as caught:
         parse_cron(text)
     assert str(caught.value) == why
@@ -364,7 +364,7 @@ def test_replication_controllers_take_selector_and_labels_from_the_template():
     ]
 
 
-def test_what_may_not_change_of_a_stateful_set_is_not_judged_again():
+def test_immutable_stateful_set_fields_are_not_revalidated():
     old = workload(apps.STATEFUL_SET, serviceName="Not_A_Label", volumeClaimTemplates=[{"spec": {}}])
     assert apps.STATEFUL_SET.validate(old) != []
     assert apps.STATEFUL_SET.revalidate(old, old) == []
@@ -372,7 +372,7 @@ def test_what_may_not_change_of_a_stateful_set_is_not_judged_again():
     assert error.field == "spec.replicas"
 
 
-def test_a_template_of_pods_that_was_wrong_may_stay_wrong():
+def test_invalid_stored_pod_template_is_ratcheted():
     wrong = template(volumes=[{"name": "Not_A_Label", "emptyDir": {}}])
     old = workload(apps.STATEFUL_SET, template=wrong)
     assert apps.STATEFUL_SET.revalidate(old, workload(apps.STATEFUL_SET)) != []

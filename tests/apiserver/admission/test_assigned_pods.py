@@ -20,13 +20,13 @@ def sized(cpu, memory="1Mi", **spec):
     return pod(containers=[{"name": "c", "resources": {"requests": {"cpu": cpu, "memory": memory}}}], **spec)
 
 
-def test_a_pod_that_is_made_for_a_node_has_its_zone():
+def test_pod_with_a_node_name_gets_its_topology_labels():
     world = world_with(disk="ssd")
     assert world.admit(core.POD, pod(nodeName="n1"))["metadata"]["labels"] == ZONE
     assert "labels" not in world.admit(core.POD, pod())["metadata"]
 
 
-def test_a_pod_grows_as_far_as_its_node_has_room():
+def test_resize_is_limited_by_node_allocatable():
     world = world_with()
     old = sized("1", nodeName="n1")
     world.admit(core.POD, sized("2", nodeName="n1"), old, subresource="resize")
@@ -40,7 +40,7 @@ def test_a_pod_grows_as_far_as_its_node_has_room():
     world.admit(core.POD, sized("3"), sized("1"), subresource="resize")  # no node yet
 
 
-def test_pods_grow_on_linux_only():
+def test_resize_is_allowed_only_on_linux_nodes():
     with pytest.raises(Forbidden, match='only supported on linux nodes, node "n1" is "windows"'):
         world_with(**{"kubernetes.io/os": "windows"}).admit(
             core.POD, sized("2", nodeName="n1"), sized("1", nodeName="n1"), subresource="resize"

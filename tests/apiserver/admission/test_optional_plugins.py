@@ -94,20 +94,20 @@ def pod(**spec: Any) -> dict[str, Any]:
     return {"metadata": {"name": "p"}, "spec": {**copy.deepcopy(POD["spec"]), **spec}}
 
 
-def test_what_is_off_does_nothing_and_unknown_names_are_told() -> None:
+def test_disabled_plugins_do_nothing_and_unknown_names_are_reported() -> None:
     assert World().admit(core.POD, POD)["spec"]["containers"][0]["imagePullPolicy"] == "Never"
     with pytest.raises(BadConfiguration, match="AlwaysPullImages"):
         World("AlwaysPullImage")
 
 
-def test_every_image_is_pulled_anew() -> None:
+def test_always_pull_images() -> None:
     volumes = [{"name": "v", "image": {"reference": "r", "pullPolicy": "IfNotPresent"}}]
     spec = World("AlwaysPullImages").admit(core.POD, pod(volumes=volumes))["spec"]
     assert [c["imagePullPolicy"] for c in spec["containers"]] == [ALWAYS]
     assert spec["volumes"][0]["image"]["pullPolicy"] == ALWAYS
 
 
-def test_a_service_keeps_its_external_addresses_and_gets_no_others() -> None:
+def test_deny_service_external_ips_keeps_existing_and_rejects_new_ones() -> None:
     world = World("DenyServiceExternalIPs")
     old = {"metadata": {"name": "s"}, "spec": {"externalIPs": ["192.0.2.1"]}}
     with pytest.raises(Forbidden, match="Use of external IPs is denied by admission control"):
@@ -117,7 +117,7 @@ def test_a_service_keeps_its_external_addresses_and_gets_no_others() -> None:
         world.admit(core.SERVICE, {**old, "spec": {"externalIPs": ["192.0.2.1", "192.0.2.2"]}}, old)
 
 
-def test_pods_are_selected_for_the_nodes_of_their_namespace() -> None:
+def test_pod_node_selector_applies_the_namespaces_selector() -> None:
     annotation = {"scheduler.alpha.kubernetes.io/node-selector": "team=a"}
     world = World("PodNodeSelector", annotations=annotation)
     assert world.admit(core.POD, pod(nodeSelector={"disk": "ssd"}))["spec"]["nodeSelector"] == {
@@ -133,7 +133,7 @@ def test_pods_are_selected_for_the_nodes_of_their_namespace() -> None:
         world.admit(core.POD, pod(nodeSelector={"disk": "ssd"}))
 
 
-def test_a_namespace_says_what_its_pods_tolerate() -> None:
+def test_pod_toleration_restriction_applies_the_namespaces_tolerations() -> None:
     allowed = '[{"operator": "Exists", "effect": "NoExecute"}, {"key": "gpu", "operator": "Exists"}]'
     annotations = {
         "scheduler.alpha.kubernetes.io/defaultTolerations": '[{"key": "gpu", "operator": "Exists"}]',
@@ -148,14 +148,14 @@ def test_a_namespace_says_what_its_pods_tolerate() -> None:
         world.admit(core.POD, pod(tolerations=[{"key": "spot", "operator": "Exists", "effect": "NoSchedule"}]))
 
 
-def test_who_asks_for_a_device_tolerates_its_taint() -> None:
+def test_extended_resource_request_adds_its_toleration() -> None:
     containers = [{"name": "c", "image": "i", "resources": {"requests": {"example.com/gpu": "1", "cpu": "1"}}}]
     spec = World("ExtendedResourceToleration").admit(core.POD, pod(containers=containers))["spec"]
     assert {"key": "example.com/gpu", "operator": "Exists", "effect": "NoSchedule"} in spec["tolerations"]
     assert not any(toleration["key"] == "cpu" for toleration in spec["tolerations"])
 
 
-def test_no_pod_closes_a_zone_to_others() -> None:
+def test_hard_anti_affinity_is_limited_to_the_hostname_topology() -> None:
     def apart(key: str) -> dict[str, Any]:
         terms = [{"topologyKey": key}]
         return pod(affinity={"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": terms}})
@@ -171,7 +171,7 @@ def owned(**more: Any) -> dict[str, Any]:
     return {"metadata": {"name": "c", "ownerReferences": [owner]}}
 
 
-def test_who_blocks_the_deletion_of_an_owner_may_finalize_it() -> None:
+def test_block_owner_deletion_requires_permission_on_finalizers() -> None:
     plugin = "OwnerReferencesPermissionEnforcement"
     World(plugin).admit(core.CONFIG_MAP, owned())
     with pytest.raises(Forbidden, match="refers to a resource you can't set finalizers on"):
@@ -181,14 +181,14 @@ def test_who_blocks_the_deletion_of_an_owner_may_finalize_it() -> None:
         World(plugin).admit(core.CONFIG_MAP, owned(blockOwnerDeletion=True, kind="Thing"))
 
 
-def test_who_gives_an_object_another_owner_may_delete_it() -> None:
+def test_changing_owner_references_requires_delete_permission() -> None:
     plugin, old = "OwnerReferencesPermissionEnforcement", {"metadata": {"name": "c"}}
     with pytest.raises(Forbidden, match="cannot set an ownerRef on a resource you can't delete"):
         World(plugin).admit(core.CONFIG_MAP, owned(), old)
     World(plugin, rights=Rights("delete configmaps")).admit(core.CONFIG_MAP, owned(), old)
 
 
-def test_a_namespace_is_made_for_the_first_object_or_asked_for() -> None:
+def test_namespace_is_auto_provisioned_or_must_exist() -> None:
     config_map = {"metadata": {"name": "c"}}
     with pytest.raises(NotFound):
         World().admit(core.CONFIG_MAP, config_map, namespace="new")
@@ -230,7 +230,7 @@ def settings_of(folder: Path, text: str = CONFIGURATION, events: str = EVENTS) -
     return read_plugin_settings(path)
 
 
-def test_events_come_as_fast_as_their_buckets_fill(tmp_path: Path) -> None:
+def test_event_rate_limit_uses_token_buckets(tmp_path: Path) -> None:
     world = World("EventRateLimit", settings=settings_of(tmp_path))
     event = {"metadata": {"name": "e"}}
     world.admit(core.EVENT, event)
@@ -242,7 +242,7 @@ def test_events_come_as_fast_as_their_buckets_fill(tmp_path: Path) -> None:
     world.admit(core.EVENT, event)
 
 
-def test_pods_keep_the_clusters_standard_where_a_namespace_has_none(tmp_path: Path) -> None:
+def test_pod_security_defaults_apply_to_unlabelled_namespaces(tmp_path: Path) -> None:
     privileged = pod(hostNetwork=True)
     with pytest.raises(Forbidden, match='violates PodSecurity "baseline:latest"'):
         World(settings=settings_of(tmp_path)).admit(core.POD, privileged)
@@ -264,12 +264,12 @@ def test_pods_keep_the_clusters_standard_where_a_namespace_has_none(tmp_path: Pa
         (CONFIGURATION.replace("events.yaml", "none.yaml"), EVENTS, "none.yaml: No such file"),
     ],
 )
-def test_a_mistake_in_the_settings_is_told_with_its_place(tmp_path: Path, text: str, events: str, told: str) -> None:
+def test_configuration_error_has_its_position(tmp_path: Path, text: str, events: str, told: str) -> None:
     with pytest.raises(BadConfiguration, match=told):
         settings_of(tmp_path, text, events)
 
 
-def test_the_forms_that_upstream_reads_too(tmp_path: Path) -> None:
+def test_upstreams_alternative_configuration_formats_are_accepted(tmp_path: Path) -> None:
     older = CONFIGURATION.replace("apiserver.config.k8s.io/v1", "apiserver.k8s.io/v1alpha1")
     assert settings_of(tmp_path, older) == settings_of(tmp_path)
     assert settings_of(tmp_path, events=EVENTS + "note: unknown\n") == settings_of(tmp_path)
@@ -281,12 +281,12 @@ def test_the_forms_that_upstream_reads_too(tmp_path: Path) -> None:
     assert alone == PluginSettings(node_selectors={"team": "a=b"})
 
 
-def test_pods_stay_on_lost_nodes_as_long_as_the_cluster_says() -> None:
+def test_default_toleration_seconds_are_configurable() -> None:
     admitted = World(settings=PluginSettings(not_ready_s=20, unreachable_s=30)).admit(core.POD, POD)
     assert [each["tolerationSeconds"] for each in admitted["spec"]["tolerations"]] == [20, 30]
 
 
-def test_webhooks_may_be_told_who_asks(tmp_path: Path) -> None:
+def test_webhook_credentials_are_configurable(tmp_path: Path) -> None:
     users = tmp_path / "users"
     users.write_text("users: [{name: '*', user: {token: t}}]")
     text = f"""{CONFIGURATION}
@@ -302,12 +302,12 @@ def test_webhooks_may_be_told_who_asks(tmp_path: Path) -> None:
         settings_of(tmp_path, text.replace(str(users), "users"))
 
 
-def test_a_plugin_that_makes_no_sense_without_settings_asks_for_them() -> None:
+def test_plugin_that_requires_configuration_fails_without_it() -> None:
     with pytest.raises(BadConfiguration, match="EventRateLimit: requires a configuration"):
         refuse_unconfigured(("EventRateLimit",), PluginSettings())
 
 
-def test_everything_may_be_refused() -> None:
+def test_always_deny_rejects_everything() -> None:
     with pytest.raises(Forbidden, match="admission control is denying all modifications"):
         World("AlwaysDeny").admit(apps.DEPLOYMENT, {"metadata": {"name": "d"}, "spec": {}})
 
@@ -346,7 +346,7 @@ def judged(judge: Judge, *images: str, default_allow: bool = False) -> dict[str,
     return asyncio.run(run())
 
 
-def test_another_server_may_judge_images_and_is_asked_once() -> None:
+def test_image_policy_webhook_decides_and_is_cached() -> None:
     judge = Judge()
     judged(judge, "own/a", "own/a")
     assert judge.asked == [{"containers": [{"image": "own/a"}], "annotations": {}, "namespace": "default"}]
@@ -354,7 +354,7 @@ def test_another_server_may_judge_images_and_is_asked_once() -> None:
         judged(judge, "other/a")
 
 
-def test_no_answer_about_images_is_a_no_unless_configured_otherwise() -> None:
+def test_image_policy_webhook_failure_denies_by_default() -> None:
     with pytest.raises(Forbidden, match=r"images\.example refused"):
         judged(Judge(answers=False), "own/a")
     noted = judged(Judge(answers=False), "own/a", default_allow=True)

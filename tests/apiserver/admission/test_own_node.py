@@ -31,7 +31,7 @@ def dns_slice(name: str, node: str, service: str = "kube-dns", hint: str = "") -
         (dns_slice("kube-dns-node-1", "node-1", service="metrics"), 403),
     ],
 )
-def test_a_node_announces_its_own_name_server_alone(tmp_path: Path, document: dict[str, Any], status: int) -> None:
+def test_node_may_announce_only_its_own_dns_server(tmp_path: Path, document: dict[str, Any], status: int) -> None:
     async def scenario(world: World) -> None:
         assert (await world.ask("node-1", "POST", SLICES, document)).status == status
 
@@ -48,7 +48,9 @@ def test_a_node_announces_its_own_name_server_alone(tmp_path: Path, document: di
         ({"metadata": {"labels": {"node-restriction.kubernetes.io/zone": "open"}}}, 403),
     ],
 )
-def test_a_node_leaves_unless_it_would_lose_a_restriction(tmp_path: Path, change: dict[str, Any], status: int) -> None:
+def test_node_may_delete_itself_unless_it_would_lose_a_restriction(
+    tmp_path: Path, change: dict[str, Any], status: int
+) -> None:
     async def scenario(world: World) -> None:
         assert (await world.ask("root", "PATCH", "/api/v1/nodes/node-1", change, patch=True)).status == 200
         assert (await world.ask("node-1", "DELETE", "/api/v1/nodes/node-2")).status == 403
@@ -74,7 +76,7 @@ def test_a_node_leaves_unless_it_would_lose_a_restriction(tmp_path: Path, change
         ("root", "203.0.113.9", 200),
     ],
 )
-def test_a_node_names_only_an_address_at_which_the_server_sees_it(
+def test_node_may_claim_only_the_address_that_it_connects_from(
     tmp_path: Path, who: str, address: str, status: int
 ) -> None:
     async def scenario(world: World) -> None:
@@ -85,7 +87,7 @@ def test_a_node_names_only_an_address_at_which_the_server_sees_it(
     within(tmp_path, scenario)
 
 
-def test_a_node_that_is_seen_by_a_mapped_address_has_no_more_rights(tmp_path: Path) -> None:
+def test_ipv4_mapped_source_address_grants_no_extra_permissions(tmp_path: Path) -> None:
     """A socket for both families shows a client of IPv4 as ::ffff:192.0.2.7."""
 
     async def scenario(world: World) -> None:
@@ -97,7 +99,7 @@ def test_a_node_that_is_seen_by_a_mapped_address_has_no_more_rights(tmp_path: Pa
     within(tmp_path, scenario)
 
 
-def test_an_address_that_an_administrator_gave_stays(tmp_path: Path) -> None:
+def test_address_set_by_an_administrator_is_kept(tmp_path: Path) -> None:
     async def scenario(world: World) -> None:
         change = {"metadata": {"annotations": {ADDRESS: "203.0.113.9"}}}
         assert (await world.ask("root", "PATCH", "/api/v1/nodes/node-1", change, patch=True)).status == 200
@@ -124,7 +126,7 @@ def test_only_administrators_mark_a_node_for_removal(tmp_path: Path, who: str, s
 
 
 @pytest.mark.parametrize(("peer", "allowed"), [("192.0.2.7", False), ("127.0.0.1", True), ("10.89.0.2", True)])
-def test_only_its_own_nodes_name_the_address_of_the_server(
+def test_only_local_nodes_may_claim_the_servers_address(
     monkeypatch: pytest.MonkeyPatch, peer: str, allowed: bool
 ) -> None:
     own = ("192.0.2.1", "2001:db8::1")

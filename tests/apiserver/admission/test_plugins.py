@@ -42,7 +42,7 @@ def test_an_update_that_replaces_the_tolerations_keeps_the_default_ones() -> Non
     assert status["spec"]["tolerations"] == [own]
 
 
-def test_the_token_can_be_declined() -> None:
+def test_token_automount_can_be_disabled() -> None:
     world = World()
     assert "volumes" not in world.pod(automountServiceAccountToken=False)
     account = {"metadata": {"name": "quiet", "namespace": "default"}, "automountServiceAccountToken": False}
@@ -53,7 +53,7 @@ def test_the_token_can_be_declined() -> None:
     assert "volumes" in world.pod(serviceAccountName="quiet", automountServiceAccountToken=True)
 
 
-def test_an_unknown_account_is_refused() -> None:
+def test_unknown_service_account_is_rejected() -> None:
     with pytest.raises(Forbidden) as refused:
         World().pod(serviceAccountName="nobody")
     assert refused.value.message == (
@@ -77,7 +77,7 @@ def test_a_pod_waits_for_the_default_account_of_a_new_namespace() -> None:
     asyncio.run(scenario())
 
 
-def test_nothing_is_created_where_no_namespace_is_or_one_that_goes() -> None:
+def test_create_in_a_missing_or_terminating_namespace_is_rejected() -> None:
     world = World()
     with pytest.raises(NotFound, match='namespaces "absent" not found'):
         world.admit(core.CONFIG_MAP, {"metadata": {"name": "c"}}, namespace="absent")
@@ -152,7 +152,7 @@ def test_a_claim_grows_only_when_bound_and_allowed() -> None:
         world.admit(core.PERSISTENT_VOLUME_CLAIM, claim("2Gi"), before)
 
 
-def test_limit_range_fills_in_and_refuses() -> None:
+def test_limit_range_applies_defaults_and_rejects_violations() -> None:
     world = World()
     item = {
         "type": "Container",
@@ -177,7 +177,7 @@ def test_limit_range_fills_in_and_refuses() -> None:
         world.pod(containers=[{"name": "c", "resources": {"requests": {"memory": "1Mi"}}}])
 
 
-def test_limits_of_pods_count_sidecars_and_what_is_said_for_the_whole_pod() -> None:
+def test_pod_limits_count_sidecars_and_pod_level_resources() -> None:
     world = World()
     item = {"type": "Pod", "max": {"cpu": "2"}, "min": {"cpu": "1"}}
     world.objects.put(core.LIMIT_RANGE, {"metadata": {"name": "l", "namespace": "default"}, "spec": {"limits": [item]}})
@@ -195,7 +195,7 @@ def test_limits_of_pods_count_sidecars_and_what_is_said_for_the_whole_pod() -> N
         world.pod(resources=needs("500m")["resources"])
 
 
-def test_limits_hold_when_a_pod_is_resized_and_are_told_range_by_range() -> None:
+def test_limit_ranges_apply_to_resizes_and_are_reported_separately() -> None:
     world = World()
     items = [{"type": "Pod", "max": {"cpu": "2"}}, {"type": "Container", "max": {"cpu": "1"}}]
     world.objects.put(core.LIMIT_RANGE, {"metadata": {"name": "l", "namespace": "default"}, "spec": {"limits": items}})
@@ -217,7 +217,7 @@ def test_claims_have_no_ratio_of_limits_to_requests() -> None:
     world.admit(core.PERSISTENT_VOLUME_CLAIM, {"metadata": {"name": "c"}, "spec": spec})
 
 
-def test_a_broken_limit_is_told_once() -> None:
+def test_limit_violation_is_reported_once() -> None:
     world = World()
     item = {"type": "Container", "maxLimitRequestRatio": {"cpu": "2"}}
     world.objects.put(core.LIMIT_RANGE, {"metadata": {"name": "l", "namespace": "default"}, "spec": {"limits": [item]}})
@@ -226,7 +226,7 @@ def test_a_broken_limit_is_told_once() -> None:
     assert refused.value.message.count("no request is specified") == 1
 
 
-def test_an_account_may_allow_its_own_secrets_only() -> None:
+def test_service_account_can_enforce_mountable_secrets() -> None:
     world = World()
     metadata = {"name": "strict", "namespace": "default"}
     metadata["annotations"] = {"kubernetes.io/enforce-mountable-secrets": "true"}  # type: ignore[assignment]
@@ -320,7 +320,7 @@ def test_a_node_touches_only_pods_that_are_bound_to_it() -> None:
         world.admit(core.POD, here, user=NODE)
 
 
-def test_a_node_only_lets_go_of_volumes_that_it_has_cleaned_up() -> None:
+def test_node_may_only_release_volumes_that_it_has_cleaned_up() -> None:
     world = World()
     meta = {
         "name": "pv",
@@ -357,7 +357,7 @@ def test_a_node_only_reports_that_it_has_created_a_directory() -> None:
             world.admit(core.PERSISTENT_VOLUME, after, before, user=NODE)
 
 
-def test_a_mirror_pod_is_its_nodes_and_names_nothing_of_the_api() -> None:
+def test_mirror_pod_must_be_on_its_node_and_reference_no_api_objects() -> None:
     world = World()
     uid = world.objects.put(core.NODE, {"metadata": {"name": "n1", "uid": "u"}})["metadata"]["uid"]
     own = {"apiVersion": "v1", "kind": "Node", "name": "n1", "uid": uid, "controller": True}
@@ -391,7 +391,7 @@ def test_a_mirror_pod_is_its_nodes_and_names_nothing_of_the_api() -> None:
         mirror(own, imagePullSecrets=[{"name": "s"}])
 
 
-def test_a_node_says_of_a_claim_how_large_it_has_become() -> None:
+def test_node_may_update_the_capacity_status_of_a_claim() -> None:
     world = World()
     claim = {"metadata": {"name": "c"}, "spec": {}, "status": {"phase": "Bound"}}
     grown = {**claim, "status": {"phase": "Bound", "capacity": {"storage": "2Gi"}}}

@@ -68,11 +68,11 @@ def test_a_plain_pod_is_baseline_but_not_restricted() -> None:
         ),
     ],
 )
-def test_what_baseline_forbids(spec: dict[str, Any], text: str) -> None:
+def test_baseline_violations(spec: dict[str, Any], text: str) -> None:
     assert one(BASELINE, **spec) == text
 
 
-def test_what_restricted_forbids_besides() -> None:
+def test_restricted_violations() -> None:
     nfs = [{"name": "v", "nfs": {"server": "s", "path": "/"}}]
     assert one(RESTRICTED, volumes=nfs) == ('restricted volume types (volume "v" uses restricted volume type "nfs")')
     assert one(RESTRICTED, containers=container(runAsUser=0)) == (
@@ -108,7 +108,7 @@ def test_enforce_refuses_and_warn_warns() -> None:
     ("labels", "policy"),
     [({}, "privileged:latest"), ({"pod-security.kubernetes.io/enforce": "baseline"}, "baseline:latest")],
 )
-def test_the_audit_log_is_told_what_pods_are_held_to(labels: dict[str, str], policy: str) -> None:
+def test_audit_annotations_record_the_enforced_policy(labels: dict[str, str], policy: str) -> None:
     pod = {"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c"}]}}
     objects = FakeObjects()
     objects.put(core.NAMESPACE, {"metadata": {"name": "default", "labels": labels}})
@@ -117,11 +117,11 @@ def test_the_audit_log_is_told_what_pods_are_held_to(labels: dict[str, str], pol
     assert request.annotations == {"pod-security.kubernetes.io/enforce-policy": policy}
 
 
-def test_a_mistyped_level_is_the_strictest() -> None:
+def test_invalid_level_is_treated_as_restricted() -> None:
     assert policy_of({"pod-security.kubernetes.io/enforce": "basline"}) == {"enforce": ("restricted", "latest")}
 
 
-def test_a_version_of_the_standards_has_the_checks_of_its_time() -> None:
+def test_pinned_version_uses_the_checks_of_that_version() -> None:
     def reasons(level: str, minor: int, **spec: Any) -> list[str]:
         pod = {"containers": [{"name": "c"}], **spec}
         return [found.reason for found in violations(level, {}, pod, minor)]
@@ -148,7 +148,7 @@ def test_a_version_of_the_standards_has_the_checks_of_its_time() -> None:
     assert "runAsNonRoot != true" not in reasons("restricted", 35, hostUsers=False)
 
 
-def test_labels_of_a_namespace_mean_what_they_can() -> None:
+def test_namespace_labels_are_validated() -> None:
     prefix = "pod-security.kubernetes.io/"
     said = {f"{prefix}enforce": "baseline", f"{prefix}enforce-version": "v1.30"}
     assert policy_of(said) == {"enforce": ("baseline", "v1.30"), "warn": ("baseline", "v1.30")}

@@ -89,7 +89,7 @@ def enough(**fields: Any) -> dict[str, Any]:
     return {"validations": [{"expression": "object.spec.replicas > 1", **fields}]}
 
 
-def test_nothing_is_asked_while_nothing_is_bound() -> None:
+def test_policy_without_a_binding_is_not_evaluated() -> None:
     world = World()
     assert world.validating.idle
     assert world.mutating.idle
@@ -97,7 +97,7 @@ def test_nothing_is_asked_while_nothing_is_bound() -> None:
     assert not world.validating.idle
 
 
-def test_a_validation_that_does_not_hold_refuses() -> None:
+def test_failed_validation_denies_the_request() -> None:
     world = World()
     world.policy(**enough())
     world.admit(replicas=2)
@@ -114,7 +114,7 @@ def test_a_validation_that_does_not_hold_refuses() -> None:
 @pytest.mark.parametrize(
     ("reason", "code"), [("Forbidden", 403), ("Unauthorized", 401), ("RequestEntityTooLarge", 413), ("Invalid", 422)]
 )
-def test_the_reason_chooses_the_code(reason: str, code: int) -> None:
+def test_reason_selects_the_status_code(reason: str, code: int) -> None:
     world = World()
     world.policy(**enough(reason=reason, message="too few"))
     with pytest.raises(StatusError, match="denied request: too few") as refused:
@@ -132,14 +132,14 @@ def test_the_reason_chooses_the_code(reason: str, code: int) -> None:
         ("authorizer.group('').resource('x').check('y').reason()", "fallback"),
     ],
 )
-def test_the_message_is_made_by_an_expression_or_given(expression: str, said: str) -> None:
+def test_message_is_static_or_from_an_expression(expression: str, said: str) -> None:
     world = World()
     world.policy(**enough(messageExpression=expression, message="fallback"))
     with pytest.raises(StatusError, match=f"denied request: {said}"):
         world.admit()
 
 
-def test_who_only_warns_or_audits_refuses_nothing() -> None:
+def test_warn_and_audit_actions_do_not_deny() -> None:
     world = World()
     world.policy(**enough(message="few"), binding={"validationActions": ["Warn", "Audit"]})
     request = world.admit()
@@ -150,7 +150,7 @@ def test_who_only_warns_or_audits_refuses_nothing() -> None:
     )
 
 
-def test_variables_are_evaluated_when_needed_and_build_on_each_other() -> None:
+def test_variables_are_lazy_and_can_reference_each_other() -> None:
     variables = [
         {"name": "replicas", "expression": "object.spec.replicas"},
         {"name": "odd", "expression": "variables.replicas % 2 == 1"},
@@ -164,7 +164,7 @@ def test_variables_are_evaluated_when_needed_and_build_on_each_other() -> None:
 
 
 @pytest.mark.parametrize("held", [True, False])
-def test_what_takes_long_is_evaluated_in_another_thread_to_the_same_end(held: bool) -> None:
+def test_expensive_evaluation_moves_to_a_thread_with_the_same_result(held: bool) -> None:
     world = World()
     numbers = f"[{','.join(map(str, range(25)))}]"
     variables = [
@@ -193,7 +193,7 @@ def test_errors_count_unless_failures_are_ignored() -> None:
     world.admit()
 
 
-def test_match_conditions_choose_the_requests() -> None:
+def test_match_conditions_filter_requests() -> None:
     conditions = [{"name": "not-mine", "expression": "request.userInfo.username != 'kubernetes-admin'"}]
     world = World()
     world.policy(**enough(), matchConditions=conditions)
@@ -291,7 +291,7 @@ def test_parameters_by_name_and_by_selector() -> None:
         world.admit(replicas=6)
 
 
-def test_parameters_that_are_no_kind_or_not_referred_to() -> None:
+def test_unknown_param_kind_or_missing_param_ref() -> None:
     world = World()
     world.policy(**LIMITED, paramKind={"apiVersion": "a.example/v1", "kind": "Limit"})
     why = "'p' denied request: failed to configure policy: failed to find resource referenced by paramKind"
@@ -302,7 +302,7 @@ def test_parameters_that_are_no_kind_or_not_referred_to() -> None:
     world.admit()
 
 
-def test_the_authorizer_is_asked_and_remembered() -> None:
+def test_authorizer_results_are_cached() -> None:
     check = "authorizer.group('apps').resource('deployments').namespace('default').check('scale').allowed()"
     own = "authorizer.requestResource.check('publish').allowed()"
     world = World("scale")
@@ -315,7 +315,7 @@ def test_the_authorizer_is_asked_and_remembered() -> None:
     ]
 
 
-def test_notes_for_the_audit_log() -> None:
+def test_audit_annotations() -> None:
     notes = [
         {"key": "replicas", "valueExpression": "'has ' + string(object.spec.replicas)"},
         {"key": "nothing", "valueExpression": "null"},
@@ -325,7 +325,7 @@ def test_notes_for_the_audit_log() -> None:
     assert world.admit().annotations == {"p/replicas": "has 1"}
 
 
-def test_deletions_show_what_goes_and_the_namespace() -> None:
+def test_delete_exposes_the_old_object_and_the_namespace() -> None:
     rule = {**DEPLOYMENTS, "operations": ["DELETE"], "resources": ["deployments"], "scope": "*"}
     check = "object == null && oldObject.spec.replicas == 1 && namespaceObject.metadata.labels.team == 'b'"
     world = World()
@@ -335,7 +335,7 @@ def test_deletions_show_what_goes_and_the_namespace() -> None:
         world.admit(operation=Operation.DELETE, old=old)
 
 
-def test_policies_have_no_say_in_policies() -> None:
+def test_policies_do_not_apply_to_policy_objects() -> None:
     everything = {"operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*"], "scope": "*"}
     world = World()
     world.policy(validations=[{"expression": "false"}], match={"resourceRules": [everything]})
@@ -410,7 +410,7 @@ def test_json_patches_are_applied_unless_their_test_fails() -> None:
         (json_patch("[JSONPatch{op: 'add', path: '/a', value: quantity('1')}]"), "error from 'Quantity' to"),
     ],
 )
-def test_a_mutation_that_cannot_be_made_refuses_unless_ignored(mutation: dict[str, Any], said: str) -> None:
+def test_failed_mutation_denies_unless_failures_are_ignored(mutation: dict[str, Any], said: str) -> None:
     world = World()
     world.policy(mutations=[mutation], reinvocationPolicy="Never")
     with pytest.raises(Forbidden) as refused:
@@ -431,7 +431,7 @@ def test_a_mutation_that_cannot_be_made_refuses_unless_ignored(mutation: dict[st
         ("op: 'add', path: '/spec/replicas', value: 'x'", "json: cannot unmarshal string into Go struct field"),
     ],
 )
-def test_a_patch_that_makes_no_object_is_an_error_of_the_server(patch: str, why: str) -> None:
+def test_patch_that_yields_an_invalid_object_is_an_internal_error(patch: str, why: str) -> None:
     world = World()
     mutation = json_patch(f"[JSONPatch{{{patch}}}]")
     world.policy(mutations=[mutation], reinvocationPolicy="Never", failurePolicy="Ignore")
@@ -451,7 +451,7 @@ SCALE = Resource(
 )
 
 
-def test_what_is_sent_to_a_resource_of_another_group_has_no_type_to_be_merged_by() -> None:
+def test_apply_configuration_has_no_schema_for_a_kind_of_another_group() -> None:
     world = World()
     match = {"resourceRules": [{**DEPLOYMENTS, "resources": ["deployments/scale"], "scope": "*"}]}
     world.policy(mutations=[apply("Object{}")], reinvocationPolicy="Never", match=match)
@@ -459,7 +459,7 @@ def test_what_is_sent_to_a_resource_of_another_group_has_no_type_to_be_merged_by
         world.admit(subresource="scale", document=SCALE)
 
 
-def test_a_policy_sees_later_changes_when_it_wants_to() -> None:
+def test_reinvocation_policy_if_needed_sees_later_mutations() -> None:
     copy = apply("Object{metadata: Object.metadata{annotations: {'replicas': string(object.spec.replicas)}}}")
     for policy, seen in (("Never", "1"), ("IfNeeded", "7")):
         world = World()
@@ -511,7 +511,7 @@ def test_a_policy_is_type_checked_once_for_each_generation() -> None:
         ),
     ],
 )
-def test_what_does_not_hold_is_counted_by_what_follows(fields: dict[str, Any], counted: list[str]) -> None:
+def test_failed_validations_are_counted_by_action(fields: dict[str, Any], counted: list[str]) -> None:
     world = World()
     world.policy(**{**enough(), **fields})
     world.admit()

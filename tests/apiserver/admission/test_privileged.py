@@ -35,7 +35,7 @@ def admit(
     ],
 )
 @pytest.mark.parametrize("field", ["containers", "initContainers", "ephemeralContainers"])
-def test_a_privileged_container_is_a_mistake_of_the_document(resource: Resource, around: str, field: str) -> None:
+def test_privileged_container_is_a_validation_error(resource: Resource, around: str, field: str) -> None:
     def wrapped(container: dict[str, Any]) -> dict[str, Any]:
         inner: dict[str, Any] = {field: [PLAIN, container]}
         for step in reversed(around.split(".")):
@@ -54,7 +54,7 @@ def test_a_privileged_container_is_a_mistake_of_the_document(resource: Resource,
     ]
 
 
-def test_what_runs_already_may_be_updated_but_gets_no_privileged_debugger() -> None:
+def test_existing_privileged_pod_can_be_updated_but_gets_no_privileged_debugger() -> None:
     admit(core.POD, {"spec": {"containers": [PRIVILEGED]}}, Operation.UPDATE)
     admit(core.POD, {"spec": {"containers": [PRIVILEGED]}}, Operation.UPDATE, "status")
     with pytest.raises(Invalid):
@@ -67,7 +67,7 @@ class First(Plugin): ...
 class Second(Plugin): ...
 
 
-def test_a_chain_leaves_out_what_is_switched_off() -> None:
+def test_chain_omits_disabled_plugins() -> None:
     chain = Chain([First(), Second()])
     assert chain.configured((), ("First",)).names == ["Second"]
     assert chain.configured(("First",), (), [PrivilegedContainers()]).names == [

@@ -43,7 +43,7 @@ def pod(name: str, cpu: str = "", **spec: Any) -> dict[str, Any]:
     return {"metadata": {"name": name, "namespace": "default"}, "spec": {"containers": containers, **spec}}
 
 
-def test_what_has_just_been_admitted_counts_before_it_is_stored() -> None:
+def test_admitted_usage_counts_before_it_is_stored() -> None:
     world = World({"pods": "2"})
     world.admit(core.POD, pod("a"))
     world.objects.put(core.POD, world.admit(core.POD, pod("b")))
@@ -87,7 +87,7 @@ def test_a_claim_that_still_has_a_class_counts_for_it() -> None:
         world.admit(core.PERSISTENT_VOLUME_CLAIM, claim("b", volumeAttributesClassName="gold"))
 
 
-def test_an_update_is_charged_what_it_grows_by() -> None:
+def test_update_is_charged_only_its_increase() -> None:
     world = World({"requests.storage": "3Gi"})
     old = world.admit(core.PERSISTENT_VOLUME_CLAIM, claim("a", "2Gi"))
     world.objects.put(core.PERSISTENT_VOLUME_CLAIM, old)
@@ -117,7 +117,7 @@ def test_devices_are_counted_by_their_class() -> None:
         World({name: "31"}).admit(RESOURCE_CLAIM, wanted)
 
 
-def test_a_place_is_free_as_soon_as_an_object_is_gone_or_over() -> None:
+def test_usage_is_released_when_an_object_is_deleted_or_finished() -> None:
     world = World({"pods": "1"})
     world.objects.put(core.POD, world.admit(core.POD, pod("a")))
     over = {**pod("a"), "status": {"phase": "Succeeded"}}
@@ -127,7 +127,7 @@ def test_a_place_is_free_as_soon_as_an_object_is_gone_or_over() -> None:
     world.admit(core.POD, pod("c"))
 
 
-def test_compute_is_summed_and_has_to_be_stated() -> None:
+def test_compute_resources_are_summed_and_must_be_specified() -> None:
     world = World({"requests.cpu": "1"})
     world.objects.put(core.POD, world.admit(core.POD, pod("a", "600m")))
     with pytest.raises(
@@ -160,7 +160,7 @@ def test_counts_of_any_kind_and_growing_claims() -> None:
         world.admit(core.SERVICE, service)
 
 
-def test_scopes_choose_the_pods() -> None:
+def test_scopes_select_the_pods() -> None:
     world = World({"pods": "0"}, scopes=["BestEffort"])
     world.admit(core.POD, pod("a", "1"))
     with pytest.raises(Forbidden):
@@ -198,7 +198,7 @@ def test_status_follows_what_is_stored() -> None:
     ]
 
 
-def test_what_is_said_for_a_whole_pod_is_what_it_costs() -> None:
+def test_pod_level_resources_are_charged() -> None:
     world = World({"requests.cpu": "1", "limits.cpu": "2"})
     with pytest.raises(Forbidden, match=r"must specify limits\.cpu for: c; requests\.cpu for: c"):
         world.admit(core.POD, pod("a"))
@@ -207,13 +207,13 @@ def test_what_is_said_for_a_whole_pod_is_what_it_costs() -> None:
         world.admit(core.POD, pod("b", resources={"requests": {"cpu": "500m"}}))
 
 
-def test_overhead_limits_nothing_that_has_no_limit() -> None:
+def test_overhead_adds_no_limit_to_an_unlimited_resource() -> None:
     world = World({"limits.cpu": "2"})
     spec = {"resources": {"requests": {"cpu": "1"}}, "overhead": {"cpu": "5"}}
     world.admit(core.POD, pod("a", **spec))
 
 
-def test_a_pod_that_outstays_its_grace_period_costs_nothing() -> None:
+def test_pod_past_its_grace_period_is_not_charged() -> None:
     """Its node may be lost, and the quota must have room for a replacement."""
     world = World({"pods": "1"})
     began_s = world.clock.now()
@@ -237,7 +237,7 @@ def test_a_pod_that_outstays_its_grace_period_costs_nothing() -> None:
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_sums_follow_every_change(seed: int) -> None:
+def test_usage_follows_every_change(seed: int) -> None:
     """The sums equal those of a server that starts now and counts everything."""
     random = Random(seed)
     world = World({"pods": "99", "requests.cpu": "99", "count/configmaps": "9"}, scopes=[])
@@ -262,7 +262,7 @@ def test_sums_follow_every_change(seed: int) -> None:
         }
 
 
-def test_a_create_looks_at_no_other_object(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_create_does_not_scan_other_objects(monkeypatch: pytest.MonkeyPatch) -> None:
     world = World({"pods": "100"})
     world.objects.put(core.POD, world.admit(core.POD, pod("first")))
     looked: list[str] = []
@@ -350,7 +350,7 @@ def test_the_status_follows_the_extended_resource_name_of_a_class():
     assert asyncio.run(used_after_each_change()) == ["0", "2", "0"]
 
 
-def test_resources_count_while_they_are_held_even_if_the_spec_asks_for_less():
+def test_allocated_resources_count_even_if_the_spec_requests_less():
     lowered = claim("c") | {"status": {"allocatedResources": {"storage": "5Gi"}}}
     assert str(usage_of(("", "persistentvolumeclaims"), lowered)["requests.storage"]) == "5Gi"
     shrinking = pod("p", "1") | {

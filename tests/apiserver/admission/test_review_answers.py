@@ -52,18 +52,18 @@ def answered(**response: object) -> bytes:
         (orjson.dumps({"kind": "Status", "apiVersion": "v1"}), "converting (v1.Status) to (v1.AdmissionReview): unkn"),
     ],
 )
-def test_what_is_no_review_is_told_in_the_decoders_words(body: bytes, why: str) -> None:
+def test_undecodable_review_has_the_decoders_message(body: bytes, why: str) -> None:
     with pytest.raises(Unreadable) as caught:
         read_review(body, "v1")
     assert str(caught.value).startswith(why)
 
 
-def test_yaml_and_unknown_fields_will_do() -> None:
+def test_review_may_be_yaml_and_have_unknown_fields() -> None:
     body = b"kind: AdmissionReview\napiVersion: admission.k8s.io/v1\nmore: 1\nresponse: {uid: u, allowed: true}\n"
     assert read_answer(body, "u", "v1", mutating=False)["allowed"]
 
 
-def test_an_absent_kind_is_named_as_empty_where_version_1_demands_one() -> None:
+def test_missing_kind_is_reported_as_empty_for_v1_reviews() -> None:
     with pytest.raises(BadAnswer, match=r"got /, Kind=$"):
         read_answer(b'{"response":{"uid":"u"}}', "u", "v1", mutating=False)
     assert read_answer(b'{"response":{"allowed":true}}', "u", "v1beta1", mutating=False) == {"allowed": True}
@@ -77,7 +77,7 @@ def test_an_absent_kind_is_named_as_empty_where_version_1_demands_one() -> None:
         (b"junk", "invalid character 'j' looking for beginning of value"),
     ],
 )
-def test_what_is_no_patch(patch: bytes, why: str) -> None:
+def test_invalid_patch_in_a_review(patch: bytes, why: str) -> None:
     response = {"patch": base64.b64encode(patch).decode(), "patchType": "JSONPatch"}
     with pytest.raises(BadAnswer) as caught:
         patch_of(response, "v1")

@@ -15,7 +15,7 @@ def world_with(**runtime_class):
     return world
 
 
-def test_a_pod_gets_the_overhead_and_may_write_it_in_another_form():
+def test_pod_gets_the_overhead_and_may_state_an_equal_quantity():
     world = world_with(overhead={"podFixed": {"cpu": "250m", "memory": "1Gi"}})
     assert world.pod(runtimeClassName="gvisor")["overhead"] == {"cpu": "250m", "memory": "1Gi"}
     assert world.pod(runtimeClassName="gvisor", overhead={"cpu": "0.25", "memory": "1024Mi"})
@@ -66,7 +66,7 @@ def test_an_unknown_class_is_refused():
         world_with().pod(runtimeClassName="kata")
 
 
-def test_a_pod_goes_where_its_class_says():
+def test_pod_gets_the_scheduling_constraints_of_its_class():
     gpu = {"key": "gpu", "operator": "Exists"}
     world = world_with(scheduling={"nodeSelector": {"sandbox": "yes"}, "tolerations": [gpu]})
     own = {"key": "gpu", "operator": "Equal", "value": "a", "effect": "NoSchedule"}
@@ -77,13 +77,13 @@ def test_a_pod_goes_where_its_class_says():
         world.pod(runtimeClassName="gvisor", nodeSelector={"sandbox": "no"})
 
 
-def test_a_class_with_empty_scheduling_joins_repeated_tolerations():
+def test_class_with_empty_scheduling_deduplicates_tolerations():
     gpu = {"key": "gpu", "operator": "Exists"}
     for scheduling, kept in (({"scheduling": {}}, 1), ({}, 2)):
         spec = world_with(**scheduling).pod(runtimeClassName="gvisor", tolerations=[gpu, gpu])
         assert spec["tolerations"].count(gpu) == kept
 
 
-def test_updates_are_left_alone():
+def test_updates_are_not_mutated():
     old = pod(runtimeClassName="gone")
     assert World().admit(core.POD, old, old)["spec"]["runtimeClassName"] == "gone"

@@ -126,7 +126,7 @@ def admitted(answers):
 
 
 @pytest.mark.parametrize("seed", range(15))
-def test_together_they_admit_what_there_is_room_for_and_no_more(seed):
+def test_two_servers_together_never_exceed_the_quota(seed):
     async def scenario(world):
         await world.quota(configmaps="7")
         creates = [
@@ -142,7 +142,7 @@ def test_together_they_admit_what_there_is_room_for_and_no_more(seed):
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_it_stays_so_while_objects_come_and_go(seed):
+def test_quota_holds_during_concurrent_creates_and_deletes(seed):
     async def scenario(world):
         await world.quota(configmaps="3")
         most = 0
@@ -168,7 +168,7 @@ def test_it_stays_so_while_objects_come_and_go(seed):
     run(scenario, seed)
 
 
-def test_a_place_is_free_as_soon_as_its_object_was_deleted_through_the_other_server():
+def test_delete_through_the_other_server_frees_quota_immediately():
     async def scenario(world):
         await world.quota(configmaps="1")
         for turn in range(10):
@@ -207,7 +207,7 @@ def test_claims_grow_through_both_servers_within_the_limit(seed):
     run(scenario, seed)
 
 
-def test_a_server_that_died_after_admitting_keeps_the_place_for_a_while_only():
+def test_reservation_of_a_crashed_server_expires():
     async def scenario(world):
         await world.quota(configmaps="1")
         reservation = {"kind": ["", "configmaps"], "insteadOf": "", "usage": {"q": {"configmaps": [10**9, "decimal"]}}}
@@ -222,7 +222,7 @@ def test_a_server_that_died_after_admitting_keeps_the_place_for_a_while_only():
     run(scenario)
 
 
-def test_without_a_quota_nothing_is_reserved_and_with_the_last_one_reservations_go():
+def test_reservations_exist_only_while_the_namespace_has_a_quota():
     async def scenario(world):
         await world.quota(configmaps="5")
         await world.create(world.a, "x", namespace="other")

@@ -71,7 +71,7 @@ def test_steps_and_plugins_have_upstreams_names_and_times() -> None:
         assert found[f'{PLUGIN}_bucket{{name="Slow",{labels(kind)},le="0.005"}}'] == 0
 
 
-def test_a_write_that_is_timed_stands_for_those_before_it() -> None:
+def test_timed_write_is_weighted_for_the_untimed_ones_before_it() -> None:
     clock = VirtualClock()
     figures = AdmissionFigures(clock.monotonic)
     chain = Chain([Slow(clock, 0.001)], figures.steps)
@@ -86,7 +86,7 @@ def test_a_write_that_is_timed_stands_for_those_before_it() -> None:
     assert 80 < found[f'{PLUGIN}_count{{name="Slow",{labels("validate")}}}'] <= 100
 
 
-def test_refusals_are_counted_each() -> None:
+def test_every_rejection_is_counted() -> None:
     clock = VirtualClock()
     figures = AdmissionFigures(clock.monotonic)
     chain = Chain([Slow(clock, 0.0), Refusing()], figures.steps)
@@ -102,7 +102,7 @@ def test_refusals_are_counted_each() -> None:
     assert found[f'{PLUGIN}_count{{name="Refusing",{labels("validate", "true", "UPDATE")}}}'] == 5
 
 
-def test_pods_judged_by_the_standards_are_counted() -> None:
+def test_pod_security_evaluations_are_counted() -> None:
     figures, objects = AdmissionFigures(VirtualClock().monotonic), FakeObjects()
     labelled = {"pod-security.kubernetes.io/enforce": "baseline", "pod-security.kubernetes.io/warn": "restricted"}
     objects.put(core.NAMESPACE, {"metadata": {"name": "strict", "labels": labelled}})
@@ -129,7 +129,7 @@ def test_pods_judged_by_the_standards_are_counted() -> None:
     assert count("deny", "restricted", "warn") == 1
 
 
-def test_a_repeated_create_is_counted_without_asking_again() -> None:
+def test_cached_create_is_counted_without_rerunning_admission() -> None:
     figures = AdmissionFigures(VirtualClock().monotonic)
     chain = Chain([Refusing()], figures.steps)  # it would refuse
     asyncio.run(chain.repeat(write()))

@@ -30,12 +30,12 @@ users:
         ("hook.other.svc", 443, "current"),
     ],
 )
-def test_the_closest_name_counts(tmp_path, host, port, token):
+def test_most_specific_user_name_wins(tmp_path, host, port, token):
     (tmp_path / "users").write_text(KUBECONFIG)
     assert WebhookUsers.read(tmp_path / "users").of(host, port) == ClusterAccess(server="", token=token)
 
 
-def test_a_star_is_for_all_others(tmp_path):
+def test_wildcard_user_is_the_fallback(tmp_path):
     (tmp_path / "users").write_text(KUBECONFIG + "- {name: '*', user: {token: star}}\n")
     users = WebhookUsers.read(tmp_path / "users")
     assert users.of("hook.other.svc", 443) == ClusterAccess(server="", token="star")
@@ -43,7 +43,7 @@ def test_a_star_is_for_all_others(tmp_path):
     assert WebhookUsers({}).of("hook.team.svc", 443) is None
 
 
-def test_a_user_that_needs_a_plugin_is_told(tmp_path):
+def test_user_with_an_exec_plugin_is_reported(tmp_path):
     (tmp_path / "users").write_text("users: [{name: a, user: {exec: {command: aws}}}]")
     with pytest.raises(BadConfiguration, match="user 'a' needs a credential plugin"):
         WebhookUsers.read(tmp_path / "users")

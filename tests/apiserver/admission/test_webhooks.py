@@ -98,7 +98,7 @@ def test_mutating_webhooks_change_the_object_in_order() -> None:
     assert request.object["data"] == {"stage": "second"}
 
 
-def test_who_wants_to_see_later_changes_is_asked_again() -> None:
+def test_reinvocation_policy_if_needed_calls_the_webhook_again() -> None:
     world = World()
     world.webhook("a.example.com", allow, mutating=True, reinvocationPolicy="IfNeeded")
     world.webhook("b.example.com", set_stage("x"), mutating=True, reinvocationPolicy="IfNeeded")
@@ -106,7 +106,7 @@ def test_who_wants_to_see_later_changes_is_asked_again() -> None:
     assert world.asked == ["a.example.com", "b.example.com", "a.example.com"]
 
 
-def test_a_denial_carries_the_webhooks_words_and_code() -> None:
+def test_denial_has_the_webhooks_message_and_code() -> None:
     world = World()
     world.webhook("no.example.com", lambda _: {"allowed": False, "status": {"message": "not today", "code": 418}})
     with pytest.raises(StatusError) as refused:
@@ -130,7 +130,7 @@ def test_a_denial_may_have_details_and_metadata() -> None:
     assert refused.value.status()["details"] == {"name": "n", "causes": [{"field": "f"}]}
 
 
-def test_what_it_is_asked_and_what_it_warns_of() -> None:
+def test_review_content_and_returned_warnings() -> None:
     world = World()
     seen: list[dict[str, Any]] = []
 
@@ -161,7 +161,7 @@ def test_a_failing_webhook_refuses_unless_it_may_be_ignored() -> None:
     world.admit()
 
 
-def test_rules_and_selectors_choose_the_requests() -> None:
+def test_rules_and_selectors_filter_requests() -> None:
     world = World()
     world.webhook("pods.example.com", allow, rules=[{**RULE, "resources": ["pods"]}])
     world.webhook("update.example.com", allow, rules=[{**RULE, "operations": ["UPDATE"]}])
@@ -175,7 +175,7 @@ def test_rules_and_selectors_choose_the_requests() -> None:
     assert world.asked == ["yes.example.com"]
 
 
-def test_a_webhook_with_side_effects_is_not_asked_in_a_dry_run() -> None:
+def test_webhook_with_side_effects_is_not_called_in_a_dry_run() -> None:
     world = World()
     world.webhook("a.example.com", allow, sideEffects="Some")
     with pytest.raises(BadRequest, match="does not support dry run"):
@@ -224,7 +224,7 @@ def test_a_rule_for_another_version_gets_that_version_and_may_change_it() -> Non
     assert request.object["spec"]["metrics"][0]["resource"]["target"]["averageUtilization"] == 60
 
 
-def test_the_first_review_version_that_both_know_is_spoken() -> None:
+def test_first_supported_review_version_is_used() -> None:
     def answer(request: dict[str, Any]) -> dict[str, Any]:
         return {**set_stage("x")(request), "uid": "another", "patchType": None}
 
@@ -252,7 +252,7 @@ def test_the_first_review_version_that_both_know_is_spoken() -> None:
         ({"patchType": "JSONPatch"}, False, "validating webhook may not return response.patchType"),
     ],
 )
-def test_answers_that_are_none_count_as_failures(answer: dict[str, Any], mutating: bool, why: str) -> None:
+def test_malformed_responses_count_as_failures(answer: dict[str, Any], mutating: bool, why: str) -> None:
     world = World()
     world.webhook("a.example.com", lambda _: {"allowed": True, **answer}, mutating=mutating)
     with pytest.raises(InternalError) as refused:
@@ -265,7 +265,7 @@ def test_answers_that_are_none_count_as_failures(answer: dict[str, Any], mutatin
     assert "a.example.com" in [value for key, value in request.annotations.items() if key.startswith("failed-open.")]
 
 
-def test_a_patch_that_does_not_apply_is_never_forgiven() -> None:
+def test_inapplicable_patch_fails_regardless_of_failure_policy() -> None:
     world = World()
     world.webhook(
         "a.example.com",
@@ -277,7 +277,7 @@ def test_a_patch_that_does_not_apply_is_never_forgiven() -> None:
         world.admit()
 
 
-def test_a_deletion_cannot_be_changed() -> None:
+def test_delete_cannot_be_mutated() -> None:
     world = World()
     rule = {**RULE, "operations": ["DELETE"]}
     world.webhook("a.example.com", set_stage("x"), mutating=True, rules=[rule])
@@ -286,7 +286,7 @@ def test_a_deletion_cannot_be_changed() -> None:
         world.run(AdmissionRequest(ADMIN, Operation.DELETE, core.CONFIG_MAP, "default", "c", None, old))
 
 
-def test_nobody_is_called_for_the_first_time_in_the_second_round() -> None:
+def test_reinvocation_calls_no_webhook_for_the_first_time() -> None:
     labelled = {"matchLabels": {"new": "yes"}}
     add = patched({"op": "add", "path": "/metadata/labels/new", "value": "yes"})
     world = World()
@@ -296,7 +296,7 @@ def test_nobody_is_called_for_the_first_time_in_the_second_round() -> None:
     assert world.asked == ["b.example.com"]
 
 
-def test_who_was_called_last_is_not_called_again_for_its_own_change() -> None:
+def test_last_webhook_is_not_reinvoked_for_its_own_change() -> None:
     world = World()
     world.webhook("a.example.com", allow, mutating=True)
     world.webhook("b.example.com", set_stage("x"), mutating=True, reinvocationPolicy="IfNeeded")
@@ -314,7 +314,7 @@ def test_who_was_called_last_is_not_called_again_for_its_own_change() -> None:
     }
 
 
-def test_match_conditions_choose_the_requests() -> None:
+def test_match_conditions_filter_requests() -> None:
     def condition(expression: str) -> list[dict[str, str]]:
         return [{"name": "x", "expression": expression}]
 
@@ -332,7 +332,7 @@ def test_match_conditions_choose_the_requests() -> None:
         world.run(unnamed)
 
 
-def test_a_webhook_is_told_how_long_the_request_may_still_take() -> None:
+def test_webhook_gets_the_remaining_timeout() -> None:
     world = World()
     world.webhook("a.example.com", allow, timeoutSeconds=30)
     world.admit(timeout="3s")
@@ -341,7 +341,7 @@ def test_a_webhook_is_told_how_long_the_request_may_still_take() -> None:
     assert world.timeouts == [3.0, 30, 30]
 
 
-def test_the_end_of_the_request_is_told_from_the_end_of_a_call() -> None:
+def test_request_timeout_is_distinguished_from_webhook_timeout() -> None:
     world = World()
 
     def slow(request: dict[str, Any]) -> dict[str, Any]:
@@ -354,7 +354,7 @@ def test_the_end_of_the_request_is_told_from_the_end_of_a_call() -> None:
         world.admit(timeout="4s")
 
 
-def test_webhooks_have_no_say_in_webhooks() -> None:
+def test_webhooks_do_not_apply_to_webhook_configurations() -> None:
     world = World()
     everything = {**RULE, "operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*"]}
     world.webhook("a.example.com", lambda _: {"allowed": False}, rules=[everything])
@@ -391,7 +391,7 @@ def test_answers_denials_and_failures_are_counted_under_upstreams_names() -> Non
         ("Fail", 'error_type="calling_webhook_error",rejection_code="503"} 1'),
     ],
 )
-def test_a_webhook_that_cannot_be_asked_is_counted_by_what_its_failure_means(policy: str, line: str) -> None:
+def test_unreachable_webhook_is_counted_by_its_failure_policy(policy: str, line: str) -> None:
     def unreachable(request: dict[str, Any]) -> dict[str, Any]:
         raise CallFailed("nobody there")
 
@@ -405,7 +405,7 @@ def test_a_webhook_that_cannot_be_asked_is_counted_by_what_its_failure_means(pol
     assert line in shown(world)
 
 
-def test_a_patch_that_cannot_be_applied_counts_as_the_servers_refusal() -> None:
+def test_inapplicable_patch_is_counted_as_an_internal_error() -> None:
     world = World()
     broken = patched({"op": "remove", "path": "/data/absent"})
     world.webhook("a.example.com", lambda request: broken, mutating=True)

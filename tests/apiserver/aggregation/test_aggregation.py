@@ -184,7 +184,7 @@ def flunder(name: str) -> dict[str, Any]:
     return {"apiVersion": f"{GROUP}/{VERSION}", "kind": "Flunder", "metadata": {"name": name}, "spec": {}}
 
 
-def test_requests_are_handed_on_with_the_identity_of_who_asked(tmp_path: Path) -> None:
+def test_requests_are_proxied_with_the_users_identity(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         await w.service()
         await w.register()
@@ -210,7 +210,7 @@ def test_requests_are_handed_on_with_the_identity_of_who_asked(tmp_path: Path) -
     run(tmp_path, scenario)
 
 
-def test_who_may_not_is_refused_before_anybody_is_asked(tmp_path: Path) -> None:
+def test_unauthorized_request_is_rejected_before_proxying(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         await w.service()
         await w.register()
@@ -241,7 +241,7 @@ def test_a_watch_streams(tmp_path: Path) -> None:
     run(tmp_path, scenario)
 
 
-def test_why_a_service_is_not_available(tmp_path: Path) -> None:
+def test_unavailable_api_service_has_a_reason(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         await w.register()
         found = await w.condition(NAME, "ServiceNotFound")
@@ -256,7 +256,7 @@ def test_why_a_service_is_not_available(tmp_path: Path) -> None:
     run(tmp_path, scenario)
 
 
-def test_what_is_not_available_is_measured_under_upstreams_names(tmp_path: Path) -> None:
+def test_unavailable_api_services_have_upstreams_metrics(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         await w.service()
         await w.register()
@@ -348,7 +348,7 @@ DEFINITION = {
 }
 
 
-def test_what_is_served_here_has_local_services(tmp_path: Path) -> None:
+def test_built_in_groups_have_local_api_services(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         assert (await w.condition("v1.apps", "Local"))["message"] == "Local APIServices are always available"
         apps = await w.objects.get(API_SERVICE, "v1.apps")
@@ -377,7 +377,7 @@ def test_what_is_served_here_has_local_services(tmp_path: Path) -> None:
     run(tmp_path, scenario)
 
 
-def test_metrics_can_be_taken_over_and_given_back(tmp_path: Path) -> None:
+def test_metrics_api_can_be_replaced_and_restored(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         name, path = "v1beta1.metrics.k8s.io", "/apis/metrics.k8s.io/v1beta1/nodes"
         assert (await w.ask("GET", path))[1]["kind"] == "NodeMetricsList"
@@ -393,7 +393,7 @@ def test_metrics_can_be_taken_over_and_given_back(tmp_path: Path) -> None:
     run(tmp_path, scenario)
 
 
-def test_a_metrics_service_that_the_first_releases_made_goes() -> None:
+def test_legacy_metrics_api_service_is_removed() -> None:
     ours = local_service("metrics.k8s.io", "v1beta1", "")
     theirs = {**ours, "spec": {**ours["spec"], "service": WHERE}}
     assert [step.action for step in retired({"a": ours})] == ["delete"]

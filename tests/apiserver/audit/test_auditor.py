@@ -113,7 +113,7 @@ async def ask(
 CREATED = orjson.dumps({"metadata": {"name": "c"}, "data": {"password": "hunter2"}})
 
 
-def test_metadata_tells_who_what_when_and_what_came_of_it_but_no_content() -> None:
+def test_metadata_level_logs_user_verb_time_and_status_without_bodies() -> None:
     async def scenario(plane: ControlPlane, kept: Kept) -> None:
         headers = {"user-agent": "kubectl", "x-forwarded-for": "203.0.113.9, nonsense", "audit-id": "mine"}
         response = await ask(plane, "POST", f"{CONFIG_MAPS}?fieldManager=m", CREATED, headers=headers)
@@ -147,7 +147,7 @@ def test_metadata_tells_who_what_when_and_what_came_of_it_but_no_content() -> No
     audited(scenario)
 
 
-def test_the_levels_add_what_was_sent_and_what_was_answered() -> None:
+def test_higher_levels_add_request_and_response_bodies() -> None:
     async def request(plane: ControlPlane, kept: Kept) -> None:
         await ask(plane, "POST", CONFIG_MAPS, CREATED)
         document = kept.documents[-1]
@@ -168,7 +168,7 @@ def test_the_levels_add_what_was_sent_and_what_was_answered() -> None:
     audited(response, Level.REQUEST_RESPONSE, omit_managed_fields=True)
 
 
-def test_yaml_is_kept_as_json() -> None:
+def test_yaml_body_is_logged_as_json() -> None:
     async def scenario(plane: ControlPlane, kept: Kept) -> None:
         body = b"metadata: {name: why}\ndata: {a: b}\n"
         await ask(plane, "POST", CONFIG_MAPS, body, headers={"content-type": "application/yaml"})
@@ -191,7 +191,7 @@ def test_none_and_omitted_stages_are_not_written() -> None:
     audited(omitted, Level.METADATA, omitted=frozenset({"RequestReceived"}))
 
 
-def test_a_refusal_is_told_with_its_status() -> None:
+def test_rejection_is_logged_with_its_status() -> None:
     async def scenario(plane: ControlPlane, kept: Kept) -> None:
         await ask(plane, "GET", f"{CONFIG_MAPS}/c", user=JANE)
         document = kept.documents[-1]
@@ -206,7 +206,7 @@ def test_a_refusal_is_told_with_its_status() -> None:
     audited(scenario)
 
 
-def test_who_is_not_known_leaves_one_event_without_his_token() -> None:
+def test_unauthenticated_request_logs_one_event_without_the_token() -> None:
     async def scenario(plane: ControlPlane, kept: Kept) -> None:
         response = await ask(plane, "GET", CONFIG_MAPS, user=None, headers={"authorization": "Bearer stolen"})
         assert response.status == 401
@@ -219,7 +219,7 @@ def test_who_is_not_known_leaves_one_event_without_his_token() -> None:
     audited(scenario, Level.REQUEST_RESPONSE)
 
 
-def test_the_policy_judges_the_real_user_and_the_event_names_both() -> None:
+def test_policy_matches_the_real_user_and_the_event_names_both() -> None:
     async def scenario(plane: ControlPlane, kept: Kept) -> None:
         headers = {"authorization": "Bearer good", "impersonate-user": "jim"}
         await ask(plane, "GET", CONFIG_MAPS, user=None, headers=headers)
@@ -233,7 +233,7 @@ def test_the_policy_judges_the_real_user_and_the_event_names_both() -> None:
     audited(scenario, Level.METADATA, jim)
 
 
-def test_what_waits_to_be_written_weighs_what_it_weighed_and_the_first_understanding_counts() -> None:
+def test_queued_event_has_a_stable_size_and_keeps_the_first_decoded_body() -> None:
     kept = Kept()
     trail = Auditor(Policy([Rule(decision=Decision(Level.REQUEST))]), [kept], VirtualClock()).begin(
         Request("POST", CONFIG_MAPS, body=CREATED)
@@ -283,7 +283,7 @@ def test_a_watch_starts_and_completes_and_its_events_are_not_written() -> None:
     audited(scenario, Level.REQUEST_RESPONSE)
 
 
-def test_our_own_fault_is_a_panic_and_says_no_more_than_its_kind() -> None:
+def test_internal_error_is_logged_as_a_panic_without_details() -> None:
     async def scenario(plane: ControlPlane, kept: Kept) -> None:
         response = await ask(plane, "GET", "/broken")
         assert response.status == 500
@@ -314,12 +314,12 @@ def test_a_strict_log_that_cannot_be_written_stops_the_request() -> None:
 
 
 @pytest.mark.parametrize(("plurals", "covers"), [(("*",), True), (("*/status",), True), (("pods",), False)])
-def test_a_star_covers_every_resource_and_subresource(plurals: tuple[str, ...], covers: bool) -> None:
+def test_wildcard_matches_every_resource_and_subresource(plurals: tuple[str, ...], covers: bool) -> None:
     asked = Attributes(JANE, "get", "", "v1", "pods", "status", name="p")
     assert Resources("", plurals, frozenset()).cover(asked) is covers
 
 
-def test_what_was_sent_is_shown_as_it_was_understood() -> None:
+def test_request_body_is_logged_as_decoded() -> None:
     service = orjson.dumps({"metadata": {"name": "s"}, "spec": {"ports": [{"port": 80}]}, "unknown": 1})
 
     async def scenario(plane: ControlPlane, kept: Kept) -> None:
@@ -346,7 +346,7 @@ def test_what_was_sent_is_shown_as_it_was_understood() -> None:
     audited(scenario, Level.REQUEST)
 
 
-def test_a_patch_is_shown_as_it_came_and_names_nothing() -> None:
+def test_patch_is_logged_verbatim() -> None:
     async def scenario(plane: ControlPlane, kept: Kept) -> None:
         patch = {"metadata": {"resourceVersion": "1"}, "unknown": 1}
         headers = {"content-type": "application/merge-patch+json"}
@@ -357,7 +357,7 @@ def test_a_patch_is_shown_as_it_came_and_names_nothing() -> None:
     audited(scenario, Level.REQUEST)
 
 
-def test_what_may_take_long_starts_even_when_it_is_refused() -> None:
+def test_long_running_request_logs_response_started_even_if_rejected() -> None:
     async def scenario(plane: ControlPlane, kept: Kept) -> None:
         for path in (f"{CONFIG_MAPS}?watch=1&resourceVersion=nonsense", "/api/v1/namespaces/default/pods/p/log"):
             kept.entries.clear()
@@ -370,7 +370,7 @@ def test_what_may_take_long_starts_even_when_it_is_refused() -> None:
     audited(scenario, Level.REQUEST_RESPONSE)
 
 
-def test_of_pages_that_are_no_objects_nothing_is_shown() -> None:
+def test_non_resource_response_bodies_are_not_logged() -> None:
     async def scenario(plane: ControlPlane, kept: Kept) -> None:
         await ask(plane, "GET", "/version")
         assert "responseObject" not in kept.documents[-1]
@@ -380,7 +380,7 @@ def test_of_pages_that_are_no_objects_nothing_is_shown() -> None:
     audited(scenario, Level.REQUEST_RESPONSE)
 
 
-def test_the_outcome_of_a_deletion_is_told_at_every_level() -> None:
+def test_delete_status_is_logged_at_every_level() -> None:
     async def scenario(plane: ControlPlane, kept: Kept) -> None:
         await ask(plane, "POST", CONFIG_MAPS, CREATED)
         await ask(plane, "DELETE", f"{CONFIG_MAPS}/c")

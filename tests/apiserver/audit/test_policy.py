@@ -74,11 +74,11 @@ def resource(
         (Attributes(JANE, "get", path="/metrics"), Level.NONE),
     ],
 )
-def test_the_first_rule_that_fits_decides(tmp_path: Path, asked: Attributes, level: Level) -> None:
+def test_first_matching_rule_wins(tmp_path: Path, asked: Attributes, level: Level) -> None:
     assert decided(tmp_path, asked).level is level
 
 
-def test_what_the_policy_says_of_all_holds_unless_a_rule_says_otherwise(tmp_path: Path) -> None:
+def test_policy_wide_settings_apply_unless_a_rule_overrides_them(tmp_path: Path) -> None:
     secrets = decided(tmp_path, resource("secrets"))
     assert secrets.omitted == {"RequestReceived", "ResponseStarted"}
     assert secrets.omit_managed_fields is False
@@ -98,7 +98,7 @@ def test_what_the_policy_says_of_all_holds_unless_a_rule_says_otherwise(tmp_path
         ("{}", "rules: must be a list"),
     ],
 )
-def test_a_mistake_is_told_with_its_place(tmp_path: Path, rules: str, place: str) -> None:
+def test_policy_error_has_its_position(tmp_path: Path, rules: str, place: str) -> None:
     file = tmp_path / "policy.yaml"
     file.write_text(f"apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: {rules}\n")
     with pytest.raises(BadConfiguration) as caught:
@@ -118,7 +118,7 @@ def test_a_mistake_is_told_with_its_place(tmp_path: Path, rules: str, place: str
         (resource("deployments", group="apps"), True),
     ],
 )
-def test_what_no_rule_writes_down_is_known_without_its_user(tmp_path: Path, asked: Attributes, may: bool) -> None:
+def test_unaudited_requests_are_recognized_without_the_user(tmp_path: Path, asked: Attributes, may: bool) -> None:
     file = tmp_path / "policy.yaml"
     file.write_text(POLICY)
     policy = read_policy(file)
@@ -127,7 +127,7 @@ def test_what_no_rule_writes_down_is_known_without_its_user(tmp_path: Path, aske
         assert policy.decide(asked).level is Level.NONE
 
 
-def test_a_rule_for_some_users_silences_nobody_else(tmp_path: Path) -> None:
+def test_none_rule_for_some_users_does_not_affect_others(tmp_path: Path) -> None:
     file = tmp_path / "policy.yaml"
     file.write_text(POLICY + "- level: Metadata\n")
     policy = read_policy(file)
@@ -135,7 +135,7 @@ def test_a_rule_for_some_users_silences_nobody_else(tmp_path: Path) -> None:
     assert not policy.may_tell(Attributes(JANE, "get", path="/version"))
 
 
-def test_fields_that_nobody_knows_are_told_and_change_nothing(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_unknown_fields_are_reported_and_ignored(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     file = tmp_path / "policy.yaml"
     text = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n"
     file.write_text(text)

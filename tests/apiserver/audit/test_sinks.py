@@ -48,7 +48,7 @@ def test_a_batch_file_writes_all_in_order_and_only_its_owner_reads_it(tmp_path: 
     assert path.stat().st_mode & 0o777 == 0o600
 
 
-def test_a_full_queue_loses_events_counts_them_and_lets_requests_go_on(
+def test_full_queue_drops_and_counts_events_without_blocking_requests(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr(sinks, "QUEUED_MAX", 0)
@@ -76,7 +76,7 @@ def test_bodies_are_bounded_by_their_size_too(tmp_path: Path) -> None:
     asyncio.run(main())
 
 
-def test_a_full_file_is_set_aside_and_old_ones_go(tmp_path: Path) -> None:
+def test_full_file_is_rotated_and_old_backups_are_deleted(tmp_path: Path) -> None:
     path = tmp_path / "audit.log"
     file = LogFile(path, Rotation(megabytes=1, backups=2, days=3))
     half = b"x" * (600 << 10)
@@ -94,7 +94,7 @@ def test_a_full_file_is_set_aside_and_old_ones_go(tmp_path: Path) -> None:
     file.close()
 
 
-def test_what_is_set_aside_is_packed_and_counts_as_one_of_the_backups(tmp_path: Path) -> None:
+def test_rotated_file_is_compressed_and_counts_as_a_backup(tmp_path: Path) -> None:
     file = LogFile(tmp_path / "audit.log", Rotation(megabytes=1, backups=2, compress=True))
     half = b"x" * (600 << 10)
     for hour in range(4):
@@ -112,7 +112,7 @@ def test_what_is_set_aside_is_packed_and_counts_as_one_of_the_backups(tmp_path: 
 
 
 @pytest.mark.parametrize("blocking", [False, True])
-def test_a_file_keeps_of_a_large_event_what_may_be_kept(tmp_path: Path, blocking: bool) -> None:
+def test_file_sink_truncates_a_large_event(tmp_path: Path, blocking: bool) -> None:
     async def main() -> None:
         file, limits = LogFile(tmp_path / "a", Rotation()), Limits(event_bytes=600)
         clock = VirtualClock()
@@ -131,7 +131,7 @@ def test_a_file_keeps_of_a_large_event_what_may_be_kept(tmp_path: Path, blocking
     assert "requestObject" not in kept
 
 
-def test_a_log_goes_on_where_it_was_after_a_restart(tmp_path: Path) -> None:
+def test_log_is_appended_to_after_a_restart(tmp_path: Path) -> None:
     for number in range(2):
         file = LogFile(tmp_path / "a", Rotation())
         file.write(b"%d\n" % number, NOW_S)
@@ -139,7 +139,7 @@ def test_a_log_goes_on_where_it_was_after_a_restart(tmp_path: Path) -> None:
     assert (tmp_path / "a").read_bytes() == b"0\n1\n"
 
 
-def test_a_place_that_cannot_be_written_is_refused_at_the_start(tmp_path: Path) -> None:
+def test_unwritable_path_is_rejected_at_startup(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(BadConfiguration, match=r"--audit-log-path .*file/audit\.log: .*: choose another path"):
         LogFile(tmp_path / "file" / "audit.log", Rotation())
@@ -172,7 +172,7 @@ class Calls:
     async def close(self) -> None: ...
 
 
-def test_a_webhook_gets_lists_after_a_while_or_when_there_are_enough() -> None:
+def test_webhook_batch_is_sent_by_time_or_size() -> None:
     async def main() -> None:
         clock, calls = VirtualClock(), Calls()
         webhook = Webhook(calls, clock)
@@ -193,7 +193,7 @@ def test_a_webhook_gets_lists_after_a_while_or_when_there_are_enough() -> None:
     asyncio.run(main())
 
 
-def test_a_webhook_may_be_sent_smaller_lists_sooner() -> None:
+def test_webhook_batch_size_and_wait_are_configurable() -> None:
     async def main() -> None:
         clock, calls = VirtualClock(), Calls()
         webhook = Webhook(calls, clock, Batches(events=2, wait_s=3.0, queued=3), Limits(list_bytes=1))
@@ -210,7 +210,7 @@ def test_a_webhook_may_be_sent_smaller_lists_sooner() -> None:
     asyncio.run(main())
 
 
-def test_what_is_being_sent_when_the_server_stops_is_not_lost() -> None:
+def test_batch_in_flight_is_not_lost_at_shutdown() -> None:
     class Slow(Calls):
         async def post(self, document: dict[str, Any]) -> dict[str, Any]:
             if self.works:

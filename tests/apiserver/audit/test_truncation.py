@@ -5,7 +5,7 @@ from kajitori.apiserver.audit.truncation import Limits
 EVENT = {"auditID": "1", "annotations": {"a": "b"}, "requestObject": {"x": "y" * 200}, "responseObject": {}}
 
 
-def test_a_large_event_loses_its_objects_and_says_so() -> None:
+def test_large_event_drops_its_objects_and_is_marked_truncated() -> None:
     assert Limits(event_bytes=150).fit(EVENT) == {
         "auditID": "1",
         "annotations": {"a": "b", "audit.k8s.io/truncated": "true"},
@@ -14,11 +14,11 @@ def test_a_large_event_loses_its_objects_and_says_so() -> None:
     assert Limits().fit(EVENT) is EVENT
 
 
-def test_one_that_is_too_large_without_them_is_left_out() -> None:
+def test_event_that_is_too_large_without_its_objects_is_dropped() -> None:
     assert Limits(event_bytes=20).fit(EVENT) is None
 
 
-def test_lists_are_as_few_as_their_bytes_allow() -> None:
+def test_batches_are_split_by_their_byte_limit() -> None:
     events = [{"auditID": str(number)} for number in range(5)]
     assert [len(some) for some in Limits(list_bytes=2 * len(orjson.dumps(events[0]))).lists(events)] == [2, 2, 1]
     assert [len(some) for some in Limits(list_bytes=1).lists(events)] == [1] * 5

@@ -56,7 +56,7 @@ class World:
         return False
 
 
-def test_nothing_brought_is_anonymous_unless_switched_off() -> None:
+def test_request_without_credentials_is_anonymous_unless_disabled() -> None:
     assert World().ask() == ANONYMOUS
     with pytest.raises(Unauthorized):
         World(anonymous=False).ask()
@@ -74,7 +74,7 @@ def test_certificate_names_user_and_groups_until_it_expires() -> None:
         world.ask(certificate=der)
 
 
-def test_a_serving_certificate_is_no_identity() -> None:
+def test_serving_certificate_does_not_authenticate() -> None:
     world = World()
     with pytest.raises(Unauthorized):
         world.ask(
@@ -82,7 +82,7 @@ def test_a_serving_certificate_is_no_identity() -> None:
         )
 
 
-def test_a_certificate_that_tls_has_not_verified_is_none() -> None:
+def test_unverified_certificate_does_not_authenticate() -> None:
     world = World()
     ours = _der(pki.issue_client(world.authority, "jane", (), world.clock.now()).certificate)
     theirs = pki.create_authority("kubernetes", world.clock.now())
@@ -101,7 +101,7 @@ def test_service_account_token() -> None:
     assert user.uid == world.account["metadata"]["uid"]
 
 
-def test_token_dies_with_its_time_its_account_and_its_pod() -> None:
+def test_token_is_invalid_after_expiry_or_deletion_of_its_account_or_pod() -> None:
     world = World()
     token = world.token()
     asyncio.run(world.clock.advance(3700))

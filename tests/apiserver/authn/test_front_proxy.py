@@ -81,18 +81,18 @@ def test_a_proxy_names_user_groups_uid_and_extra() -> None:
     )
 
 
-def test_a_proxy_that_names_nobody_is_nobody() -> None:
+def test_proxy_without_a_user_header_authenticates_nobody() -> None:
     with pytest.raises(Unauthorized):
         world().who(client(PROXIES, "front-proxy-client"), {"x-remote-group": "system:masters", "x-remote-user": ""})
 
 
-def test_a_name_that_is_not_allowed_is_no_proxy() -> None:
+def test_proxy_name_outside_the_allowed_names_is_rejected() -> None:
     with pytest.raises(Unauthorized):
         world().who(client(PROXIES, "other"), JANE)
     assert world(allowed=()).who(client(PROXIES, "other"), JANE).name == "jane"
 
 
-def test_a_client_of_the_cluster_is_no_proxy_whatever_its_name() -> None:
+def test_client_ca_certificate_is_never_a_proxy() -> None:
     ours = client(OURS, "front-proxy-client", "devs")
     assert world(allowed=()).who(ours, {**JANE, "x-remote-group": "system:masters"}).groups == (
         "devs",
@@ -100,13 +100,13 @@ def test_a_client_of_the_cluster_is_no_proxy_whatever_its_name() -> None:
     )
 
 
-def test_a_proxys_certificate_is_no_users() -> None:
+def test_proxy_certificate_does_not_authenticate_as_a_user() -> None:
     """The authority of proxies may sign certificates only for proxies."""
     with pytest.raises(Unauthorized):
         world().who(client(PROXIES, "kubernetes-admin", "system:masters"))
 
 
-def test_a_token_counts_where_the_certificate_does_not() -> None:
+def test_token_is_used_if_the_certificate_is_not_accepted() -> None:
     known = world()
     assert known.who(client(PROXIES, "other"), JANE, token="good").name == "token-user"
     assert known.who(client(OURS, "joe"), None, token="good").name == "joe"
@@ -114,7 +114,7 @@ def test_a_token_counts_where_the_certificate_does_not() -> None:
         known.who(client(PROXIES, "other"), JANE, token="bad")
 
 
-def test_a_proxy_may_say_that_somebody_is_not_authenticated() -> None:
+def test_proxy_may_forward_an_unauthenticated_user() -> None:
     headers = {"x-remote-user": ANONYMOUS.name, "x-remote-group": "system:unauthenticated"}
     assert world().who(client(PROXIES, "front-proxy-client"), headers) == ANONYMOUS
 
@@ -128,7 +128,7 @@ def test_an_expired_proxy_is_refused() -> None:
         known.who(proxy, JANE)
 
 
-def test_other_authorities_count_from_the_next_request_on() -> None:
+def test_changed_cas_apply_from_the_next_request() -> None:
     known = world()
     proxy, joe = client(PROXIES, "front-proxy-client"), client(OURS, "joe")
     assert (known.who(proxy, JANE).name, known.who(joe).name) == ("jane", "joe")
@@ -139,7 +139,7 @@ def test_other_authorities_count_from_the_next_request_on() -> None:
         known.who(joe, JANE)
 
 
-def test_the_configured_headers_are_the_ones() -> None:
+def test_only_the_configured_headers_are_read() -> None:
     names = HeaderNames(user=("X-A", "X-B"), uid=(), group=("X-G",), extra_prefixes=("X-E-",))
     known, proxy = world(names=names), client(PROXIES, "front-proxy-client")
     assert known.who(proxy, {"x-b": "jane", "x-g": "devs", "x-e-k": "v", **JANE}) == User(
@@ -156,7 +156,7 @@ HEADERS = st.dictionaries(
 
 
 @given(HEADERS, st.sampled_from(("front-proxy-client", "jane", "system:admin")), st.booleans())
-def test_headers_of_an_ordinary_client_say_nothing(headers: dict[str, str], name: str, named: bool) -> None:
+def test_identity_headers_of_an_ordinary_client_are_ignored(headers: dict[str, str], name: str, named: bool) -> None:
     known = world(NAMES if named else ())
     ours = client(OURS, name)
     assert known.who(ours, headers) == known.who(ours)
@@ -165,7 +165,7 @@ def test_headers_of_an_ordinary_client_say_nothing(headers: dict[str, str], name
 
 
 @given(HEADERS)
-def test_a_proxy_becomes_nobody_but_whom_it_names(headers: dict[str, str]) -> None:
+def test_proxy_acts_only_as_the_user_that_it_names(headers: dict[str, str]) -> None:
     try:
         user = world().who(client(PROXIES, "front-proxy-client"), headers)
     except Unauthorized:
@@ -175,7 +175,7 @@ def test_a_proxy_becomes_nobody_but_whom_it_names(headers: dict[str, str]) -> No
         assert "X509SHA256" not in repr(user.extra)
 
 
-def test_an_authority_in_between_is_vouched_for_by_the_chain() -> None:
+def test_intermediate_ca_is_verified_through_the_chain() -> None:
     root = Anchors(OURS.certificate)
     leaf = client(PROXIES, "joe")
     assert root.period_of(()) is None
@@ -185,7 +185,7 @@ def test_an_authority_in_between_is_vouched_for_by_the_chain() -> None:
         root.period_of((leaf, der_of(OURS)))
 
 
-def test_what_is_configured_is_published(tmp_path) -> None:
+def test_request_header_configuration_is_published(tmp_path) -> None:
     bundle = tmp_path / "clients.pem"
     other = pki.create_authority("other", NOW_S)
     bundle.write_bytes(other.certificate + PROXIES.certificate)
@@ -208,7 +208,7 @@ def test_what_is_configured_is_published(tmp_path) -> None:
     assert trust.published == published
 
 
-def test_headers_that_name_users_go_no_further_than_authentication(in_cluster) -> None:
+def test_identity_headers_are_removed_after_authentication(in_cluster) -> None:
     async def scenario(plane) -> None:
         request = Request("GET", "/api", headers={**JANE, "x-remote-extra-a": "b", "accept": "application/json"})
         await plane.server._pipeline(request)

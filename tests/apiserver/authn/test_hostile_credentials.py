@@ -92,7 +92,7 @@ def test_any_unsigned_claims_are_refused(head: Any, claims: Any, signature: byte
 
 
 @pytest.mark.parametrize("part", [0, 1])
-def test_a_bottomless_token_is_refused(part: int) -> None:
+def test_deeply_nested_token_is_rejected(part: int) -> None:
     deep = base64.urlsafe_b64encode(b'{"a":' * 100_000).rstrip(b"=").decode()
     parts = [encoded({"alg": "ES256"}), encoded({"iss": OURS}), "AAAA"]
     parts[part] = deep
@@ -101,7 +101,7 @@ def test_a_bottomless_token_is_refused(part: int) -> None:
 
 @settings(max_examples=400, deadline=None, derandomize=True)
 @given(st.binary(min_size=1, max_size=80), st.integers(0, 10_000), st.integers(1, 255))
-def test_any_damaged_certificate_is_refused_or_the_same(noise: bytes, place: int, flip: int) -> None:
+def test_corrupt_certificate_is_rejected_or_yields_the_same_user(noise: bytes, place: int, flip: int) -> None:
     """TLS has verified the chain; a certificate that cannot be read here identifies nobody."""
     assert refused(Credentials(certificate=noise, chain=(noise, _der(AUTHORITY))))
     der = bytearray(CERTIFICATE)

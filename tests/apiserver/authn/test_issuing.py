@@ -21,7 +21,7 @@ def test_a_certificate_carries_the_names_it_was_asked_for(names: tuple[str, ...]
     assert pki.needs_reissue(pair.certificate, authority.certificate, (*names, "other.test"), NOW_S)
 
 
-def test_an_empty_list_of_names_in_somebody_elses_certificate_is_no_name() -> None:
+def test_foreign_certificate_with_an_empty_san_list_has_no_names() -> None:
     authority = pki.create_authority("test", NOW_S)
     pair = pki.issue_serving(authority, "a", ("a.test",), NOW_S)
     der = x509.load_pem_x509_certificate(pair.certificate).public_bytes(pki.serialization.Encoding.DER)
@@ -31,7 +31,7 @@ def test_an_empty_list_of_names_in_somebody_elses_certificate_is_no_name() -> No
     assert pki.names_of(broken) == []
 
 
-def test_certificates_of_a_day_to_come_are_issued_anew(tmp_path: Path) -> None:
+def test_certificates_that_are_not_yet_valid_are_reissued(tmp_path: Path) -> None:
     """The clock was a year ahead when the cluster was started, and has been corrected."""
     made = pki_files.ensure(tmp_path, ("api.test",), NOW_S)
     pki_files.ensure(tmp_path, ("api.test",), NOW_S + 366 * DAY_S)
@@ -41,7 +41,7 @@ def test_certificates_of_a_day_to_come_are_issued_anew(tmp_path: Path) -> None:
     assert mended.authority == made.authority
 
 
-def test_a_clock_from_before_the_cluster_s_time_changes_nothing_for_the_worse(tmp_path: Path) -> None:
+def test_clock_reset_to_1970_does_not_shorten_certificates(tmp_path: Path) -> None:
     """A machine without a battery starts in 1970 and learns the time a little later."""
     pki_files.ensure(tmp_path, ("api.test",), NOW_S)
     pki_files.ensure(tmp_path, ("api.test",), 0.0)
@@ -49,13 +49,13 @@ def test_a_clock_from_before_the_cluster_s_time_changes_nothing_for_the_worse(tm
     assert begins <= NOW_S + 30 * DAY_S < ends
 
 
-def test_a_clock_that_was_in_local_time_keeps_nobody_out(tmp_path: Path) -> None:
+def test_certificates_tolerate_a_clock_set_to_local_time(tmp_path: Path) -> None:
     made = pki_files.ensure(tmp_path, ("api.test",), NOW_S)
     for pair in (made.authority, made.serving, made.kubelet_client, made.front_proxy_authority):
         assert span(pair)[0] <= NOW_S - 14 * 3600
 
 
-def test_an_authority_that_seems_to_have_expired_names_the_clock(tmp_path: Path) -> None:
+def test_expired_ca_error_mentions_the_clock(tmp_path: Path) -> None:
     pki_files.ensure(tmp_path, ("api.test",), NOW_S)
     with pytest.raises(pki.PkiError, match="the current time is 2037-12-28: set the clock"):
         pki_files.ensure(tmp_path, ("api.test",), NOW_S + 4000 * DAY_S)

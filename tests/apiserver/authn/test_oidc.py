@@ -80,7 +80,7 @@ def test_a_token_makes_a_user_with_prefix_and_groups() -> None:
     assert world.ask(world.token(aud=["x", "kubernetes"])) is not None
 
 
-def test_what_is_no_token_of_this_issuer_is_left_to_others() -> None:
+def test_token_of_another_issuer_is_left_to_other_authenticators() -> None:
     world = World()
     assert world.ask("opaque") is None
     assert world.ask("a.b.c") is None
@@ -105,7 +105,7 @@ def test_what_is_no_token_of_this_issuer_is_left_to_others() -> None:
         {"groups": {"a": "b"}},
     ],
 )
-def test_claims_that_do_not_hold_are_refused(claims: dict[str, Any]) -> None:
+def test_invalid_claims_are_rejected(claims: dict[str, Any]) -> None:
     world = World()
     assert world.refused(world.token(**claims))
 
@@ -140,7 +140,7 @@ def test_algorithms(key: Any, algorithm: str) -> None:
     assert world.ask(world.token(key, algorithm)) is not None
 
 
-def test_keys_are_fetched_once_and_again_for_a_new_one_but_not_for_every_stranger() -> None:
+def test_keys_are_cached_and_refetched_for_a_new_key_id_at_a_limited_rate() -> None:
     world = World(server=IssuerServer(RSA_KEY))
     for _ in range(3):
         assert world.ask(world.token()) is not None
@@ -156,7 +156,7 @@ def test_keys_are_fetched_once_and_again_for_a_new_one_but_not_for_every_strange
     assert world.refused(world.token(RSA_KEY))  # this key was retired
 
 
-def test_an_issuer_that_is_down_or_another_refuses_what_is_not_known_yet() -> None:
+def test_unreachable_or_mismatched_issuer_rejects_unknown_tokens() -> None:
     world = World()
     world.server.works = False
     assert world.refused(world.token())
@@ -257,9 +257,7 @@ def test_mappings_and_rules_of_a_configuration(tmp_path: Path) -> None:
         ("  enabled: true", "  enabled: false", "anonymous.conditions: must be omitted"),
     ],
 )
-def test_a_mistake_in_a_configuration_is_told_with_its_place(
-    tmp_path: Path, before: str, after: str, place: str
-) -> None:
+def test_configuration_error_has_its_position(tmp_path: Path, before: str, after: str, place: str) -> None:
     assert before in STRUCTURED
     with pytest.raises(BadConfiguration) as caught:
         structured(tmp_path, STRUCTURED.replace(before, after, 1))

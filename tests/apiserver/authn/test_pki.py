@@ -32,14 +32,14 @@ def test_changed_names_and_near_expiry_reissue_only_the_serving_certificate(tmp_
     assert later.service_account_key == first.service_account_key
 
 
-def test_what_the_api_server_shows_to_others_has_no_rights_of_its_own(tmp_path: Path) -> None:
+def test_api_server_client_certificates_have_no_privileged_group(tmp_path: Path) -> None:
     made = pki_files.ensure(tmp_path, SANS, NOW)
     for pair in (made.kubelet_client, made.front_proxy_client):
         subject = x509.load_pem_x509_certificate(pair.certificate).subject
         assert not subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)
 
 
-def test_client_certificate_says_who(tmp_path: Path) -> None:
+def test_client_certificate_has_user_and_groups(tmp_path: Path) -> None:
     ca = pki.create_authority("kubernetes", NOW)
     client = pki.issue_client(ca, "system:node:n1", ("system:nodes",), NOW)
     subject = x509.load_pem_x509_certificate(client.certificate).subject
@@ -47,14 +47,14 @@ def test_client_certificate_says_who(tmp_path: Path) -> None:
     assert subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)[0].value == "system:nodes"
 
 
-def test_the_key_of_a_person_is_one_that_all_client_libraries_read(tmp_path: Path) -> None:
+def test_user_key_type_is_supported_by_all_client_libraries(tmp_path: Path) -> None:
     ca = pki.create_authority("kubernetes", NOW)
     first = pki_files.ensure_person(tmp_path / "admin", ca, "jane", (), NOW)
     assert first.key.startswith(b"-----BEGIN RSA PRIVATE KEY-----")
     assert pki_files.ensure_person(tmp_path / "admin", ca, "jane", (), NOW) == first
 
 
-def test_an_authority_whose_key_cannot_sign_here_is_named(tmp_path: Path) -> None:
+def test_ca_with_an_unsupported_key_is_reported(tmp_path: Path) -> None:
     ca = pki.create_authority("kubernetes", NOW)
     pki_files.write_pair(tmp_path / "ca", pki.issue_person(ca, "kubernetes", (), NOW))
     with pytest.raises(pki.PkiError, match="not an EC key"):

@@ -60,7 +60,7 @@ def test_clients_of_the_old_and_of_the_new_authority_trust_the_server_at_every_s
     assert not _trusts(tmp_path, pki.create_authority("kubernetes", now_s).certificate)
 
 
-def test_every_step_may_be_repeated(tmp_path: Path) -> None:
+def test_every_step_is_idempotent(tmp_path: Path) -> None:
     pki_files.ensure(tmp_path, SANS, NOW_S)
     rotation = Rotation(tmp_path, "ca")
 
@@ -90,7 +90,7 @@ def test_a_switch_that_was_interrupted_between_certificate_and_key_is_completed(
     assert rotation.step() is Step.SIGNING
 
 
-def test_a_server_without_the_new_key_does_not_take_the_old_authority_for_the_new_one(tmp_path: Path) -> None:
+def test_server_without_the_new_key_does_not_mistake_the_old_ca_for_the_new(tmp_path: Path) -> None:
     """It followed the first step of another server, which is lost; the rotation before that one was its own."""
     pki_files.ensure(tmp_path, SANS, NOW_S)
     rotation = Rotation(tmp_path, "ca")
@@ -120,7 +120,7 @@ def test_names_of_authorities_do_not_grow(tmp_path: Path) -> None:
     assert pki.common_name(found) == "kubernetes since 2027-01-17 08:00:00"
 
 
-def test_a_replaced_key_verifies_tokens_until_the_last_has_ended(tmp_path: Path) -> None:
+def test_replaced_key_verifies_tokens_until_the_last_expires(tmp_path: Path) -> None:
     pki_files.ensure(tmp_path, SANS, NOW_S)
     keys = TokenKeys(tmp_path)
     old = keys.signing().id

@@ -29,7 +29,7 @@ def _shown(folder: Path) -> Credentials:
     return Credentials(certificate=ders[0], chain=ders)
 
 
-def test_credentials_of_before_and_of_now_count_at_every_step(tmp_path: Path) -> None:
+def test_old_and_new_credentials_work_at_every_step(tmp_path: Path) -> None:
     clock = VirtualClock()
 
     async def legacy_token(server: Secured) -> str:

@@ -77,7 +77,7 @@ def test_a_line_break_between_quotes_is_part_of_a_value(tmp_path: Path) -> None:
         ('a,jane,1,"open\n', "not CSV"),
     ],
 )
-def test_a_mistake_is_told_with_its_line_and_without_the_token(tmp_path: Path, text: str, place: str) -> None:
+def test_token_file_error_has_the_line_but_not_the_token(tmp_path: Path, text: str, place: str) -> None:
     with pytest.raises(BadConfiguration) as caught:
         static(tmp_path, text)
     assert str(caught.value).startswith(f"{tmp_path}/tokens.csv: {place}")
@@ -103,7 +103,7 @@ class Reviews:
         return {"status": {"authenticated": True, "user": user}}
 
 
-def test_a_webhook_is_asked_once_for_a_while_for_yes_and_for_no() -> None:
+def test_webhook_caches_positive_and_negative_results() -> None:
     async def main() -> None:
         clock, reviews = VirtualClock(), Reviews()
         tokens = WebhookTokens(reviews, ["me"], clock, cache_s=120)
@@ -127,7 +127,7 @@ def test_a_webhook_is_asked_once_for_a_while_for_yes_and_for_no() -> None:
     asyncio.run(main())
 
 
-def test_a_webhook_that_does_not_answer_refuses_and_is_asked_again() -> None:
+def test_unreachable_webhook_rejects_and_is_retried() -> None:
     async def main() -> None:
         reviews = Reviews()
         tokens = WebhookTokens(reviews, ["me"], VirtualClock())
@@ -145,7 +145,7 @@ def test_a_webhook_that_does_not_answer_refuses_and_is_asked_again() -> None:
     "status",
     [None, {"authenticated": "true"}, {"authenticated": True}, {"authenticated": True, "user": {"username": ""}}],
 )
-def test_half_an_answer_authenticates_nobody(status: Any) -> None:
+def test_incomplete_webhook_response_authenticates_nobody(status: Any) -> None:
     reviews = Reviews()
     reviews.answer = {"status": status}
     tokens = WebhookTokens(reviews, ["me"], VirtualClock())

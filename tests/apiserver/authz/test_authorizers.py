@@ -34,7 +34,7 @@ def pods(user: User = JANE, verb: str = "get", namespace: str = "default", **mor
     return Attributes(user, verb, resource="pods", version="v1", namespace=namespace, **more)
 
 
-def test_role_binding_holds_in_its_namespace_only() -> None:
+def test_role_binding_applies_only_in_its_namespace() -> None:
     objects = FakeObjects()
     objects.put(rbac.CLUSTER_ROLE, role("reader", resources=["pods"]))
     objects.put(rbac.ROLE_BINDING, binding("b", "ClusterRole", "reader", {"kind": "Group", "name": "dev"}, "default"))
@@ -60,7 +60,7 @@ def test_one_cached_decision_serves_all_names_and_keeps_them_apart() -> None:
     assert len(authorizer._remembered) == 1
 
 
-def test_changes_count_at_once() -> None:
+def test_rbac_changes_apply_immediately() -> None:
     objects = FakeObjects()
     authorizer = RbacAuthorizer(objects)
     subject = {"kind": "ServiceAccount", "name": "app", "namespace": "default"}
@@ -93,7 +93,7 @@ def test_superusers_need_no_role() -> None:
     assert union.authorize(pods())[0] is Verdict.NO_OPINION
 
 
-def test_a_repeated_question_takes_microseconds() -> None:
+def test_repeated_check_is_fast_with_many_roles() -> None:
     objects = FakeObjects()
     for number in range(500):
         objects.put(rbac.CLUSTER_ROLE, role(f"r{number}", resources=["pods"]))
@@ -104,7 +104,7 @@ def test_a_repeated_question_takes_microseconds() -> None:
     assert timeit.timeit(lambda: authorizer.authorize(asked), number=1000) < 0.1
 
 
-def test_uncovered_is_what_nobody_owns() -> None:
+def test_uncovered_returns_the_permissions_that_no_rule_grants() -> None:
     owned = [Rule.of({"verbs": ["get", "list"], "apiGroups": [""], "resources": ["*"]})]
     wanted = [Rule.of({"verbs": ["get", "delete"], "apiGroups": ["", "apps"], "resources": ["pods"]})]
     missing = uncovered(owned, wanted)
@@ -117,7 +117,7 @@ def test_uncovered_is_what_nobody_owns() -> None:
     assert uncovered(narrow, wanted)
 
 
-def test_aggregated_roles_follow_their_parts() -> None:
+def test_aggregated_roles_follow_their_source_roles() -> None:
     objects = FakeObjects()
     selector = {"matchLabels": {"to-all": "true"}}
     everything = {"metadata": {"name": "all"}, "aggregationRule": {"clusterRoleSelectors": [selector]}}
@@ -139,7 +139,7 @@ def test_aggregated_roles_follow_their_parts() -> None:
     assert found["rules"] == [{"verbs": ["get"], "apiGroups": [""], "resources": ["pods"]}]
 
 
-def test_roles_that_aggregate_each_other_come_to_rest() -> None:
+def test_mutually_aggregating_roles_converge() -> None:
     objects = FakeObjects()
     for name, other in (("a", "b"), ("b", "a")):
         selectors = [{"matchLabels": {"part-of": name}}]
@@ -171,7 +171,7 @@ def pod_using(name: str, node: str) -> dict[str, Any]:
     }
 
 
-def test_a_node_reads_what_its_pods_name_while_they_are_there() -> None:
+def test_node_reads_objects_that_its_pods_reference_while_they_exist() -> None:
     objects, authorizer = node_world()
 
     def may(resource: str, name: str, verb: str = "get", **more: str) -> bool:
@@ -249,7 +249,7 @@ def test_a_node_keeps_its_own_node_lease_and_pods() -> None:
     assert reason == "no relationship found between node 'n1' and this object"
 
 
-def test_the_ingress_reads_certificates_and_what_ingresses_name() -> None:
+def test_ingress_controller_reads_tls_secrets_and_referenced_objects() -> None:
     objects = FakeObjects()
     authorizer = IngressAuthorizer(objects, Registry())
 

@@ -39,7 +39,7 @@ async def tell(world, user, **status):
     return answer.status, orjson.loads(answer.body).get("message", "")
 
 
-def test_devices_are_handed_out_by_who_may_bind(tmp_path):
+def test_allocation_requires_the_binding_permission(tmp_path):
     async def scenario(world):
         await world.make(f"{GROUP}/resourceclaims", claim("c"))
         await grant(world, "low", "patch resourceclaims/status")
@@ -57,7 +57,7 @@ def test_devices_are_handed_out_by_who_may_bind(tmp_path):
     within(tmp_path, scenario)
 
 
-def test_a_driver_speaks_of_its_own_devices(tmp_path):
+def test_driver_may_update_only_its_own_device_status(tmp_path):
     async def scenario(world):
         await world.make(f"{GROUP}/resourceclaims", claim("c"))
         assert (await tell(world, "root", allocation=ALLOCATED))[0] == 200
@@ -82,12 +82,12 @@ def test_a_driver_speaks_of_its_own_devices(tmp_path):
         (User("system:serviceaccount:team:d"), False),
     ],
 )
-def test_whose_node_the_devices_are_on(user, expected):
+def test_node_is_matched_against_the_allocation(user, expected):
     assert _is_on(user, ALLOCATED) is expected
     assert not _is_on(user, {"devices": {}})
 
 
-def test_access_for_administrators_is_a_matter_of_the_namespace(tmp_path):
+def test_admin_access_requires_the_namespace_label(tmp_path):
     async def scenario(world):
         wanted = claim("c", adminAccess=True)
         template = {"metadata": {"name": "t"}, "spec": {"spec": wanted["spec"]}}

@@ -38,7 +38,7 @@ def act(authorizer: Allows, sender: User = AGENT, **headers: str) -> tuple[User,
     return asyncio.run(impersonated(Attributes(sender, "list", "", "v1", "pods", namespace="team"), given, authorizer))
 
 
-def test_acting_without_limits_as_it_always_was() -> None:
+def test_unconstrained_impersonation() -> None:
     authorizer = Allows(
         "impersonate users jane",
         "impersonate groups a, b",
@@ -68,7 +68,7 @@ def test_acting_without_limits_as_it_always_was() -> None:
         ("system:serviceaccount:team", ("system:authenticated",), "impersonate users system:serviceaccount:team"),
     ],
 )
-def test_who_one_is_then(name: str, groups: tuple[str, ...], asked: str) -> None:
+def test_impersonated_user_and_groups(name: str, groups: tuple[str, ...], asked: str) -> None:
     assert act(Allows(asked), user=name) == (User(name, groups), "")
 
 
@@ -86,7 +86,9 @@ def test_who_one_is_then(name: str, groups: tuple[str, ...], asked: str) -> None
         ("system:node:n2", "arbitrary-node", "nodes n2", ("system:nodes", "system:authenticated")),
     ],
 )
-def test_acting_for_this_request_only(name: str, mode: str, who: str, groups: tuple[str, ...]) -> None:
+def test_constrained_impersonation_is_limited_to_the_request(
+    name: str, mode: str, who: str, groups: tuple[str, ...]
+) -> None:
     on, as_whom = f"impersonate-on:{mode}:list pods team/", f"impersonate:{mode} {KNOWN}/{who}"
     assert act(Allows(on, as_whom), user=name) == (User(name, groups), f"impersonate:{mode}")
     for only in (on, as_whom):
@@ -94,7 +96,7 @@ def test_acting_for_this_request_only(name: str, mode: str, who: str, groups: tu
             act(Allows(only), user=name)
 
 
-def test_an_agent_on_every_node_is_judged_alike() -> None:
+def test_associated_node_impersonation_is_limited_to_the_agents_node() -> None:
     authorizer = Allows(
         "impersonate-on:associated-node:list pods team/", f"impersonate:associated-node {KNOWN}/nodes *"
     )
@@ -108,14 +110,14 @@ def test_an_agent_on_every_node_is_judged_alike() -> None:
 
 
 @pytest.mark.parametrize("group", ["system:masters", ""])
-def test_a_constrained_mode_never_gives_the_strongest_group(group: str) -> None:
+def test_constrained_mode_never_grants_system_masters(group: str) -> None:
     allowed = ["impersonate-on:user-info:list pods team/"]
     allowed += [f"impersonate:user-info {KNOWN}/{what}" for what in ("users jane", f"groups {group}".rstrip())]
     with pytest.raises(Forbidden, match="is not allowed"):
         act(Allows(*allowed), user="jane", group=group)
 
 
-def test_many_groups_may_be_allowed_as_one() -> None:
+def test_wildcard_authorizes_many_groups_at_once() -> None:
     allowed = ("impersonate-on:user-info:list pods team/", f"impersonate:user-info {KNOWN}/users jane")
     authorizer = Allows(*allowed, f"impersonate:user-info {KNOWN}/groups *")
     user, _ = act(authorizer, user="jane", group="a\nb\nc\nd")
@@ -124,7 +126,7 @@ def test_many_groups_may_be_allowed_as_one() -> None:
         act(authorizer, user="jane", group="a\nb\nc")
 
 
-def test_the_first_refusal_is_told() -> None:
+def test_first_denial_is_reported() -> None:
     with pytest.raises(Forbidden) as caught:
         act(Allows(), user="jane")
     assert caught.value.status()["message"] == (
@@ -133,7 +135,7 @@ def test_the_first_refusal_is_told() -> None:
     )
 
 
-def test_parts_without_a_user_are_a_mistake_and_empty_ones_nothing() -> None:
+def test_impersonation_headers_without_a_user_are_rejected_and_empty_ones_ignored() -> None:
     with pytest.raises(BadRequest) as refused:
         act(Allows(), group="a")
     wanted = '&user.DefaultInfo{Name:"", UID:"", Groups:[]string{"a"}, Extra:map[string][]string(nil)}'

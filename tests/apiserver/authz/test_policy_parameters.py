@@ -52,7 +52,7 @@ async def post(world, user, plural, obj):
     return answer.status, orjson.loads(answer.body).get("message", "")
 
 
-def test_a_policy_over_secrets_is_written_by_who_may_read_them(tmp_path):
+def test_policy_with_secret_params_requires_read_permission(tmp_path):
     async def scenario(world):
         await grant(world, "low", WRITES)
         await grant(world, "reader", WRITES, "get core secrets")
@@ -86,7 +86,7 @@ def test_a_policy_over_secrets_is_written_by_who_may_read_them(tmp_path):
         (("list core secrets",), {"selector": {}, "namespace": "team"}, 201),
     ],
 )
-def test_a_policy_is_bound_to_what_one_may_read(tmp_path, rules, reference, expected):
+def test_binding_requires_read_permission_on_its_params(tmp_path, rules, reference, expected):
     async def scenario(world):
         await grant(world, "low", WRITES, *rules)
         assert (await post(world, "root", "validatingadmissionpolicies", policy("p", paramKind=PARAMETERS)))[0] == 201
@@ -100,7 +100,7 @@ def test_a_policy_is_bound_to_what_one_may_read(tmp_path, rules, reference, expe
     within(tmp_path, scenario)
 
 
-def test_a_binding_of_a_policy_that_is_not_there_needs_the_right_to_everything(tmp_path):
+def test_binding_of_a_missing_policy_requires_read_permission_on_everything(tmp_path):
     async def scenario(world):
         await grant(world, "low", WRITES, "get core secrets")
         asked = binding("missing", name="s", namespace="team")

@@ -48,16 +48,16 @@ def ask(server: Server, attributes: Attributes = PODS, **policy: Any) -> tuple[V
         ({"allowed": "true", "reason": "r"}, Verdict.NO_OPINION),
     ],
 )
-def test_answers(status: dict[str, Any], verdict: Verdict) -> None:
+def test_webhook_decisions(status: dict[str, Any], verdict: Verdict) -> None:
     assert ask(Server(status)) == (verdict, "r")
 
 
-def test_no_answer_counts_as_the_policy_says() -> None:
+def test_webhook_failure_follows_the_failure_policy() -> None:
     assert ask(Server(None)) == (Verdict.NO_OPINION, "")
     assert ask(Server(None), on_failure=Verdict.DENY) == (Verdict.DENY, "")
 
 
-def test_what_the_server_is_told() -> None:
+def test_content_of_the_subject_access_review() -> None:
     server = Server({"allowed": True})
     ask(server)
     assert server.asked[0]["kind"] == "SubjectAccessReview"
@@ -84,7 +84,7 @@ def test_what_the_server_is_told() -> None:
     assert review_spec(path) == {"user": "x", "nonResourceAttributes": {"path": "/metrics", "verb": "get"}}
 
 
-def test_yes_is_remembered_longer_than_no_and_many_who_ask_at_once_ask_once() -> None:
+def test_allow_is_cached_longer_than_deny_and_concurrent_calls_are_coalesced() -> None:
     async def main() -> None:
         clock, server = VirtualClock(), Server({"allowed": True})
         webhook = WebhookAuthorizer(server, clock, WebhookPolicy(authorized_s=300, unauthorized_s=30))
@@ -105,7 +105,7 @@ def test_yes_is_remembered_longer_than_no_and_many_who_ask_at_once_ask_once() ->
     asyncio.run(main())
 
 
-def test_memory_answers_first_and_a_denial_before_rbac_stands() -> None:
+def test_cache_is_used_first_and_a_denial_before_rbac_is_final() -> None:
     async def main() -> None:
         server = Server({"denied": True, "allowed": False, "reason": "never"})
         webhook = WebhookAuthorizer(server, VirtualClock(), WebhookPolicy())
@@ -167,7 +167,7 @@ def test_a_configuration_orders_the_authorizers(tmp_path: Path) -> None:
     assert (policy.authorized_s, policy.unauthorized_s) == (0, 10.0)
 
 
-def test_match_conditions_keep_requests_from_the_webhook(tmp_path: Path) -> None:
+def test_match_conditions_filter_webhook_calls(tmp_path: Path) -> None:
     (webhook, *_) = read(tmp_path)
     server = Server({"allowed": True})
     authorizer = WebhookAuthorizer(server, VirtualClock(), webhook.policy)
@@ -195,14 +195,14 @@ def test_match_conditions_keep_requests_from_the_webhook(tmp_path: Path) -> None
         ("unauthorizedTTL", "unauthorisedTTL", "authorizers[0].webhook.unauthorisedTTL: unknown field"),
     ],
 )
-def test_a_mistake_is_told_with_its_place(tmp_path: Path, before: str, after: str, place: str) -> None:
+def test_configuration_error_has_its_position(tmp_path: Path, before: str, after: str, place: str) -> None:
     assert before in CONFIGURATION
     with pytest.raises(BadConfiguration) as caught:
         read(tmp_path, CONFIGURATION.replace(before, after, 1))
     assert str(caught.value).startswith(f"{tmp_path}/authorization.yaml: {place}")
 
 
-def test_a_kubeconfig_that_cannot_be_used_is_named(tmp_path: Path) -> None:
+def test_invalid_kubeconfig_is_named_in_the_error(tmp_path: Path) -> None:
     from kajitori.apiserver.authz.settings import AuthorizationSettings
 
     missing = tmp_path / "missing"

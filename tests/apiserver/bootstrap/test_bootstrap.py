@@ -29,7 +29,7 @@ def test_second_start_writes_nothing() -> None:
     assert before > 150
 
 
-def test_what_exists_from_the_first_second() -> None:
+def test_initial_objects_exist_after_bootstrap() -> None:
     objects = started()
     assert [n["metadata"]["name"] for n in objects.cached_list(core.NAMESPACE)] == [
         "default",
@@ -49,7 +49,7 @@ def test_what_exists_from_the_first_second() -> None:
     assert storage_class["metadata"]["name"] == "standard"
 
 
-def test_names_are_served_at_an_address_of_each_family_and_the_api_at_the_primary_one() -> None:
+def test_dns_has_an_ip_in_each_family_and_the_api_one_in_the_primary() -> None:
     objects = FakeObjects()
     cidrs, dns_ips = ("fd00:10:96::/112", "10.96.0.0/16"), ("fd00:10:96::a", "10.96.0.10")
     asyncio.run(bootstrap(objects, replace(FACTS, service_ip="fd00:10:96::1", service_cidrs=cidrs, dns_ips=dns_ips)))
@@ -60,14 +60,14 @@ def test_names_are_served_at_an_address_of_each_family_and_the_api_at_the_primar
     assert ranges and ranges["spec"]["cidrs"] == list(cidrs)
 
 
-def test_a_cluster_whose_class_has_another_name_gets_no_second_default() -> None:
+def test_existing_default_class_prevents_a_second_default() -> None:
     objects = FakeObjects()
     objects.put(storage.STORAGE_CLASS, local_path.storage_class("local-path", is_default=True))
     asyncio.run(bootstrap(objects, FACTS))
     assert [found["metadata"]["name"] for found in objects.cached_list(storage.STORAGE_CLASS)] == ["local-path"]
 
 
-def test_classes_are_the_default_where_something_serves_them() -> None:
+def test_classes_are_default_only_if_their_controller_is_enabled() -> None:
     objects = FakeObjects()
     asyncio.run(bootstrap(objects, replace(FACTS, has_ingress=False, has_volumes=False)))
     assert list(objects.cached_list(storage.STORAGE_CLASS)) == []
@@ -76,7 +76,7 @@ def test_classes_are_the_default_where_something_serves_them() -> None:
     assert objects.cached(networking.INGRESS_CLASS, "kajitori") is not None
 
 
-def test_a_users_additions_stay_and_what_is_missing_comes_back() -> None:
+def test_user_additions_are_kept_and_missing_defaults_restored() -> None:
     objects = started()
     extra = {"verbs": ["get"], "apiGroups": ["example.com"], "resources": ["widgets"]}
 
@@ -92,7 +92,7 @@ def test_a_users_additions_stay_and_what_is_missing_comes_back() -> None:
 
 
 @pytest.mark.parametrize(("autoupdate", "stays"), [("true", False), ("false", True)])
-def test_a_default_that_is_none_any_more_goes_unless_a_user_has_made_it_his_own(autoupdate: str, stays: bool) -> None:
+def test_retired_default_is_deleted_unless_autoupdate_is_off(autoupdate: str, stays: bool) -> None:
     objects = FakeObjects()
     resource, name = RETIRED[0]
     annotations = {"rbac.authorization.kubernetes.io/autoupdate": autoupdate}
@@ -101,7 +101,7 @@ def test_a_default_that_is_none_any_more_goes_unless_a_user_has_made_it_his_own(
     assert (objects.cached(resource, name) is not None) == stays
 
 
-def test_administrators_are_bound_once_and_stay_unbound_when_somebody_says_so() -> None:
+def test_admin_binding_is_created_once_and_not_restored_after_removal() -> None:
     objects, facts = FakeObjects(), replace(FACTS, administrators="administrators")
     asked = Attributes(User("admin", ("administrators",)), "delete", "", "v1", "secrets")
     asyncio.run(bootstrap(objects, facts))
@@ -123,7 +123,7 @@ def test_the_servers_new_address_is_published() -> None:
     assert service["spec"]["ports"][0]["targetPort"] == 7443
 
 
-def test_identities_may_what_they_need_and_no_more() -> None:
+def test_identities_have_least_privilege() -> None:
     authorizer = RbacAuthorizer(started())
 
     def may(user: str, verb: str, resource: str, group: str = "", subresource: str = "") -> bool:

@@ -55,12 +55,12 @@ def _granted(group: str) -> Iterator[str]:
         ),
     ],
 )
-def test_few_writes_are_granted_to_whoever_joins(group: str, writes: set[str]) -> None:
+def test_joining_machines_get_minimal_write_permissions(group: str, writes: set[str]) -> None:
     reads = ("get ", "list ", "watch ")
     assert {text for text in _granted(group) if not text.startswith(reads)} == writes
 
 
-def test_a_bootstrap_token_reads_nodes_requests_and_facts_alone() -> None:
+def test_bootstrap_token_reads_only_nodes_csrs_and_cluster_info() -> None:
     found = {text for text in _granted("system:bootstrappers:kubeadm:default-node-token") if "create" not in text}
     facts = {f"get configmaps {name} in kube-system" for name in _FACTS}
     requests = {f"{verb} certificatesigningrequests" for verb in ("get", "list", "watch")}

@@ -70,7 +70,7 @@ def in_time(story: Callable[[Servers], Awaitable[None]], *, shared: bool = True)
     asyncio.run(run())
 
 
-def test_the_identity_lease_is_upstreams_with_the_servers_address() -> None:
+def test_identity_lease_has_upstreams_form_and_the_servers_address() -> None:
     async def story(servers: Servers) -> None:
         await servers.start(A, hostname="host")
         lease = servers.objects.cached(LEASE, lease_name("host"), "kube-system")
@@ -96,7 +96,7 @@ def test_the_name_of_a_lease_is_upstreams_hash() -> None:
     assert lease_name("host") == "apiserver-dd6egxogzxmivwqge6rcnj6rwi"
 
 
-def test_a_dead_server_goes_after_its_time_and_one_that_stops_goes_first() -> None:
+def test_crashed_server_is_removed_after_its_lease_and_a_stopping_one_at_once() -> None:
     async def story(servers: Servers) -> None:
         await servers.start(A, B, C)
         assert servers.published() == [A, B, C]
@@ -115,7 +115,7 @@ def test_a_dead_server_goes_after_its_time_and_one_that_stops_goes_first() -> No
     in_time(story)
 
 
-def test_servers_at_rest_write_nothing_but_their_leases() -> None:
+def test_idle_servers_write_only_their_leases() -> None:
     async def story(servers: Servers) -> None:
         await servers.start(A, B, C)
         await servers.clock.advance(1)
@@ -126,7 +126,7 @@ def test_servers_at_rest_write_nothing_but_their_leases() -> None:
     in_time(story)
 
 
-def test_a_server_that_stood_still_takes_nobody_away() -> None:
+def test_paused_server_does_not_remove_the_others_on_resume() -> None:
     async def story(servers: Servers) -> None:
         await servers.start(A, B)
         frozen, _ = servers.running[B]
@@ -169,7 +169,7 @@ def test_machines_with_the_same_host_name_keep_two_leases() -> None:
     in_time(story)
 
 
-def test_servers_that_pods_do_not_reach_have_leases_but_no_endpoint() -> None:
+def test_servers_unreachable_from_pods_have_leases_but_no_endpoint() -> None:
     async def story(servers: Servers) -> None:
         await servers.start("", hostname="host")
         assert len(list(servers.objects.cached_list(LEASE, "kube-system"))) == 1
@@ -233,7 +233,7 @@ def test_the_lease_is_renewed_as_soon_as_the_store_answers_again(monkeypatch: py
     in_time(story)
 
 
-def test_the_only_server_of_a_store_leaves_the_service_alone() -> None:
+def test_single_server_does_not_touch_the_kubernetes_service() -> None:
     async def story(servers: Servers) -> None:
         await servers.start(A)
         assert len(list(servers.objects.cached_list(LEASE))) == 1
@@ -244,7 +244,7 @@ def test_the_only_server_of_a_store_leaves_the_service_alone() -> None:
     in_time(story, shared=False)
 
 
-def test_a_server_with_another_time_is_logged_once(caplog: pytest.LogCaptureFixture) -> None:
+def test_server_with_clock_skew_is_logged_once(caplog: pytest.LogCaptureFixture) -> None:
     async def main() -> None:
         servers = Servers()
         await servers.start(A, B)

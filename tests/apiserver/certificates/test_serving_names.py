@@ -35,7 +35,7 @@ NODES = [node("worker", "192.0.2.7"), node("other", "192.0.2.8"), node("node-1",
         (["kubernetes"], False),
     ],
 )
-def test_a_node_serves_under_what_belongs_to_nobody_else(names: list[str], is_own: bool) -> None:
+def test_serving_certificate_names_must_belong_to_no_other_node(names: list[str], is_own: bool) -> None:
     found = [x509.IPAddress(ip_address(n)) if n[0] in ":12" else x509.DNSName(n) for n in names]
     assert are_own_names(found, "worker", NODES, SERVER) == is_own
 
@@ -60,7 +60,7 @@ def test_a_node_named_like_an_address_gets_no_certificate_for_it() -> None:
     assert not are_own_names([x509.DNSName("10.96.0.1")], "10.96.0.1", NODES, SERVER)
 
 
-def test_a_node_keeps_no_other_one_from_the_address_where_that_is_seen() -> None:
+def test_node_cannot_block_another_nodes_source_address_by_claiming_it() -> None:
     names = [x509.DNSName("worker"), x509.IPAddress(ip_address("192.0.2.7"))]
     greedy = node("greedy", "192.0.2.7")
     assert not are_own_names(names, "worker", [*NODES, greedy], SERVER, seen="192.0.2.9")
@@ -74,7 +74,7 @@ def test_a_node_keeps_no_other_one_from_the_address_where_that_is_seen() -> None
 @pytest.mark.parametrize(
     ("name", "allowed"), [("worker", True), ("first-host", False), ("Kubernetes", False), ("*.default.svc", False)]
 )
-def test_a_node_name_cannot_stand_for_a_server(name: str, allowed: bool) -> None:
+def test_node_name_cannot_impersonate_a_server(name: str, allowed: bool) -> None:
     labels = {"kubernetes.io/hostname": "First-Host"}
     described = {"annotations": {"kajitori.io/server": "192.0.2.1:6443"}, "labels": labels}
     assert are_own_names([x509.DNSName(name)], name, [], b"", [{"metadata": described}]) is allowed

@@ -103,7 +103,7 @@ def test_a_certificate_names_one_user_and_no_uid() -> None:
     assert [(attribute.oid, attribute.value) for attribute in found] == asked[1:3]
 
 
-def test_who_asks_for_no_usage_of_the_key_gets_a_certificate_that_says_nothing_of_it() -> None:
+def test_request_without_key_usages_gets_a_certificate_without_the_extension() -> None:
     """The manual's example has `usages: [client auth]`. OpenSSL refuses a key usage extension without a bit."""
     _, certificate = sign(request(CLIENT, "jane", ["client auth"], approved=True))
     assert certificate is not None
@@ -113,7 +113,7 @@ def test_who_asks_for_no_usage_of_the_key_gets_a_certificate_that_says_nothing_o
     assert list(purposes) == [ExtendedKeyUsageOID.CLIENT_AUTH]
 
 
-def test_a_node_renews_its_own_client_certificate_without_anyone() -> None:
+def test_node_client_certificate_renewal_is_auto_approved() -> None:
     usages = ["client auth", "digital signature"]
     stored, certificate = sign(request(KUBELET_CLIENT, "system:node:n1", usages, approved=False))
     assert condition_is(stored, "Approved")
@@ -123,7 +123,7 @@ def test_a_node_renews_its_own_client_certificate_without_anyone() -> None:
     assert certificate is None
 
 
-def test_what_the_signer_does_not_sign_fails_with_a_reason() -> None:
+def test_unsignable_request_fails_with_a_reason() -> None:
     stored, certificate = sign(request(KUBELET_SERVING, "jane", ["server auth", "digital signature"], approved=True))
     assert certificate is None
     failed = next(c for c in stored["status"]["conditions"] if c["type"] == "Failed")
@@ -133,7 +133,7 @@ def test_what_the_signer_does_not_sign_fails_with_a_reason() -> None:
 @pytest.mark.parametrize(
     ("asked_s", "days"), [(None, 365), (10 * 365 * 86400, 365), (30 * 86400, 30), (600, 600 / 86400)]
 )
-def test_a_certificate_holds_for_as_long_as_asked_and_a_year_at_most(asked_s: int | None, days: float) -> None:
+def test_certificate_has_the_requested_duration_up_to_a_year(asked_s: int | None, days: float) -> None:
     csr = request(KUBELET_CLIENT, "system:node:n1", ["client auth", "digital signature"], approved=True)
     csr["spec"]["expirationSeconds"] = asked_s
     _, certificate = sign(csr)
@@ -151,7 +151,7 @@ def test_a_certificate_holds_for_as_long_as_asked_and_a_year_at_most(asked_s: in
         (x509.DNSName("n1"), None),
     ],
 )
-def test_a_kubelet_serves_under_names_of_machines_alone(name: x509.GeneralName, refused: str | None) -> None:
+def test_kubelet_serving_certificate_has_only_machine_names(name: x509.GeneralName, refused: str | None) -> None:
     usages = ["server auth", "digital signature"]
     stored, certificate = sign(
         request(KUBELET_SERVING, "system:node:n1", usages, approved=True, sans=(x509.DNSName("n1"), name))
@@ -162,7 +162,7 @@ def test_a_kubelet_serves_under_names_of_machines_alone(name: x509.GeneralName, 
     )
 
 
-def test_an_authority_of_ones_own_signs_for_its_signer_alone() -> None:
+def test_custom_ca_signs_only_for_its_signer() -> None:
     """The kind of its key does not matter: most company authorities have RSA keys."""
     clock = VirtualClock()
     objects, own = FakeObjects(clock.now()), pki.create_authority("kubernetes", clock.now())
@@ -220,7 +220,7 @@ def test_signing_is_tried_again_when_the_store_fails() -> None:
 
 
 @pytest.mark.parametrize("approved", [True, False])
-def test_what_others_settled_meanwhile_stays(approved: bool) -> None:
+def test_concurrent_signature_or_denial_is_not_overwritten(approved: bool) -> None:
     """Another server signs too, and a person may deny a request that is about to be approved."""
 
     class Overtaken(FakeObjects):
@@ -264,7 +264,7 @@ SERVER = {"labels": {"node-role.kubernetes.io/control-plane": ""}}
         ({"username": "admin", "groups": []}, "True", 5, {}, "AutoApproved"),
     ],
 )
-def test_a_token_gets_the_name_of_no_live_node_and_no_server(
+def test_bootstrap_token_cannot_take_the_name_of_a_live_node_or_a_server(
     requester: dict[str, Any], ready: str, renewed_ago_s: int, metadata: dict[str, Any], reason: str
 ) -> None:
     clock = VirtualClock()
@@ -284,6 +284,6 @@ def test_a_token_gets_the_name_of_no_live_node_and_no_server(
     assert ("certificate" in found["status"]) is (reason == "AutoApproved")
 
 
-def test_a_token_gets_no_name_that_the_first_server_may_use_later() -> None:
+def test_bootstrap_token_cannot_take_a_reserved_node_name() -> None:
     denials = [denial_for(FakeObjects(0), name, 0) for name in ("node-2", "node-b")]
     assert [denial and denial.reason for denial in denials] == ["NodeIsServer", None]

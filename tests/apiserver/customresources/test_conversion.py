@@ -140,7 +140,7 @@ def test_an_object_is_shown_in_every_version() -> None:
     run(scenario)
 
 
-def test_what_is_in_the_version_asked_for_needs_no_webhook() -> None:
+def test_object_in_the_requested_version_needs_no_webhook_call() -> None:
     async def scenario(w: World) -> None:
         await w.create("a", hostPort="h:1")
         await w.get("a", "v1")
@@ -150,7 +150,7 @@ def test_what_is_in_the_version_asked_for_needs_no_webhook() -> None:
     run(scenario)
 
 
-def test_a_list_is_one_question_and_each_object_is_converted_once() -> None:
+def test_list_makes_one_webhook_call_and_converts_each_object_once() -> None:
     async def scenario(w: World) -> None:
         for number in range(3):
             await w.create(f"a{number}", hostPort=f"h:{number}")
@@ -166,7 +166,7 @@ def test_a_list_is_one_question_and_each_object_is_converted_once() -> None:
     run(scenario)
 
 
-def test_readers_at_once_share_a_question() -> None:
+def test_concurrent_readers_share_one_webhook_call() -> None:
     async def scenario(w: World) -> None:
         await w.create("a", hostPort="h:1")
         await asyncio.gather(*(w.get("a", "v2") for _ in range(5)))
@@ -253,7 +253,7 @@ WHOSE = "conversion webhook for example.com/v1, Kind=Site"
         ({"metadata": 3}, "returned invalid metadata: invalid metadata of type int64 in converted object"),
     ],
 )
-def test_an_object_that_will_not_do_is_refused(change: dict[str, Any], message: str) -> None:
+def test_invalid_converted_object_is_rejected(change: dict[str, Any], message: str) -> None:
     async def scenario(w: World) -> None:
         await w.create("a", hostPort="h:1")
         w.webhook.spoil = lambda obj: {**obj, **change}
@@ -265,7 +265,7 @@ def test_an_object_that_will_not_do_is_refused(change: dict[str, Any], message: 
     run(scenario)
 
 
-def test_a_webhook_that_cannot_be_reached_fails_the_request_and_is_asked_again() -> None:
+def test_unreachable_webhook_fails_the_request_and_is_retried() -> None:
     async def scenario(w: World) -> None:
         await w.create("a", hostPort="h:1")
         w.webhook.failure = 'Post "https://x/?timeout=30s": refused'
@@ -278,7 +278,7 @@ def test_a_webhook_that_cannot_be_reached_fails_the_request_and_is_asked_again()
     run(scenario)
 
 
-def test_what_a_version_does_not_know_is_pruned() -> None:
+def test_fields_unknown_to_a_version_are_pruned() -> None:
     async def scenario(w: World) -> None:
         await w.create("a", hostPort="h:1")
         w.webhook.spoil = lambda obj: {**obj, "spec": {**obj["spec"], "extra": 1}}
@@ -317,7 +317,7 @@ def test_a_watch_in_another_version_keeps_the_order() -> None:
 
 
 @pytest.mark.parametrize("strategy", ["Webhook", "None"])
-def test_fields_are_selected_by_in_each_version(strategy: str) -> None:
+def test_field_selectors_work_in_each_version(strategy: str) -> None:
     async def scenario(w: World) -> None:
         await w.create("a", hostPort="h:1")
         await w.create("b", hostPort="g:1")
@@ -332,7 +332,7 @@ def test_fields_are_selected_by_in_each_version(strategy: str) -> None:
     run(scenario, strategy=strategy)
 
 
-def test_without_a_webhook_only_the_version_is_another_and_what_is_not_stored_is_lost() -> None:
+def test_strategy_none_changes_only_the_api_version_and_prunes() -> None:
     async def scenario(w: World) -> None:
         await w.create("a", hostPort="h:1")
         await w.create("b", "v2", host="h", port="1")
@@ -343,7 +343,7 @@ def test_without_a_webhook_only_the_version_is_another_and_what_is_not_stored_is
     run(scenario, strategy="None")
 
 
-def test_a_watch_by_a_field_sees_objects_come_and_go() -> None:
+def test_field_selector_watch_sees_additions_and_removals() -> None:
     async def scenario(w: World) -> None:
         first = await w.create("a", hostPort="g:1")
         seen: list[tuple[str, str]] = []
@@ -366,7 +366,7 @@ def test_a_watch_by_a_field_sees_objects_come_and_go() -> None:
     run(scenario)
 
 
-def test_a_changed_definition_ends_the_watches() -> None:
+def test_crd_change_ends_its_watches() -> None:
     async def scenario(w: World) -> None:
         async def follow(version: str) -> int:
             return len([event async for event in w.client.watch(w.kind(version), resource_version="0")])
@@ -382,7 +382,7 @@ def test_a_changed_definition_ends_the_watches() -> None:
     run(scenario)
 
 
-def test_a_deprecated_version_warns_whoever_uses_it() -> None:
+def test_deprecated_version_returns_a_warning() -> None:
     async def scenario(w: World) -> None:
         stored = await w.client.get(CRD, "sites.example.com")
         stored["spec"]["versions"][0]["deprecated"] = True
@@ -396,7 +396,7 @@ def test_a_deprecated_version_warns_whoever_uses_it() -> None:
     run(scenario)
 
 
-def test_a_watch_whose_webhook_fails_says_so_and_ends() -> None:
+def test_watch_ends_with_an_error_if_its_webhook_fails() -> None:
     async def scenario(w: World) -> None:
         await w.create("a", hostPort="h:1")
         w.webhook.failure = "gone"

@@ -6,7 +6,7 @@ from kajitori.apiserver.customresources import conversion_cache
 from kajitori.apiserver.customresources.conversion_cache import Memory, ShownDocuments
 
 
-def test_a_document_is_read_once_and_kept_as_it_is_when_nothing_changes() -> None:
+def test_unchanged_document_is_parsed_once_and_reused() -> None:
     reads = []
 
     def read(obj: dict[str, Any]) -> dict[str, Any]:
@@ -22,7 +22,7 @@ def test_a_document_is_read_once_and_kept_as_it_is_when_nothing_changes() -> Non
     assert reads == ["a", "a"]
 
 
-def test_the_longest_unused_go_first(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_least_recently_used_entries_are_evicted(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(conversion_cache, "DOCUMENTS", 2)
     memory: Memory[str] = Memory()
     for key in ("a", "b"):

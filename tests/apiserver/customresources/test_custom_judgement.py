@@ -35,7 +35,7 @@ TEMPLATE = {**ANYTHING, "x-kubernetes-embedded-resource": True}
         ),
     ],
 )
-def test_what_scale_shows_is_there_in_its_type(obj: dict[str, Any], expected: list[str]) -> None:
+def test_scale_fields_must_have_their_types(obj: dict[str, Any], expected: list[str]) -> None:
     assert [error.detail for error in CustomValidation(ANYTHING, SCALE).validate(obj)] == expected
 
 
@@ -55,7 +55,7 @@ def test_numbers_as_go_prints_them(value: float, text: str) -> None:
     assert go_text(value) == text
 
 
-def test_objects_inside_say_what_they_are_and_have_metadata() -> None:
+def test_embedded_resources_need_kind_and_metadata() -> None:
     schema = {"type": "object", "properties": {"spec": {"type": "array", "items": TEMPLATE}}}
     obj = {"spec": [{"kind": "Pod_", "metadata": {"labels": {"a b": "c"}, "unknown": 1, "creationTimestamp": None}}]}
     met: list[Any] = []
@@ -69,7 +69,7 @@ def test_objects_inside_say_what_they_are_and_have_metadata() -> None:
         coerce(schema, {"spec": [{"kind": 3}]}, conform_definition)
 
 
-def test_a_change_of_the_status_is_judged_by_the_statuss_schema_alone() -> None:
+def test_status_update_is_validated_by_the_status_schema_only() -> None:
     text = {"type": "object", "properties": {"a": {"type": "string"}}}
     validation = CustomValidation({"type": "object", "properties": {"spec": text, "status": text}})
     old = {"spec": {"a": 1}}
@@ -78,7 +78,7 @@ def test_a_change_of_the_status_is_judged_by_the_statuss_schema_alone() -> None:
     assert validation.revalidate_status({**old, "status": {"a": 1}}, {**old, "status": {"a": 1}}) == []
 
 
-def test_a_list_that_had_repetitions_may_keep_having_them() -> None:
+def test_existing_list_duplicates_are_ratcheted() -> None:
     items = {"type": "array", "x-kubernetes-list-type": "set", "items": {"type": "string"}}
     validation = CustomValidation({"type": "object", "properties": {"a": items}})
     assert len(validation.validate({"a": ["x", "x"]})) == 1
@@ -86,13 +86,13 @@ def test_a_list_that_had_repetitions_may_keep_having_them() -> None:
     assert validation.revalidate({"a": ["x", "x", "x"]}, {"a": ["x", "x"]}) == []
 
 
-def test_the_schema_speaks_of_the_name_too() -> None:
+def test_schema_can_constrain_the_name() -> None:
     name = {"type": "object", "properties": {"name": {"type": "string", "maxLength": 2}}}
     validation = CustomValidation({"type": "object", "properties": {"metadata": name}})
     assert [error.field for error in validation.validate({"metadata": {"name": "abc"}})] == ["metadata.name"]
 
 
-def test_repetitions_are_told_once_and_items_of_maps_are_objects() -> None:
+def test_duplicates_are_reported_once_and_map_list_items_must_be_objects() -> None:
     keyed = {"type": "array", "items": ANYTHING, "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["k"]}
     validation = CustomValidation({"type": "object", "properties": {"a": keyed}})
     assert [error.field for error in validation.validate({"a": [{"k": 1}, {"k": 1}, {"k": 1}]})] == ["a[1]"]
@@ -100,7 +100,7 @@ def test_repetitions_are_told_once_and_items_of_maps_are_objects() -> None:
     assert messages[-1] == "must be an object for an array of list-type map"
 
 
-def test_an_enumeration_without_null_refuses_it_where_null_is_a_type() -> None:
+def test_enum_without_null_rejects_null_in_a_nullable_field() -> None:
     text = {"type": "string", "nullable": True, "enum": ["a"]}
     validation = CustomValidation({"type": "object", "properties": {"a": text}})
     assert [str(error) for error in validation.validate({"a": None})] == [
@@ -114,13 +114,13 @@ def test_large_numbers_with_an_exponent_are_no_integers() -> None:
     assert len(validation.validate({"a": 1e30})) > 0
 
 
-def test_of_alternatives_the_one_with_most_checks_says_what_is_wrong() -> None:
+def test_failed_alternatives_report_the_closest_match() -> None:
     text = {"type": "string", "anyOf": [{"pattern": "^a"}, {"format": "date"}]}
     _, nearest = CustomValidation({"type": "object", "properties": {"a": text}}).validate({"a": "x"})
     assert nearest.detail == 'a in body must be of type date: "x"'
 
 
-def test_repetitions_below_keys_of_maps_are_told_as_upstream_writes_keys() -> None:
+def test_duplicates_below_map_keys_use_upstreams_path_format() -> None:
     values = {"type": "array", "items": {"type": "integer"}, "x-kubernetes-list-type": "set"}
     spec = {"type": "object", "additionalProperties": values}
     validation = CustomValidation({"type": "object", "properties": {"spec": spec}})

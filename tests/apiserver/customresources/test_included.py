@@ -89,7 +89,7 @@ BAD = {
 }
 
 
-def test_good_documents_are_taken_and_bad_ones_refused() -> None:
+def test_valid_documents_are_accepted_and_invalid_ones_rejected() -> None:
     async def scenario(plane: ControlPlane, _: CustomResourceDefinitions) -> None:
         for number, document in enumerate(GOOD):
             document = {**document, "metadata": {**document["metadata"], "name": f"good-{number}"}}
@@ -101,7 +101,7 @@ def test_good_documents_are_taken_and_bad_ones_refused() -> None:
     during(scenario)
 
 
-def test_a_definition_that_a_user_changed_stays() -> None:
+def test_crd_changed_by_a_user_is_not_overwritten() -> None:
     async def scenario(plane: ControlPlane, custom: CustomResourceDefinitions) -> None:
         newer = [copy.deepcopy(found) for found in definitions()]
         for definition in newer:
@@ -116,7 +116,7 @@ def test_a_definition_that_a_user_changed_stays() -> None:
     during(scenario)
 
 
-def test_a_joined_node_reads_what_gateways_name_and_may_refer_to() -> None:
+def test_joined_node_reads_objects_that_gateways_may_reference() -> None:
     async def scenario(plane: ControlPlane, _: CustomResourceDefinitions) -> None:
         authorizer = IngressAuthorizer(plane.server.objects, plane.registry)
         node = User("system:node:n1", ("system:nodes", "system:authenticated"))

@@ -72,7 +72,7 @@ class World:
         return self.objects.put(CRD, crd)
 
 
-def test_a_definition_is_established_and_served() -> None:
+def test_crd_is_established_and_served() -> None:
     world = World()
     stored = asyncio.run(world.create(definition()))
     assert condition_is(stored, "Established")
@@ -90,7 +90,7 @@ def test_a_definition_is_established_and_served() -> None:
     assert [c.cell(obj, world.clock.now()) for c in resource.columns] == ["w", 10, "60s"]
 
 
-def test_names_in_use_are_refused_until_they_are_free() -> None:
+def test_conflicting_names_are_rejected_until_they_are_free() -> None:
     async def scenario() -> None:
         world = World()
         task = asyncio.ensure_future(world.custom.run())
@@ -109,7 +109,7 @@ def test_names_in_use_are_refused_until_they_are_free() -> None:
     asyncio.run(scenario())
 
 
-def test_a_short_name_that_is_refused_is_left_out_and_comes_when_it_is_free() -> None:
+def test_conflicting_short_name_is_omitted_until_it_is_free() -> None:
     async def scenario() -> None:
         world = World()
         task = asyncio.ensure_future(world.custom.run())
@@ -152,7 +152,7 @@ def test_approval_of_a_protected_group_is_a_condition() -> None:
     assert conformant["message"] == 'not approved: "unapproved, a test"'
 
 
-def test_a_definition_goes_after_its_instances() -> None:
+def test_crd_is_deleted_after_its_instances() -> None:
     async def scenario() -> None:
         world = World()
         task = asyncio.ensure_future(world.custom.run())
@@ -203,7 +203,7 @@ def test_versions_share_one_store() -> None:
     assert only.stored_as is not None
 
 
-def test_columns_end_where_a_path_cannot_be_read() -> None:
+def test_printer_columns_end_at_an_invalid_json_path() -> None:
     columns = [
         {"name": name, "type": "string", "jsonPath": path} for name, path in (("A", ".a"), ("B", ".b["), ("C", ".c"))
     ]
@@ -235,7 +235,7 @@ def test_json_paths() -> None:
 
 
 @pytest.mark.parametrize("path", [".a[", ".a[b]", ".a[?(@.b]", ".a[?(@.b==')]", "#a", "....a", ".a[-]"])
-def test_what_is_no_json_path(path: str) -> None:
+def test_invalid_json_path_is_rejected(path: str) -> None:
     with pytest.raises(ValueError):
         compile_path(path)
 

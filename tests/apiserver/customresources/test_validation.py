@@ -29,12 +29,12 @@ def messages(new: Object, old: Object | None = None) -> list[str]:
     return [str(error) for error in VALIDATION.revalidate({"spec": new}, {"spec": old})]
 
 
-def test_rules_are_judged_with_the_schema() -> None:
+def test_cel_rules_are_validated_with_the_schema() -> None:
     assert messages({"name": "abc", "n": 6}) == []
     assert messages({"name": "abc", "n": 5}) == ["spec.n: Invalid value: 5: failed rule: self > 5"]
 
 
-def test_rules_wait_until_the_form_is_right() -> None:
+def test_cel_rules_are_skipped_while_the_schema_has_errors() -> None:
     assert messages({"name": "abcd", "n": 5}) == [
         "spec.name: Too long: may not be more than 3 bytes",
         "<nil>: Invalid value: null: some validation rules were not checked because the object was invalid; correct "
@@ -42,13 +42,13 @@ def test_rules_wait_until_the_form_is_right() -> None:
     ]
 
 
-def test_what_a_change_leaves_as_it_was_is_tolerated() -> None:
+def test_errors_in_unchanged_fields_are_ratcheted() -> None:
     assert messages({"name": "abcd", "n": 7}, {"name": "abcd", "n": 6}) == []
     assert len(messages({"name": "abcde", "n": 7}, {"name": "abcd", "n": 7})) == 2
     assert messages({"n": 1, "name": "b"}, {"n": 1, "name": "a"}) == []
 
 
-def test_items_with_keys_are_known_again_wherever_they_stand() -> None:
+def test_map_list_items_are_correlated_after_reordering() -> None:
     old = {"items": [{"id": "1", "v": "wrong"}]}
     moved = {"items": [{"id": "0", "v": "a"}, {"id": "1", "v": "wrong"}]}
     assert messages(moved, old) == []

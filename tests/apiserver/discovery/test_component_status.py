@@ -29,7 +29,7 @@ def ask(name: str = "", verb: str = "list", accept: str = "", **selectors: str) 
     return orjson.loads(response.body)
 
 
-def test_each_part_says_how_it_is() -> None:
+def test_each_component_reports_its_health() -> None:
     found = ask()
     assert (found["kind"], found["apiVersion"], found["metadata"]) == ("ComponentStatusList", "v1", {})
     assert [item["metadata"]["name"] for item in found["items"]] == ["scheduler", "controller-manager", "etcd-0"]
@@ -42,7 +42,7 @@ def test_each_part_says_how_it_is() -> None:
     }
 
 
-def test_a_table_has_a_row_for_each() -> None:
+def test_table_has_a_row_for_each_component() -> None:
     table = ask(accept="application/json;as=Table;g=meta.k8s.io;v=v1")
     assert [column["name"] for column in table["columnDefinitions"]] == ["Name", "Status", "Message", "Error"]
     assert [row["cells"] for row in table["rows"]] == [
@@ -52,7 +52,7 @@ def test_a_table_has_a_row_for_each() -> None:
     ]
 
 
-def test_selectors_choose() -> None:
+def test_selectors_filter_components() -> None:
     assert ask(label_selector="a=b")["items"] == []
     assert [item["metadata"]["name"] for item in ask(field_selector="metadata.name=etcd-0")["items"]] == ["etcd-0"]
     assert len(ask(field_selector="metadata.name!=etcd-0")["items"]) == 2
@@ -61,7 +61,7 @@ def test_selectors_choose() -> None:
         ask(field_selector="x=y")
 
 
-def test_what_is_not_there_and_what_cannot_be_done() -> None:
+def test_unknown_component_and_unsupported_methods() -> None:
     with pytest.raises(NotFound, match='componentstatus "nope" not found'):
         ask("nope", "get")
     with pytest.raises(MethodNotAllowed, match="watch is not supported on resources of kind"):

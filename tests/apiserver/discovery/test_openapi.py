@@ -28,7 +28,7 @@ def ask(openapi: OpenApi, path: str, method: str = "GET", **headers: str) -> tup
     return answer, dict(answer.headers)
 
 
-def test_the_index_names_documents_by_hash_and_a_wrong_hash_leads_to_the_right_one(openapi: OpenApi) -> None:
+def test_index_has_content_hashes_and_a_stale_hash_redirects(openapi: OpenApi) -> None:
     index, _ = ask(openapi, "/openapi/v3")
     link = orjson.loads(index.body)["paths"]["apis/apps/v1"]["serverRelativeURL"]
     found, headers = ask(openapi, link)
@@ -63,7 +63,7 @@ def test_the_index_names_documents_by_hash_and_a_wrong_hash_leads_to_the_right_o
         ("GET", {"range": "bytes=" + "9" * 5000 + "-"}, 200),
     ],
 )
-def test_conditions(openapi: OpenApi, method: str, headers: dict[str, str], status: int) -> None:
+def test_conditional_requests(openapi: OpenApi, method: str, headers: dict[str, str], status: int) -> None:
     tag = ask(openapi, APPS)[1]["ETag"]
     said = {name: value.replace("TAG", tag) for name, value in headers.items()}
     answer, _ = ask(openapi, APPS, method, **said)
@@ -73,7 +73,7 @@ def test_conditions(openapi: OpenApi, method: str, headers: dict[str, str], stat
 @pytest.mark.parametrize(
     ("wanted", "part"), [("bytes=0-9", (0, 10)), ("bytes=2-", (2, None)), ("bytes=-5", (-5, None))]
 )
-def test_ranges(openapi: OpenApi, wanted: str, part: tuple[int, int | None]) -> None:
+def test_range_requests(openapi: OpenApi, wanted: str, part: tuple[int, int | None]) -> None:
     whole, _ = ask(openapi, APPS)
     answer, headers = ask(openapi, APPS, range=wanted)
     assert answer.status == 206 and answer.body == whole.body[part[0] : part[1]]
@@ -95,12 +95,12 @@ def test_ranges(openapi: OpenApi, wanted: str, part: tuple[int, int | None]) -> 
         ("application/json;q=high", "application/json"),
     ],
 )
-def test_the_form_that_is_wanted_most(header: str, form: str | None) -> None:
+def test_most_preferred_media_type_is_served(header: str, form: str | None) -> None:
     assert chosen(header, FORMS) == form
 
 
 @pytest.mark.parametrize("path", ["/openapi/v3/nothing", "/openapi/v3/", f"{APPS}/"])
-def test_what_is_no_document_of_version_3_is_not_found_without_a_word(openapi: OpenApi, path: str) -> None:
+def test_unknown_v3_document_returns_an_empty_404(openapi: OpenApi, path: str) -> None:
     answer, _ = ask(openapi, path)
     assert (answer.status, answer.body) == (404, b"")
 
@@ -110,7 +110,7 @@ def test_version_2_has_no_paths_below_it(openapi: OpenApi) -> None:
     assert openapi.answer(context)() is None
 
 
-def test_version_3_is_not_given_in_other_forms(openapi: OpenApi) -> None:
+def test_v3_rejects_other_media_types(openapi: OpenApi) -> None:
     answer, headers = ask(openapi, APPS, accept=PROTOBUF)
     assert (answer.status, headers["Vary"]) == (406, "Accept")
     assert ask(openapi, APPS, accept="garbage")[0].body == b""

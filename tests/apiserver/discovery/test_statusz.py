@@ -36,7 +36,7 @@ def test_the_root_lists_every_path_there_is(in_cluster):
     in_cluster(scenario)
 
 
-def test_since_when_it_runs_and_with_which_flags():
+def test_statusz_has_the_start_time_and_flagz_the_flags():
     clock = VirtualClock()
     about = About(clock, "v1.36.2+kajitori", ["--feature=a=b", "--audit-log-path=-"])
     asyncio.run(clock.advance(3 * 3600 + 62))
@@ -67,7 +67,7 @@ def test_since_when_it_runs_and_with_which_flags():
 
 
 @pytest.mark.parametrize("accept", ["application/json", "application/yaml", "application/json;as=Statusz"])
-def test_there_is_no_other_form(in_cluster, accept):
+def test_other_media_types_are_not_acceptable(in_cluster, accept):
     async def scenario(plane):
         status, headers, body = await get(plane, "/statusz", accept)
         assert (status, headers["content-type"]) == (406, accept.partition(";")[0])
@@ -76,7 +76,7 @@ def test_there_is_no_other_form(in_cluster, accept):
     in_cluster(scenario)
 
 
-def test_a_refusal_has_the_form_that_was_asked_for(in_cluster):
+def test_error_uses_the_requested_media_type(in_cluster):
     async def scenario(plane):
         status, headers, body = await get(plane, f"{MAPS}/none", "application/yaml")
         assert (status, headers["content-type"]) == (404, "application/yaml")
@@ -95,7 +95,7 @@ def test_a_refusal_has_the_form_that_was_asked_for(in_cluster):
     ("path", "why"), [(".", "may not be '.'"), ("..", "may not be '..'"), ("a%25b", "may not contain '%'")]
 )
 @pytest.mark.parametrize("method", ["GET", "DELETE"])
-def test_a_name_that_can_be_nobodys(in_cluster, method, path, why):
+def test_invalid_name_in_the_path_is_rejected(in_cluster, method, path, why):
     async def scenario(plane):
         status, _, body = await get(plane, f"{MAPS}/{path}", method=method)
         name = path.replace("%25", "%")
@@ -108,7 +108,7 @@ def test_a_name_that_can_be_nobodys(in_cluster, method, path, why):
 @pytest.mark.parametrize(
     "path", ["/apis/authentication.k8s.io/v1/tokenreviews/x", "/api/v1/namespaces/default/bindings/x"]
 )
-def test_what_is_only_asked_has_no_name(in_cluster, method, path):
+def test_review_resources_have_no_named_path(in_cluster, method, path):
     async def scenario(plane):
         assert (await get(plane, path, method=method))[0] == 404
 

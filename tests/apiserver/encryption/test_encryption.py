@@ -57,7 +57,7 @@ async def stored(storage: Storage, key: str = SECRET) -> bytes:
 
 @pytest.mark.parametrize("kind", ["aescbc", "aesgcm", "secretbox"])
 @pytest.mark.parametrize("value", [b"", b"{}", b"x" * 16, b"y" * 100_001])
-def test_what_goes_in_comes_out_and_is_unreadable_in_between(tmp_path: Path, kind: str, value: bytes) -> None:
+def test_values_round_trip_and_are_encrypted_in_storage(tmp_path: Path, kind: str, value: bytes) -> None:
     async def scenario() -> None:
         inner = MemoryStorage()
         storage = encrypted(inner, configuration(tmp_path, f"{kind}:one"))
@@ -102,7 +102,7 @@ def test_values_of_upstreams_format_are_read(tmp_path: Path, kind: str, sealed: 
     run(scenario)
 
 
-def test_the_first_key_writes_and_all_read(tmp_path: Path) -> None:
+def test_first_key_encrypts_and_all_keys_decrypt(tmp_path: Path) -> None:
     async def scenario() -> None:
         inner = MemoryStorage()
         await inner.commit(Put(SECRET + "0", b"plain"))
@@ -131,7 +131,7 @@ def test_the_first_key_writes_and_all_read(tmp_path: Path) -> None:
         ("identity", ["aescbc:one"], "plain text"),
     ],
 )
-def test_what_no_key_opens_is_neither_served_nor_lost(
+def test_undecryptable_value_is_neither_served_nor_deleted(
     tmp_path: Path, written: str, read: list[str], named: str
 ) -> None:
     async def scenario() -> None:
@@ -152,7 +152,7 @@ def test_what_no_key_opens_is_neither_served_nor_lost(
 
 
 @pytest.mark.parametrize("kind", ["aesgcm", "secretbox"])
-def test_a_key_of_the_same_name_but_other_bytes_or_a_flipped_bit_opens_nothing(tmp_path: Path, kind: str) -> None:
+def test_wrong_key_bytes_or_a_flipped_bit_fail_decryption(tmp_path: Path, kind: str) -> None:
     async def scenario() -> None:
         inner = MemoryStorage()
         storage = encrypted(inner, configuration(tmp_path, f"{kind}:one"))
@@ -165,7 +165,7 @@ def test_a_key_of_the_same_name_but_other_bytes_or_a_flipped_bit_opens_nothing(t
     run(scenario)
 
 
-def test_a_value_moved_to_another_place_is_not_accepted(tmp_path: Path) -> None:
+def test_value_moved_to_another_storage_key_is_rejected(tmp_path: Path) -> None:
     """aesgcm binds a value to its key in the store, so that somebody with access to the disk cannot swap secrets."""
 
     async def scenario() -> None:
@@ -179,7 +179,7 @@ def test_a_value_moved_to_another_place_is_not_accepted(tmp_path: Path) -> None:
     run(scenario)
 
 
-def test_what_was_stored_before_is_encrypted_on_request(tmp_path: Path) -> None:
+def test_existing_values_are_encrypted_on_request(tmp_path: Path) -> None:
     async def scenario() -> None:
         inner = MemoryStorage()
         for key in (SECRET, SECRET + "0", MAP):
@@ -195,7 +195,7 @@ def test_what_was_stored_before_is_encrypted_on_request(tmp_path: Path) -> None:
     run(scenario)
 
 
-def test_what_another_server_deleted_is_not_remembered_as_stale(tmp_path: Path) -> None:
+def test_key_deleted_by_another_server_is_not_tracked_as_stale(tmp_path: Path) -> None:
     async def scenario() -> None:
         inner = MemoryStorage()
         written = await inner.commit(Put(SECRET, b"plain"))
@@ -242,7 +242,9 @@ def test_events_and_conflicts_come_decrypted(tmp_path: Path) -> None:
         ("['*.*']", "example.org", "things", True),
     ],
 )
-def test_which_resources_are_meant(tmp_path: Path, resources: str, group: str, plural: str, sealed: bool) -> None:
+def test_resource_patterns_select_the_encrypted_resources(
+    tmp_path: Path, resources: str, group: str, plural: str, sealed: bool
+) -> None:
     encryption = configuration(tmp_path, "aescbc:one", resources=resources)
     assert (encryption.transformer_of(group, plural) is not None) is sealed
 
@@ -315,7 +317,7 @@ HEAD = "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\n"
         ),
     ],
 )
-def test_a_mistake_is_told_with_its_place_and_never_with_the_key(tmp_path: Path, text: str, place: str) -> None:
+def test_configuration_error_has_its_position_but_never_the_key(tmp_path: Path, text: str, place: str) -> None:
     path = tmp_path / "e.yaml"
     path.write_text(text)
     with pytest.raises(BadConfiguration) as caught:
@@ -359,7 +361,7 @@ def test_the_database_holds_no_plaintext_anywhere(tmp_path: Path) -> None:
     run(scenario)
 
 
-def test_writing_the_same_again_migrates(tmp_path: Path) -> None:
+def test_unchanged_update_reencrypts_a_stale_value(tmp_path: Path) -> None:
     async def scenario() -> None:
         inner = MemoryStorage()
         async with ControlPlane(storage=inner) as plane:

@@ -95,7 +95,7 @@ def test_values_are_stored_in_upstreams_envelope(tmp_path: Path) -> None:
     run(tmp_path, scenario)
 
 
-def test_a_seed_is_asked_for_once(tmp_path: Path) -> None:
+def test_seed_is_requested_from_the_plugin_once(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         await w.storage.commit(Put(PLACE, b"value"))
         again = World(tmp_path, w.inner)
@@ -126,7 +126,7 @@ def test_another_key_means_a_new_seed_and_stale_values(tmp_path: Path) -> None:
     run(tmp_path, scenario)
 
 
-def test_what_has_not_been_confirmed_for_three_minutes_writes_nothing(tmp_path: Path) -> None:
+def test_writes_fail_after_three_minutes_without_a_healthy_status(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         await w.storage.commit(Put(PLACE, b"value"))
         w.plugin.down = "gone"
@@ -174,7 +174,7 @@ def test_a_plugin_that_comes_up_later_is_found_within_ten_seconds(tmp_path: Path
         ({"key_id": "key-2", "encrypts_with": "key-3"}, "with a key other than its current one"),
     ],
 )
-def test_what_is_wrong_with_a_plugin_is_said(tmp_path: Path, change: dict[str, str], why: str) -> None:
+def test_plugin_errors_are_reported(tmp_path: Path, change: dict[str, str], why: str) -> None:
     async def scenario(w: World) -> None:
         for name, value in change.items():
             setattr(w.plugin, name, value)
@@ -187,7 +187,7 @@ def test_what_is_wrong_with_a_plugin_is_said(tmp_path: Path, change: dict[str, s
     run(tmp_path, scenario)
 
 
-def test_a_value_that_cannot_be_opened_says_what_why_and_what_to_do(tmp_path: Path) -> None:
+def test_decryption_error_names_key_reason_and_fix(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         await w.storage.commit(Put(PLACE, b"value"))
         again = World(tmp_path, w.inner)
@@ -205,7 +205,7 @@ def test_a_value_that_cannot_be_opened_says_what_why_and_what_to_do(tmp_path: Pa
     run(tmp_path, scenario)
 
 
-def test_a_file_is_taken_up_when_its_plugins_are_well(tmp_path: Path) -> None:
+def test_reloaded_configuration_applies_once_its_plugins_are_healthy(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         await w.storage.commit(Put(PLACE, b"value"))
         first, w.plugin = w.plugin, Plugin()
@@ -246,13 +246,13 @@ def test_figures_have_upstreams_names(tmp_path: Path) -> None:
 
 
 @given(st.binary(), st.text(min_size=1, max_size=50), st.binary(min_size=1, max_size=1024))
-def test_an_envelope_comes_back(data: bytes, key_id: str, source: bytes) -> None:
+def test_envelope_round_trips(data: bytes, key_id: str, source: bytes) -> None:
     wrap = wrapped(key_id, source, {"a.example.com": b"1", "b.example.com": b""})
     assert unpacked(packed(wrap, data)) == (wrap, data)
 
 
 @given(st.binary(max_size=200))
-def test_noise_is_no_envelope_or_a_valid_one(noise: bytes) -> None:
+def test_random_bytes_are_rejected_or_parse_as_an_envelope(noise: bytes) -> None:
     try:
         wrap, _ = unpacked(noise)
     except WrongKey:
@@ -261,7 +261,7 @@ def test_noise_is_no_envelope_or_a_valid_one(noise: bytes) -> None:
 
 
 @given(st.binary(), st.binary(max_size=100))
-def test_a_seed_opens_what_it_sealed_at_that_place_alone(value: bytes, place: bytes) -> None:
+def test_sealed_value_opens_only_with_its_seed_and_storage_key(value: bytes, place: bytes) -> None:
     seed = Seed(b"s" * 32)
     sealed = seed.seal(value, place)
     assert seed.open(sealed, place) == value
@@ -324,7 +324,7 @@ async def serve(plugin: Plugin, place: str) -> grpc.aio.Server:
 
 
 @pytest.mark.parametrize("name", ["{}/kms.sock", "@{}"])
-def test_over_a_real_socket_from_the_api_to_the_plugin_and_back(
+def test_encryption_round_trips_over_a_real_plugin_socket(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
     place = name.format(tmp_path)

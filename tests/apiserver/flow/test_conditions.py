@@ -8,7 +8,7 @@ from kajitori.testing.objects import FakeObjects
 SPEC = {"priorityLevelConfiguration": {"name": "mine"}, "rules": []}
 
 
-def test_a_schema_says_whether_its_level_exists():
+def test_flow_schema_condition_reports_a_missing_priority_level():
     async def main():
         objects, clock = FakeObjects(), VirtualClock()
         objects.put(FLOW_SCHEMA, {"metadata": {"name": "a"}, "spec": SPEC})

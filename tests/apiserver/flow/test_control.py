@@ -89,7 +89,7 @@ def run(scenario, **options):
     asyncio.run(main())
 
 
-def test_with_seats_to_spare_nobody_waits():
+def test_requests_do_not_wait_while_seats_are_free():
     async def scenario(world):
         flow = world.flow.flow_of(creating(tenant("a")))
         assert flow.headers[0][1] == "uid-global-default" and b"PriorityLevel-UID: uid-global-default\r\n" in flow.lines
@@ -100,7 +100,7 @@ def test_with_seats_to_spare_nobody_waits():
     run(scenario)
 
 
-def test_one_tenants_flood_leaves_nodes_leaders_and_administrators_alone():
+def test_one_tenants_load_does_not_delay_nodes_leaders_or_administrators():
     async def scenario(world):
         for _ in range(400):
             world.spawn(world.client(creating(tenant("elephant"))))
@@ -150,7 +150,7 @@ def test_idle_levels_lend_seats_and_get_them_back():
     run(scenario)
 
 
-def test_who_waits_too_long_is_refused():
+def test_request_that_waits_too_long_is_rejected():
     async def scenario(world):
         for _ in range(60):
             world.spawn(world.request(creating(tenant("slow")), takes_s=60))
@@ -170,7 +170,7 @@ def test_who_waits_too_long_is_refused():
     run(scenario)
 
 
-def test_a_full_queue_refuses_at_once_and_says_when_to_come_back():
+def test_full_queue_rejects_immediately_with_retry_after():
     async def scenario(world):
         for _ in range(400):
             world.spawn(world.request(creating(tenant("flood")), takes_s=1))
@@ -187,7 +187,7 @@ def test_a_full_queue_refuses_at_once_and_says_when_to_come_back():
     run(scenario)
 
 
-def test_a_level_without_queues_refuses_what_it_cannot_run():
+def test_level_without_queues_rejects_excess_requests():
     async def scenario(world):
         stranger = Attributes(User("odd"), "create", "", "v1", "configmaps", "", "default")
         limit = world.flow.configuration.levels["catch-all"].seats.nominal
@@ -201,7 +201,7 @@ def test_a_level_without_queues_refuses_what_it_cannot_run():
     run(scenario)
 
 
-def test_a_client_that_hangs_up_while_it_waits_leaves_its_place():
+def test_disconnected_client_is_removed_from_the_queue():
     async def scenario(world):
         for _ in range(60):
             world.spawn(world.request(creating(tenant("slow")), takes_s=5))
@@ -214,7 +214,7 @@ def test_a_client_that_hangs_up_while_it_waits_leaves_its_place():
     run(scenario)
 
 
-def test_refusals_that_go_on_double_the_time_to_come_back():
+def test_continued_rejections_double_retry_after():
     async def scenario(world):
         world.objects.put(
             PRIORITY_LEVEL_CONFIGURATION,
@@ -301,7 +301,7 @@ def test_wide_lists_take_more_seats_but_never_a_whole_level(objects, query, expe
     assert flow.width_of(flow.flow_of(creating(tenant("a"))), POD, Query(query)) == expected
 
 
-def test_the_seats_of_a_list_are_returned_in_the_next_turn():
+def test_list_seats_are_released_in_the_next_loop_iteration():
     later = []
     control = FlowControl(VirtualClock(), 10, next_turn=later.append)
     flow = control.flow_of(creating(tenant("a")))

@@ -30,17 +30,17 @@ def test_a_borrowing_limit_bounds_what_a_level_may_reach():
     assert seat_limits(310, specs)["a"] == SeatLimits(10, 10, 15)
 
 
-def test_half_a_seat_is_a_whole_one():
+def test_fractional_seats_round_up():
     specs = {"a": {"type": "Limited", "limited": {"lendablePercent": 50, "borrowingLimitPercent": 50}}}
     assert seat_limits(5, specs)["a"] == SeatLimits(5, 2, 5)
     assert seat_limits(10, {**specs, "b": specs["a"]})["a"] == SeatLimits(5, 2, 8)
 
 
-def test_idle_levels_lend_what_they_may_to_the_one_in_need():
+def test_idle_levels_lend_up_to_their_lendable_limit():
     assert allocate(100, [Wish(500, 40, 100), Wish(0, 10, 100), Wish(0, 20, 100)]) == [70, 10, 20]
 
 
-def test_two_in_need_share_in_proportion():
+def test_two_busy_levels_borrow_proportionally():
     assert allocate(90, [Wish(200, 10, 90), Wish(100, 10, 90)]) == [60, 30]
 
 
@@ -48,7 +48,7 @@ def test_two_in_need_share_in_proportion():
     st.integers(1, 1000),
     st.lists(st.tuples(st.floats(0, 1e4), st.floats(0, 200), st.floats(0, 800)), min_size=1, max_size=8),
 )
-def test_bounds_hold_and_seats_are_neither_lost_nor_made(total, drawn):
+def test_bounds_hold_and_the_total_of_seats_is_conserved(total, drawn):
     wishes = [Wish(max(target, lower), lower, lower + more) for target, lower, more in drawn]
     given_seats = allocate(total, wishes)
     for wish, seats in zip(wishes, given_seats, strict=True):

@@ -32,7 +32,7 @@ def schema_of(asked):
         (User("nobody"), "list", "", "pods", "", "", None),
     ],
 )  # fmt: skip
-def test_who_asks_for_what_decides_the_schema(user, verb, group, resource, subresource, namespace, expected):
+def test_user_and_request_select_the_flow_schema(user, verb, group, resource, subresource, namespace, expected):
     asked = Attributes(user, verb, group, "v1", resource, subresource, namespace)
     if expected is None:
         with pytest.raises(StopIteration):
@@ -44,11 +44,11 @@ def test_who_asks_for_what_decides_the_schema(user, verb, group, resource, subre
 @pytest.mark.parametrize(
     ("path", "expected"), [("/healthz", "probes"), ("/livez/ping", "probes"), ("/metrics", "global-default")]
 )
-def test_paths_match_by_name_and_by_what_is_below(path, expected):
+def test_non_resource_urls_match_exactly_or_by_prefix(path, expected):
     assert schema_of(Attributes(JANE, "get", path=path)) == expected
 
 
-def test_a_flow_is_told_from_others_as_the_schema_says():
+def test_distinguisher_method_separates_flows():
     asked = Attributes(JANE, "list", "", "v1", "pods", "", "shop")
     assert distinguisher({"distinguisherMethod": {"type": "ByUser"}}, asked) == "jane"
     assert distinguisher({"distinguisherMethod": {"type": "ByNamespace"}}, asked) == "shop"

@@ -31,7 +31,7 @@ def test_hands_are_spread_over_all_queues():
     assert len(dealt) == 64 and max(dealt.values()) < 2 * min(dealt.values())
 
 
-def test_one_that_floods_does_not_keep_another_waiting():
+def test_heavy_flow_does_not_delay_another():
     queues = FairQueues()
     for _ in range(200):
         join(queues, "elephant")
@@ -43,7 +43,7 @@ def test_one_that_floods_does_not_keep_another_waiting():
     assert len(turns) <= 7  # at most one from each queue of the elephant's hand before it
 
 
-def test_a_flow_fills_its_own_hand_and_is_then_refused():
+def test_flow_is_rejected_once_its_queues_are_full():
     queues, shape = FairQueues(), QueueShape(64, 2, 5)
     for _ in range(10):
         join(queues, "elephant", shape)
@@ -52,7 +52,7 @@ def test_a_flow_fills_its_own_hand_and_is_then_refused():
     assert queues.join(waiting("mouse"), deal("mouse", shape), 5)
 
 
-def test_long_requests_count_for_what_they_took():
+def test_long_requests_are_charged_their_duration():
     queues, shape = FairQueues(), QueueShape(2, 1, 500)
     names = {deal(name, shape): name for name in "abcdefgh"}
     slow, quick = names.values()
@@ -68,7 +68,7 @@ def test_long_requests_count_for_what_they_took():
     assert 2.5 < served[quick] / served[slow] < 3.5
 
 
-def test_who_gives_up_leaves_no_trace():
+def test_cancelled_request_leaves_no_state():
     queues = FairQueues()
     first, second = join(queues, "a"), join(queues, "a", width=3)
     queues.leave(first)
@@ -78,7 +78,7 @@ def test_who_gives_up_leaves_no_trace():
 
 
 @given(st.lists(st.tuples(st.sampled_from("abcdef"), st.integers(1, 5), st.booleans())))
-def test_everyone_who_waits_is_served_once(steps):
+def test_every_queued_request_is_dispatched_once(steps):
     queues, joined, served = FairQueues(), [], []
     for flow, width, serve in steps:
         joined.append(join(queues, flow, QueueShape(8, 2, 1000), width))

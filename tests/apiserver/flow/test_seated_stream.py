@@ -78,7 +78,7 @@ def test_a_client_that_pauses_loses_its_seat_and_gets_the_rest_with_a_new_one(pl
     play(scenario)
 
 
-def test_the_seat_of_a_response_that_is_never_read_comes_back(play):
+def test_seat_of_an_unread_response_is_released(play):
     async def scenario(get, clock):
         assert [(await get()).status for _ in range(2)] == [200, 429]
         await clock.advance(HOLD_S)

@@ -94,7 +94,7 @@ def test_a_request_that_is_wider_than_its_level_runs_alone():
     assert [server.take(1, 1, width=5), server.take(0, 1)] == [1, 0]
 
 
-def test_the_seats_of_a_worker_that_has_exited_come_back():
+def test_seats_of_an_exited_worker_are_released():
     server = Server(3, 4)
     assert [server.take(0, 1), server.take(1, 4), server.take(2, 4)] == [1, 3, 0]
     server.siblings[0].seats.clear(1)
@@ -127,7 +127,7 @@ def test_levels_lend_and_take_back_seats_across_workers():
     assert nodes.current().limit >= nodes.seats.nominal
 
 
-def test_a_full_table_gives_only_rows_of_idle_levels_away(monkeypatch):
+def test_full_table_reuses_only_rows_of_idle_levels(monkeypatch):
     monkeypatch.setattr(seat_table, "ROWS", 1)
     server = Server(2, 1, defaults=True)
     assert [server.take(0, 1, TENANT), server.take(1, 1, NODE)] == [1, 0]

@@ -36,7 +36,7 @@ def test_a_burst_begins_in_order_and_in_slices():
     assert list(Counter(begun.values()).values()) == [WRITES_A_TURN] * 3 + [5]
 
 
-def test_cancelled_writes_leave_their_places_to_the_next():
+def test_cancelled_writes_release_their_slots():
     cancelled = range(WRITES_A_TURN, 3 * WRITES_A_TURN)
     begun = begin_all(4 * WRITES_A_TURN, cancelled)
     assert list(Counter(begun.values()).values()) == [WRITES_A_TURN] * 2

@@ -46,7 +46,7 @@ def drained(watches_s: float) -> tuple[list[float], list[float]]:
     return asyncio.run(main())
 
 
-def test_watches_end_one_after_the_other_during_their_grace() -> None:
+def test_watches_close_gradually_during_the_grace_period() -> None:
     watches, others = drained(8.0)
     assert watches == [2.0, 4.0, 6.0, 8.0]
     assert others == [0.0] * 4

@@ -132,7 +132,7 @@ PARTS = st.sampled_from(
 
 @settings(max_examples=300)
 @given(st.lists(st.one_of(PARTS, st.binary(max_size=40)), max_size=14))
-def test_whatever_arrives_is_answered_or_hung_up_on(pieces):
+def test_any_input_gets_a_response_or_a_closed_connection(pieces):
     _, transport = fed(pieces)
     for status, body in answers(bytes(transport.written)):
         assert status in (100, 200) or 400 <= status < 500
@@ -184,7 +184,7 @@ UPGRADE = b"PUT / HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n"
         ([UPGRADE + b"Transfer-Encoding: chunked\r\n\r\n"], 400),
     ],
 )
-def test_too_much_and_too_ambiguous_is_refused(pieces, status):
+def test_oversized_or_ambiguous_requests_are_rejected(pieces, status):
     server, transport = fed(pieces)
     assert [found for found, _ in answers(bytes(transport.written))] == [status]
     assert transport.over and not server.requests
@@ -197,12 +197,12 @@ def test_too_much_and_too_ambiguous_is_refused(pieces, status):
         (b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n\r\nhe", LIMITS.body_timeout_s + 1),
     ],
 )
-def test_who_is_too_slow_is_told_so(sent, after_s):
+def test_slow_client_gets_a_timeout_response(sent, after_s):
     _, transport = fed([sent], after_s=after_s)
     assert [status for status, _ in answers(bytes(transport.written))] == [408] and transport.over
 
 
-def test_one_byte_now_and_then_does_not_keep_a_header_open():
+def test_trickled_header_bytes_do_not_extend_the_timeout():
     async def main():
         server, transport = Server(), Transport()
         connection = HttpConnection(server)

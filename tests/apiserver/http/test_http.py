@@ -193,7 +193,7 @@ def test_percent_encoding_and_absolute_targets():
         (b"POST /echo HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n1388\r\n" + b"x" * 5000 + b"\r\n", 413),
     ],
 )
-def test_what_is_not_a_request_is_refused_and_hung_up_on(sent, status):
+def test_malformed_request_is_rejected_and_the_connection_closed(sent, status):
     async def scenario(site, server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(sent)
@@ -205,7 +205,7 @@ def test_what_is_not_a_request_is_refused_and_hung_up_on(sent, status):
     serve(scenario)
 
 
-def test_a_request_that_does_not_end_is_given_up():
+def test_unfinished_request_times_out():
     clock = VirtualClock()
 
     async def scenario(site, server, port):
@@ -317,7 +317,7 @@ def test_a_stream_stops_when_its_reader_has_gone():
     serve(scenario)
 
 
-def test_a_slow_reader_is_noticed():
+def test_slow_reader_causes_backpressure():
     async def scenario(site, server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port, limit=1024)
         writer.write(b"GET /watch HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -350,7 +350,7 @@ def test_others_are_served_while_a_large_body_waits_for_its_reader():
     serve(scenario)
 
 
-def test_pulled_streams_end_whole_or_break_off_visibly():
+def test_pulled_stream_completes_or_aborts_visibly():
     async def scenario(site, server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET /stream HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -363,7 +363,7 @@ def test_pulled_streams_end_whole_or_break_off_visibly():
     serve(scenario)
 
 
-def test_an_old_client_gets_a_stream_that_ends_with_the_connection():
+def test_http_1_0_stream_ends_by_closing_the_connection():
     async def scenario(site, server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(b"GET /stream HTTP/1.0\r\n\r\n")
@@ -388,7 +388,7 @@ def test_an_upgrade_hands_over_the_connection_with_what_was_read():
     serve(scenario)
 
 
-def test_an_upgrade_that_is_declined_is_a_request_like_any_other():
+def test_declined_upgrade_is_served_as_a_normal_request():
     async def scenario(site, server, port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         upgrade = b"GET /plain HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n"
@@ -400,7 +400,7 @@ def test_an_upgrade_that_is_declined_is_a_request_like_any_other():
     serve(scenario)
 
 
-def test_draining_finishes_what_is_under_way_and_accepts_nothing_more():
+def test_drain_finishes_active_requests_and_accepts_no_new_ones():
     async def scenario(site, server, port):
         busy = await asyncio.open_connection("127.0.0.1", port)
         busy[1].write(b"GET /slow HTTP/1.1\r\nHost: x\r\n\r\n")

@@ -24,7 +24,7 @@ async def _site(request):
     return Response(200, request.connection.peer.encode(), "text/plain")
 
 
-def test_the_owner_is_answered_as_a_client_of_this_machine(tmp_path):
+def test_socket_owner_is_served_as_a_local_client(tmp_path):
     async def main():
         server, path = HttpServer(_site, SystemClock()), tmp_path / "api.sock"
         path.write_text("of an earlier process")
@@ -79,7 +79,7 @@ def _served(folder, client):
 @pytest.mark.parametrize(
     ("issue", "expected"), [(pki.issue_client, b"anna 127.0.0.1 socket"), (pki.issue_person, b"anna 127.0.0.1 TLS")]
 )
-def test_a_certificate_counts_on_the_socket_or_else_over_tls(tmp_path, issue, expected):
+def test_certificate_authenticates_on_the_socket_or_falls_back_to_tls(tmp_path, issue, expected):
     async def client(port):
         pair = issue(CA, "anna", (), NOW_S)
         access = ClusterAccess(

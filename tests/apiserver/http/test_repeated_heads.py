@@ -82,7 +82,7 @@ def test_a_wrong_or_excessive_length_goes_to_the_parser(name: bytes, stated: byt
     assert known.match(_posting(stated, body, name), _BODY_BYTES_MAX) is None
 
 
-def test_a_request_without_header_lines_is_known_again() -> None:
+def test_request_without_headers_hits_the_cache() -> None:
     assert _knowing(_request(lines=b""), _parsed()).match(_request(lines=b""), _BODY_BYTES_MAX) is not None
 
 
@@ -108,16 +108,16 @@ def test_anything_else_goes_to_the_parser(data: bytes) -> None:
 
 
 @pytest.mark.parametrize("name", ["transfer-encoding", "expect", "upgrade"])
-def test_heads_that_change_how_bytes_are_read_are_not_kept(name: str) -> None:
+def test_heads_that_change_body_framing_are_not_cached(name: str) -> None:
     assert _knowing(_request(), _parsed(headers={name: "x"})).match(_request(), _BODY_BYTES_MAX) is None
 
 
-def test_two_requests_in_one_piece_are_not_kept_as_one() -> None:
+def test_two_requests_in_one_read_are_not_cached_as_one() -> None:
     both = _request() + _request()
     assert _knowing(both, _parsed()).match(both, _BODY_BYTES_MAX) is None
 
 
-def test_the_oldest_head_makes_room() -> None:
+def test_oldest_head_is_evicted() -> None:
     requests = [_request(lines=b"Host: %d\r\n" % number) for number in range(3)]
     heads = RepeatedHeads(2)
     for request in requests:
@@ -125,13 +125,13 @@ def test_the_oldest_head_makes_room() -> None:
     assert [heads.match(request, _BODY_BYTES_MAX) is not None for request in requests] == [False, True, True]
 
 
-def test_forgotten_heads_go_to_the_parser() -> None:
+def test_evicted_heads_go_to_the_parser() -> None:
     heads = _knowing(_request(), _parsed())
     heads.forget()
     assert heads.match(_request(), _BODY_BYTES_MAX) is None
 
 
 @given(st.binary(max_size=200))
-def test_arbitrary_bytes_match_only_what_they_spell(data: bytes) -> None:
+def test_arbitrary_bytes_match_only_an_identical_head(data: bytes) -> None:
     again = _knowing(_request(), _parsed()).match(data, _BODY_BYTES_MAX)
     assert again is None or data == _request(again.method.encode(), again.target)

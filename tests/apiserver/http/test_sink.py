@@ -48,7 +48,7 @@ def run(test: Callable[[], Awaitable[None]]) -> None:
     asyncio.run(main())
 
 
-def test_what_is_pushed_in_one_turn_is_one_chunk() -> None:
+def test_writes_of_one_loop_iteration_form_one_chunk() -> None:
     async def test() -> None:
         connection, _, to = sink()
         to.write(b"one\n")
@@ -62,7 +62,7 @@ def test_what_is_pushed_in_one_turn_is_one_chunk() -> None:
     run(test)
 
 
-def test_what_many_are_sent_is_framed_once_and_at_once() -> None:
+def test_broadcast_is_framed_once_and_written_immediately() -> None:
     async def test() -> None:
         shared = SharedChunk()
         (a, _, to_a), (b, _, to_b), (c, _, to_c) = sink(shared), sink(shared), sink(shared)
@@ -76,7 +76,7 @@ def test_what_many_are_sent_is_framed_once_and_at_once() -> None:
     run(test)
 
 
-def test_what_many_are_sent_comes_after_what_waits_for_this_one() -> None:
+def test_broadcast_is_written_after_pending_data() -> None:
     async def test() -> None:
         connection, _, to = sink()
         to.write(b"backlog\n")
@@ -87,7 +87,7 @@ def test_what_many_are_sent_comes_after_what_waits_for_this_one() -> None:
     run(test)
 
 
-def test_the_end_is_written_after_what_waits_and_a_stop_drops_it() -> None:
+def test_end_flushes_pending_data_and_stop_discards_it() -> None:
     async def test() -> None:
         (ended, _, to_ended), (stopped, _, to_stopped) = sink(), sink()
         to_ended.write(b"last\n")
@@ -100,7 +100,7 @@ def test_the_end_is_written_after_what_waits_and_a_stop_drops_it() -> None:
     run(test)
 
 
-def test_a_source_is_asked_to_wait_and_then_for_more() -> None:
+def test_source_is_paused_and_resumed_by_backpressure() -> None:
     async def test() -> None:
         connection, source, to = sink()
         to.write(b"x" * PENDING_BYTES_MAX)
@@ -115,7 +115,7 @@ def test_a_source_is_asked_to_wait_and_then_for_more() -> None:
     run(test)
 
 
-def test_who_cannot_be_written_to_is_hung_up_on_and_the_others_are_served() -> None:
+def test_failed_write_closes_only_its_own_connection() -> None:
     async def test() -> None:
         (broken, _, to_broken), (whole, _, to_whole) = sink(), sink()
         broken.write = lambda data: 1 / 0  # type: ignore[assignment,method-assign,return-value]

@@ -129,7 +129,7 @@ def test_old_protocols_are_refused(folder):
     serve(folder, scenario)
 
 
-def test_a_handshake_that_is_not_made_is_given_up(folder):
+def test_incomplete_handshake_times_out(folder):
     async def scenario(port):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         assert await reader.read() == b""
@@ -168,7 +168,7 @@ async def shown(port, folder, name=None):
     return x509.load_der_x509_certificate(der).subject.rfc4514_string()
 
 
-def test_the_chain_by_which_a_client_was_verified_is_known(folder):
+def test_verified_client_chain_is_available(folder):
     async def scenario(port):
         assert await fetch(port, client_context(folder, "jane")) == "CN=jane CN=ours"
         assert await fetch(port, client_context(folder, "deep")) == "CN=deep CN=between CN=ours"
@@ -179,7 +179,7 @@ def test_the_chain_by_which_a_client_was_verified_is_known(folder):
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 @pytest.mark.parametrize("name", ["mallory", "namesake", "itself", "below", "serving"])
-def test_a_client_in_whom_nobody_vouches_is_let_in_without_a_chain(folder, name, version):
+def test_untrusted_client_connects_without_a_chain(folder, name, version):
     async def scenario(port):
         context = client_context(folder, name)
         context.minimum_version = context.maximum_version = version
@@ -190,7 +190,7 @@ def test_a_client_in_whom_nobody_vouches_is_let_in_without_a_chain(folder, name,
 
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
-def test_a_client_that_comes_back_is_verified_again(folder, version):
+def test_reconnecting_client_is_verified_again(folder, version):
     """If an earlier session were resumed, OpenSSL would not know the client's chain any more."""
 
     def twice(port):
@@ -213,14 +213,14 @@ def test_a_client_that_comes_back_is_verified_again(folder, version):
     serve_with(serving(folder), scenario)
 
 
-def test_an_expired_client_is_let_in_to_be_refused_with_words(folder):
+def test_expired_client_certificate_connects_and_gets_an_error_message(folder):
     async def scenario(port):
         assert await fetch(port, client_context(folder, "late")) == "CN=late CN=ours"
 
     serve_with(serving(folder), scenario)
 
 
-def test_changed_files_count_for_new_connections(folder, tmp_path):
+def test_changed_files_apply_to_new_connections(folder, tmp_path):
     for name in ("server", "ca"):
         shutil.copy(folder / f"{name}.crt", tmp_path)
     shutil.copy(folder / "server.key", tmp_path)
@@ -243,7 +243,7 @@ def test_changed_files_count_for_new_connections(folder, tmp_path):
     serve_with(tls, scenario)
 
 
-def test_names_that_clients_ask_for_have_their_own_certificate(folder):
+def test_sni_names_get_their_own_certificate(folder):
     other = KeyPair(folder / "other.crt", folder / "other.key")
 
     async def scenario(port):
@@ -255,7 +255,7 @@ def test_names_that_clients_ask_for_have_their_own_certificate(folder):
     serve_with(serving(folder, named=((other, ("a.example.com", "*.example.org")),)), scenario)
 
 
-def test_only_the_chosen_suites_and_versions_are_spoken(folder):
+def test_only_configured_suites_and_versions_are_negotiated(folder):
     async def agreed(port, version):
         context = client_context(folder)
         context.minimum_version = context.maximum_version = version
@@ -279,7 +279,7 @@ def test_only_the_chosen_suites_and_versions_are_spoken(folder):
     serve_with(serving(folder, minimum=ssl.TLSVersion.TLSv1_3), newer)
 
 
-def test_every_suite_that_may_be_named_is_one_of_openssl():
+def test_every_configurable_suite_exists_in_openssl():
     for suite in ciphers._OPENSSL:
         ssl.create_default_context().set_ciphers(":".join(ciphers.openssl_names([suite])))
     with pytest.raises(ValueError, match="unknown cipher suite TLS_FOO; choose from TLS_AES_128_GCM_SHA256"):

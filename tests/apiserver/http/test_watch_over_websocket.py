@@ -74,7 +74,7 @@ def watchers(plane: ControlPlane) -> int:
     return plane.server.cache.kind(core.CONFIG_MAP).watcher_count
 
 
-def test_each_event_is_a_message_of_text(in_cluster: Callable[[Scenario], None]) -> None:
+def test_each_event_is_a_text_message(in_cluster: Callable[[Scenario], None]) -> None:
     async def scenario(plane: ControlPlane) -> None:
         await plane.add(config_map("a"))
         browser = await Browser.open(plane, protocols="base64url.bearer.authorization.k8s.io.c2VjcmV0, any.example")
@@ -92,7 +92,7 @@ def test_each_event_is_a_message_of_text(in_cluster: Callable[[Scenario], None])
     ("protocol", "opcode", "decode"),
     [("binary.k8s.io", BINARY, bytes), ("base64.binary.k8s.io", TEXT, base64.b64decode)],
 )
-def test_a_protocol_of_bytes_is_kept_to(
+def test_binary_subprotocol_sends_binary_messages(
     in_cluster: Callable[[Scenario], None], protocol: str, opcode: int, decode: Callable[[bytes], bytes]
 ) -> None:
     async def scenario(plane: ControlPlane) -> None:
@@ -106,7 +106,7 @@ def test_a_protocol_of_bytes_is_kept_to(
     in_cluster(scenario)
 
 
-def test_the_watch_ends_with_its_time_and_says_so(in_cluster: Callable[[Scenario], None]) -> None:
+def test_watch_timeout_sends_a_close_frame(in_cluster: Callable[[Scenario], None]) -> None:
     async def scenario(plane: ControlPlane) -> None:
         browser = await Browser.open(plane, "&timeoutSeconds=5")
         assert watchers(plane) == 1
@@ -120,7 +120,7 @@ def test_the_watch_ends_with_its_time_and_says_so(in_cluster: Callable[[Scenario
 
 
 @pytest.mark.parametrize("polite", [True, False])
-def test_a_browser_that_leaves_is_watched_for_no_more(in_cluster: Callable[[Scenario], None], polite: bool) -> None:
+def test_watch_stops_when_the_client_disconnects(in_cluster: Callable[[Scenario], None], polite: bool) -> None:
     async def scenario(plane: ControlPlane) -> None:
         browser = await Browser.open(plane)
         if polite:
@@ -137,7 +137,7 @@ def test_a_browser_that_leaves_is_watched_for_no_more(in_cluster: Callable[[Scen
     in_cluster(scenario)
 
 
-def test_what_a_slow_browser_has_not_read_waits_for_it(in_cluster: Callable[[Scenario], None]) -> None:
+def test_unread_events_are_kept_for_a_slow_client(in_cluster: Callable[[Scenario], None]) -> None:
     async def scenario(plane: ControlPlane) -> None:
         for number in range(12):
             await plane.add(config_map(f"c{number:02}", "x" * 1_000_000))
@@ -150,7 +150,7 @@ def test_what_a_slow_browser_has_not_read_waits_for_it(in_cluster: Callable[[Sce
     in_cluster(scenario)
 
 
-def test_a_handshake_that_is_none_gets_a_status_and_begins_no_watch(in_cluster: Callable[[Scenario], None]) -> None:
+def test_invalid_handshake_gets_a_status_and_starts_no_watch(in_cluster: Callable[[Scenario], None]) -> None:
     async def scenario(plane: ControlPlane) -> None:
         browser = await Browser.open(plane, sec_websocket_version="8")
         assert browser.head.startswith("HTTP/1.1 400 ")

@@ -55,7 +55,7 @@ async def test_a_restart_loses_nothing(config):
     ],
 )
 @asynchronous
-async def test_writes_that_a_crash_kept_from_the_journal_are_recovered_or_reported(config, is_compacted, expected):
+async def test_writes_lost_in_a_crash_are_recovered_or_reported(config, is_compacted, expected):
     store, saved = config.path.with_name("store.db"), config.path.with_name("saved")
     await begin(config, storage := await SqliteStorage.open(store))
     shutil.copy(config.path, saved)
@@ -92,7 +92,7 @@ async def test_the_journal_of_another_cluster_is_discarded(config):
 
 
 @asynchronous
-async def test_a_damaged_journal_begins_again(config):
+async def test_damaged_journal_is_recreated(config):
     await begin(config, storage := MemoryStorage())
     config.path.write_bytes(b"rubbish" * 1000)
     assert await history(config, storage) == ([], ["unrecorded"])

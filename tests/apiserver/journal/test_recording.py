@@ -144,7 +144,7 @@ async def test_the_data_of_secrets_is_neither_stored_nor_shown(tmp_path):
 
 @pytest.mark.parametrize("noise", ["object", "kind", "namespace", "deleted namespaces"])
 @asynchronous
-async def test_noise_displaces_only_its_own_past(noise, tmp_path):
+async def test_noisy_writer_evicts_only_its_own_entries(noise, tmp_path):
     config = JournalConfig(tmp_path / "journal", size_bytes=2 << 20)
     async with journaled(config) as (_, alice):
         for namespace in ("default", "loud"):
@@ -193,7 +193,7 @@ async def test_writes_beyond_the_buffer_become_a_gap(monkeypatch):
 
 
 @asynchronous
-async def test_a_response_is_bounded_and_says_so(monkeypatch):
+async def test_response_is_bounded_and_marked_as_truncated(monkeypatch):
     monkeypatch.setattr(reader, "RESPONSE_BYTES_MAX", 25_000)
     async with journaled() as (_, alice):
         for name in "abc":
@@ -216,7 +216,7 @@ async def test_bad_queries_are_rejected():
 
 
 @asynchronous
-async def test_a_server_without_a_journal_says_so():
+async def test_server_without_a_journal_reports_that():
     async with ControlPlane() as plane:
         with pytest.raises(NoJournal, match="--journal-size"):
             await changes(plane.client)

@@ -39,7 +39,7 @@ def test_a_request_is_counted_under_upstreams_labels(in_cluster):
     in_cluster(scenario)
 
 
-def test_what_dashboards_ask_for_is_there(in_cluster):
+def test_metrics_used_by_common_dashboards_exist(in_cluster):
     async def scenario(plane):
         await plane.client.raw("GET", "/api/v1/configmaps")
         text = plane.server.metrics.exposed()[0].decode()
@@ -70,7 +70,7 @@ def test_what_dashboards_ask_for_is_there(in_cluster):
     in_cluster(scenario)
 
 
-def test_open_metrics_is_answered_to_who_asks_for_it(in_cluster):
+def test_open_metrics_is_served_on_request(in_cluster):
     async def scenario(plane):
         await plane.client.raw("GET", "/api/v1/configmaps")
         body, kind = plane.server.metrics.exposed("application/openmetrics-text;version=1.0.0;q=0.8,text/plain;q=0.5")
@@ -98,7 +98,7 @@ def test_buckets_add_up_and_values_are_escaped():
     ]
 
 
-def test_indicators_begin_at_50_ms_and_lose_nothing():
+def test_sli_buckets_start_at_50_ms_and_count_every_request():
     metrics = Metrics()
     info = request_info("GET", "/version", Query(""))
     for duration_s in (0.001, 0.02, 0.04, 0.05, 0.2, 100):
@@ -140,7 +140,7 @@ def test_levels_queues_and_requests_can_be_dumped(in_cluster):
     in_cluster(scenario)
 
 
-def test_who_stops_says_so_before_it_refuses(in_cluster):
+def test_readyz_fails_during_the_shutdown_delay(in_cluster):
     async def scenario(plane):
         plane.server.config = ApiServerConfig(shutdown_delay_s=5)
         ready, live = Request("GET", "/readyz"), Request("GET", "/livez")
@@ -157,7 +157,7 @@ def test_who_stops_says_so_before_it_refuses(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_store_that_does_not_answer_fails_the_check(in_cluster):
+def test_unresponsive_datastore_fails_the_health_check(in_cluster):
     async def scenario(plane):
         async def never():
             await plane.clock.sleep(1000)
@@ -171,7 +171,7 @@ def test_a_store_that_does_not_answer_fails_the_check(in_cluster):
     in_cluster(scenario)
 
 
-def test_the_stores_answers_are_timed_by_operation_and_kind(in_cluster):
+def test_datastore_requests_are_timed_by_operation_and_kind(in_cluster):
     async def scenario(plane):
         await plane.client.create(CONFIG_MAP, {"metadata": {"name": "a", "namespace": "default"}, "data": {}})
         await plane.client.delete(CONFIG_MAP, "a", "default")

@@ -26,7 +26,7 @@ def samples(metrics: Metrics) -> dict[str, float]:
     return {name: float(value) for name, value in (line.rsplit(" ", 1) for line in lines if line[0] != "#")}
 
 
-def test_what_the_cache_and_the_store_tell_is_counted(in_cluster):
+def test_cache_and_datastore_metrics_are_counted(in_cluster):
     async def scenario(plane):
         response = await plane.server.answer(Request("GET", "/api/v1/configmaps", Query("watch=1")), ADMIN)
         response.source.start(_Sink())
@@ -96,7 +96,7 @@ class _Door:
         return (Verdict.ALLOW if attributes.verb == "list" else Verdict.DENY), ""
 
 
-def test_who_was_known_and_what_was_allowed_is_counted():
+def test_authentication_and_authorization_results_are_counted():
     async def main():
         async with ControlPlane() as plane:
             door = _Door(plane.clock)
@@ -128,7 +128,7 @@ def test_who_was_known_and_what_was_allowed_is_counted():
     asyncio.run(main())
 
 
-def test_who_hangs_up_before_the_answer_is_counted(in_cluster):
+def test_client_that_disconnects_before_the_response_is_counted(in_cluster):
     async def scenario(plane):
         begun = asyncio.Event()
 
@@ -149,7 +149,7 @@ def test_who_hangs_up_before_the_answer_is_counted(in_cluster):
     in_cluster(scenario)
 
 
-def test_deprecated_kinds_that_are_asked_for_are_shown(in_cluster):
+def test_requested_deprecated_apis_are_reported(in_cluster):
     async def scenario(plane):
         shown = 'apiserver_requested_deprecated_apis{group="",version="v1",resource="endpoints",subresource="",'
         assert not any(name.startswith(shown) for name in samples(plane.server.metrics))

@@ -81,7 +81,7 @@ def run(folder: Path, scenario: Callable[[World], Awaitable[None]]) -> None:
     asyncio.run(main())
 
 
-def test_a_change_counts_at_once_and_nothing_happens_without_one(tmp_path: Path) -> None:
+def test_changed_file_is_reloaded_immediately_and_only_then(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         await w.clock.advance(10 * LOOK_S)
         assert w.taken == []
@@ -93,7 +93,7 @@ def test_a_change_counts_at_once_and_nothing_happens_without_one(tmp_path: Path)
     run(tmp_path, scenario)
 
 
-def test_what_the_kernel_does_not_tell_of_is_found_within_a_minute(tmp_path: Path) -> None:
+def test_polling_finds_a_change_that_inotify_missed(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         for watched in (lambda *_: Told(), untold):
             taken: list[bytes] = []
@@ -115,7 +115,7 @@ def test_what_the_kernel_does_not_tell_of_is_found_within_a_minute(tmp_path: Pat
     run(tmp_path, scenario)
 
 
-def test_the_kernel_tells_of_changed_and_replaced_files(tmp_path: Path) -> None:
+def test_inotify_reports_changed_and_replaced_files(tmp_path: Path) -> None:
     async def main() -> None:
         try:
             watch = DirectoryWatch(tmp_path)
@@ -129,7 +129,7 @@ def test_the_kernel_tells_of_changed_and_replaced_files(tmp_path: Path) -> None:
     asyncio.run(main())
 
 
-def test_what_cannot_be_used_is_counted_once_and_changes_nothing(tmp_path: Path) -> None:
+def test_invalid_file_is_counted_once_and_changes_nothing(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         before = w.shown()
         w.write(b"bad")
@@ -144,7 +144,7 @@ def test_what_cannot_be_used_is_counted_once_and_changes_nothing(tmp_path: Path)
     run(tmp_path, scenario)
 
 
-def test_a_file_that_is_gone_is_looked_for_again(tmp_path: Path) -> None:
+def test_missing_file_is_retried(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
         w.file.unlink()
         w.watch.wake()
@@ -161,7 +161,7 @@ def test_a_file_that_is_gone_is_looked_for_again(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("read_after_s", "reloads"), [(-1.0, 1), (1.0, 0)])
-def test_a_file_that_changed_while_the_server_started_is_taken_up(tmp_path, read_after_s, reloads):
+def test_file_changed_during_startup_is_reloaded(tmp_path, read_after_s, reloads):
     path, taken = tmp_path / "config", []
     path.write_text("new")
 

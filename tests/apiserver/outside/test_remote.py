@@ -80,7 +80,7 @@ def test_a_review_goes_to_the_path_of_the_kubeconfig_with_its_credentials(tmp_pa
         ([(200, b"[]")], 1, False),
     ],
 )
-def test_what_may_pass_is_tried_again(
+def test_transient_errors_are_retried(
     tmp_path: Path, answers: list[tuple[int, bytes]], asked: int, works: bool
 ) -> None:
     async def main() -> None:
@@ -97,7 +97,7 @@ def test_what_may_pass_is_tried_again(
     asyncio.run(main())
 
 
-def test_a_server_that_is_not_there_is_unanswered(tmp_path: Path) -> None:
+def test_unreachable_server_raises_an_error(tmp_path: Path) -> None:
     async def main() -> None:
         caller = ReviewCaller(kubeconfig(tmp_path, 1), Quick())
         with pytest.raises(Unanswered, match=r"127\.0\.0\.1:1"):
@@ -106,12 +106,12 @@ def test_a_server_that_is_not_there_is_unanswered(tmp_path: Path) -> None:
     asyncio.run(main())
 
 
-def test_a_kubeconfig_that_cannot_be_used_is_named(tmp_path: Path) -> None:
+def test_invalid_kubeconfig_is_named_in_the_error(tmp_path: Path) -> None:
     with pytest.raises(BadConfiguration, match=f"^{tmp_path}/none: "):
         ReviewCaller(tmp_path / "none", Quick())
 
 
-def test_answers_are_bounded_and_a_caller_who_leaves_does_not_spoil_it_for_the_others() -> None:
+def test_responses_are_bounded_and_a_cancelled_caller_does_not_affect_others() -> None:
     async def main() -> None:
         clock, asked = VirtualClock(), 0
         answers: Answers[int] = Answers(clock, kept_max=2)

@@ -99,7 +99,7 @@ def test_binding_assigns_the_node_once() -> None:
         world.bind("n2")
 
 
-def test_binding_refuses_another_pod_of_the_name_and_one_that_goes() -> None:
+def test_binding_rejects_a_wrong_uid_or_a_terminating_pod() -> None:
     world = World()
     world.objects.put(core.POD, pod())
     with pytest.raises(Conflict, match="Precondition failed"):
@@ -127,7 +127,7 @@ def test_labels_of_a_binding_become_the_pods() -> None:
 
 
 @pytest.mark.parametrize(("kind", "zone"), [("Node", "z"), ("", None)])
-def test_a_binding_that_names_the_kind_brings_the_labels_of_the_node(kind: str, zone: str | None) -> None:
+def test_binding_with_target_kind_node_copies_topology_labels(kind: str, zone: str | None) -> None:
     world = World()
     world.objects.put(core.POD, pod())
     world.objects.put(core.NODE, {"metadata": {"name": "n1", "labels": {"topology.kubernetes.io/zone": "z"}}})
@@ -145,7 +145,7 @@ def test_eviction_without_a_budget_deletes() -> None:
         asyncio.run(world.objects.get(core.POD, "web", "default"))
 
 
-def test_an_evicted_pod_says_so_while_it_goes() -> None:
+def test_evicted_pod_gets_the_disruption_target_condition() -> None:
     world, seen = World(), list[Any]()
     world.objects.put(core.POD, pod())
     world.objects.subscribe(core.POD, lambda _, each: seen.append(condition_of(each, "DisruptionTarget")))
@@ -177,7 +177,7 @@ def test_eviction_spends_the_budget_and_stops_when_it_is_spent() -> None:
     }
 
 
-def test_a_budget_not_yet_observed_says_when_to_retry() -> None:
+def test_unobserved_budget_returns_retry_after() -> None:
     world = World()
     world.objects.put(core.POD, pod())
     world.budget(observedGeneration=0, disruptionsAllowed=1)
@@ -187,7 +187,7 @@ def test_a_budget_not_yet_observed_says_when_to_retry() -> None:
     assert refused.value.details["retryAfterSeconds"] == 10
 
 
-def test_who_is_unhealthy_or_not_yet_running_may_go() -> None:
+def test_unhealthy_or_pending_pod_can_be_evicted() -> None:
     world = World()
     world.budget(desiredHealthy=2, currentHealthy=2)
     world.objects.put(core.POD, pod(ready=False))
@@ -222,7 +222,7 @@ def test_token_request_binds_to_the_pod() -> None:
     assert claims["kubernetes.io"]["node"]["name"] == "n1"
 
 
-def test_token_request_refuses_what_does_not_fit() -> None:
+def test_invalid_token_request_is_rejected() -> None:
     world = World()
     world.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "app", "namespace": "default"}})
     world.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "other", "namespace": "default"}})
@@ -297,7 +297,7 @@ def test_a_token_request_is_for_the_account_it_names() -> None:
 
 @pytest.mark.parametrize("metadata", [{}, {"name": ""}, {"name": "other"}])
 @pytest.mark.parametrize("subresource", ["binding", "eviction"])
-def test_what_is_posted_below_a_pod_names_it(subresource: str, metadata: dict[str, str]) -> None:
+def test_subresource_body_must_name_its_pod(subresource: str, metadata: dict[str, str]) -> None:
     world = World()
     world.objects.put(core.POD, pod())
     with pytest.raises(BadRequest, match=r"name in URL does not match name in (Binding|Eviction) object"):
@@ -305,7 +305,7 @@ def test_what_is_posted_below_a_pod_names_it(subresource: str, metadata: dict[st
 
 
 @pytest.mark.parametrize("subresource", ["binding", "eviction"])
-def test_a_namespace_that_is_not_there_is_missed_before_its_pod(subresource: str) -> None:
+def test_missing_namespace_is_reported_before_the_missing_pod(subresource: str) -> None:
     world = World()
     asyncio.run(world.objects.delete(core.NAMESPACE, "default"))
     with pytest.raises(NotFound, match='namespaces "default" not found'):

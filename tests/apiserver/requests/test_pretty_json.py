@@ -21,7 +21,7 @@ MAP = "/api/v1/namespaces/default/configmaps/a"
         ("/apis", "curl/7.88.1", True),
     ],
 )
-def test_people_get_many_lines(in_cluster, path, agent, legible):
+def test_pretty_output_is_indented(in_cluster, path, agent, legible):
     async def scenario(plane):
         await plane.client.create(CONFIG_MAP, {"metadata": {"name": "a", "namespace": "default"}})
         _, _, body = await plane.client.raw("GET", path, headers={"user-agent": agent})
@@ -31,7 +31,7 @@ def test_people_get_many_lines(in_cluster, path, agent, legible):
     in_cluster(scenario)
 
 
-def test_what_is_no_json_stays(in_cluster):
+def test_non_json_body_is_unchanged(in_cluster):
     async def scenario(plane):
         _, _, plain = await plane.client.raw("GET", "/readyz")
         _, _, seen = await plane.client.raw("GET", "/readyz", headers={"user-agent": "curl/7.88.1"})

@@ -38,7 +38,7 @@ NAMESPACES = "/api/v1/namespaces"
         ("nulx", "invalid character 'x' in literal null (expecting 'l')"),
     ],
 )
-def test_json(text: str, why: str) -> None:
+def test_json_syntax_error_messages(text: str, why: str) -> None:
     assert json_error(text.encode()) == why
 
 
@@ -49,12 +49,12 @@ JSON = st.recursive(
 
 
 @given(JSON)
-def test_nothing_is_wrong_with_json(document: object) -> None:
+def test_valid_json_has_no_error(document: object) -> None:
     assert json_error(orjson.dumps(document)) == ""
 
 
 @given(st.text(alphabet='{}[]",:\\u0 1e.-truefalsn\n'))
-def test_what_is_refused_has_a_reason(text: str) -> None:
+def test_every_rejected_body_has_an_error_message(text: str) -> None:
     try:
         orjson.loads(text)
     except orjson.JSONDecodeError as error:
@@ -71,7 +71,7 @@ def test_what_is_refused_has_a_reason(text: str) -> None:
         ("kind: Namespace\n\tx: 1", "yaml: line 2: found a tab character that violates indentation"),
     ],
 )
-def test_yaml(text: str, why: str) -> None:
+def test_yaml_syntax_error_messages(text: str, why: str) -> None:
     with pytest.raises(Malformed) as refused:
         decode_body(text.encode(), "application/yaml")
     assert refused.value.message == why
@@ -94,7 +94,7 @@ def test_yaml(text: str, why: str) -> None:
     ],
 )
 @pytest.mark.parametrize("headers", [{}, {"content-type": "application/json"}])
-def test_a_create_says_what_it_was_given(in_cluster, headers, body, message):  # type: ignore[no-untyped-def]
+def test_create_reports_a_malformed_body(in_cluster, headers, body, message):  # type: ignore[no-untyped-def]
     async def scenario(plane):  # type: ignore[no-untyped-def]
         _, _, answer = await plane.client.raw("POST", NAMESPACES, headers=headers, body=body)
         assert orjson.loads(answer)["message"] == message
@@ -109,7 +109,7 @@ def test_a_create_says_what_it_was_given(in_cluster, headers, body, message):  #
         (b"null", 'namespaces "none" not found'),
     ],
 )
-def test_a_delete_says_what_it_was_given(in_cluster, body, message):  # type: ignore[no-untyped-def]
+def test_delete_reports_a_malformed_body(in_cluster, body, message):  # type: ignore[no-untyped-def]
     async def scenario(plane):  # type: ignore[no-untyped-def]
         headers = {"content-type": "application/json"}
         _, _, answer = await plane.client.raw("DELETE", f"{NAMESPACES}/none", headers=headers, body=body)
@@ -118,6 +118,6 @@ def test_a_delete_says_what_it_was_given(in_cluster, body, message):  # type: ig
     in_cluster(scenario)
 
 
-def test_looking_for_the_words_has_an_end() -> None:
+def test_syntax_error_search_is_bounded() -> None:
     assert json_error(b"[" * 3_000_000) == "exceeded max depth"
     assert json_error(b"[" + b"1," * 500_000) == ""

@@ -21,7 +21,7 @@ def config(**metadata):
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"a": "1"}}
 
 
-def test_keys_repeated_in_yaml_are_refused_before_fields_that_are_unknown(in_cluster):
+def test_duplicate_yaml_keys_are_reported_before_unknown_fields(in_cluster):
     async def scenario(plane):
         body = b"metadata:\n  name: a\n  name: a\nbogus: 1\nbogus: 2\n"
         status, _, answer = await send(plane, "POST", f"{MAPS}?fieldValidation=Strict", body, YAML)
@@ -37,7 +37,7 @@ def test_keys_repeated_in_yaml_are_refused_before_fields_that_are_unknown(in_clu
     in_cluster(scenario)
 
 
-def test_the_fields_of_yaml_are_met_by_their_names(in_cluster):
+def test_yaml_fields_are_decoded_in_name_order(in_cluster):
     async def scenario(plane):
         body = b"metadata:\n  uid: 3\n  generation: x\n"
         _, _, answer = await send(plane, "POST", MAPS, body, YAML)
@@ -46,7 +46,7 @@ def test_the_fields_of_yaml_are_met_by_their_names(in_cluster):
     in_cluster(scenario)
 
 
-def test_repeated_keys_of_a_configuration_are_told_when_it_could_be_applied(in_cluster):
+def test_duplicate_keys_are_reported_after_a_successful_apply(in_cluster):
     async def scenario(plane):
         repeated = b"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a, name: a}\ndata: {a: %b}\n"
         path = f"{MAPS}/a?fieldManager=m&fieldValidation=Strict"
@@ -61,7 +61,7 @@ def test_repeated_keys_of_a_configuration_are_told_when_it_could_be_applied(in_c
     in_cluster(scenario)
 
 
-def test_conflicts_come_before_the_question_whose_configuration_it_is(in_cluster):
+def test_conflicts_are_reported_before_identity_mismatches(in_cluster):
     async def scenario(plane):
         await send(plane, "PATCH", f"{MAPS}/a?fieldManager=m", config(name="a"), APPLY)
         for other in (config(name="b"), config(), config(name="a", namespace="x"), config(name="a", uid="x")):
@@ -96,7 +96,7 @@ def test_what_is_applied_anew_is_nobody_elses(in_cluster):
     in_cluster(scenario)
 
 
-def test_what_is_no_configuration_of_this_kind_is_called_so(in_cluster):
+def test_applied_document_of_another_kind_is_rejected(in_cluster):
     async def scenario(plane):
         path = f"{MAPS}/a?fieldManager=m"
         for body, shown in (
@@ -129,13 +129,13 @@ WIDGET = Resource(group="e.x", version="v1", kind="Widget", plural="widgets", sc
         ),
     ],
 )
-def test_a_custom_object_says_its_kind_and_version(document, why):
+def test_applied_custom_object_needs_kind_and_version(document, why):
     with pytest.raises(StatusError) as caught:
         check_kind(WIDGET, document, orjson.dumps(document))
     assert str(caught.value).startswith(why)
 
 
-def test_what_is_repeated_inside_of_an_unknown_field_is_not_told(in_cluster):
+def test_duplicates_inside_an_unknown_field_are_not_reported(in_cluster):
     async def scenario(plane):
         body = b'{"metadata":{"name":"a","name":"a"},"bogus":{"x":1,"x":2},"bogus":1}'
         status, _, answer = await send(plane, "POST", f"{MAPS}?fieldValidation=Strict", body, "application/json")
@@ -145,7 +145,7 @@ def test_what_is_repeated_inside_of_an_unknown_field_is_not_told(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_list_of_the_kind_is_another_kind_that_is_known(in_cluster):
+def test_list_kind_is_rejected_as_a_different_known_kind(in_cluster):
     async def scenario(plane):
         body = {"apiVersion": "v1", "kind": "ConfigMapList", "metadata": {"name": "a"}}
         status, _, answer = await send(plane, "POST", MAPS, body, "application/json")

@@ -40,7 +40,7 @@ def _without_identity(pod: dict[str, Any]) -> dict[str, Any]:
         _pod(containers=[{**_CONTAINER, "resources": {"limits": {"cpu": "1"}}}]),
     ],
 )
-def test_a_copy_equals_what_the_long_way_makes(tmp_path: Path, body: dict[str, Any]) -> None:
+def test_cached_create_equals_an_uncached_one(tmp_path: Path, body: dict[str, Any]) -> None:
     async def scenario(world: World) -> None:
         first = (await _create(world, body))[1]
         await world.clock.advance(2)
@@ -58,7 +58,7 @@ def test_a_copy_equals_what_the_long_way_makes(tmp_path: Path, body: dict[str, A
     within(tmp_path, scenario)
 
 
-def test_equal_creates_are_copied(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_equal_creates_hit_the_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(world: World) -> None:
         await _create(world, _pod())
         monkeypatch.setattr("kajitori.apiserver.rest.creating.check", None)  # only the long way validates
@@ -103,7 +103,7 @@ def test_a_changed_setting_applies_to_the_next_create(
     within(tmp_path, scenario)
 
 
-def test_a_new_policy_judges_the_next_create(tmp_path: Path) -> None:
+def test_new_policy_applies_to_the_next_create(tmp_path: Path) -> None:
     group = "/apis/admissionregistration.k8s.io/v1"
     rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}
     policy = {"matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": "false"}]}
@@ -118,7 +118,7 @@ def test_a_new_policy_judges_the_next_create(tmp_path: Path) -> None:
     within(tmp_path, scenario)
 
 
-def test_copies_count_for_a_quota(tmp_path: Path) -> None:
+def test_cached_creates_count_against_a_quota(tmp_path: Path) -> None:
     async def scenario(world: World) -> None:
         await world.make(f"{_HOME}/resourcequotas", {"metadata": {"name": "q"}, "spec": {"hard": {"pods": "4"}}})
         # one pod is there from the beginning
@@ -127,7 +127,7 @@ def test_copies_count_for_a_quota(tmp_path: Path) -> None:
     within(tmp_path, scenario)
 
 
-def test_an_ending_namespace_takes_no_copies(tmp_path: Path) -> None:
+def test_terminating_namespace_rejects_cached_creates(tmp_path: Path) -> None:
     async def scenario(world: World) -> None:
         assert [(await _create(world, _pod()))[0] for _ in range(2)] == [201, 201]
         assert (await world.ask("root", "DELETE", _HOME)).status == 200
@@ -137,7 +137,7 @@ def test_an_ending_namespace_takes_no_copies(tmp_path: Path) -> None:
     within(tmp_path, scenario)
 
 
-def test_a_copy_is_for_the_same_user_alone(tmp_path: Path) -> None:
+def test_cached_create_is_per_user(tmp_path: Path) -> None:
     """A node may create mirror pods only, whatever others have created with the same body."""
 
     async def scenario(world: World) -> None:
@@ -147,7 +147,7 @@ def test_a_copy_is_for_the_same_user_alone(tmp_path: Path) -> None:
     within(tmp_path, scenario)
 
 
-def test_a_dry_run_leaves_no_original(tmp_path: Path) -> None:
+def test_dry_run_is_not_cached(tmp_path: Path) -> None:
     async def scenario(world: World) -> None:
         for _ in range(2):
             assert (await world.ask("root", "POST", f"{_PODS}?dryRun=All", _pod())).status == 201

@@ -37,7 +37,7 @@ async def send(plane, method, path, document=None, **headers):
     return status, answered, orjson.loads(raw)
 
 
-def test_a_created_object_has_what_only_the_server_says(in_cluster):
+def test_created_object_has_server_set_fields(in_cluster):
     async def scenario(plane):
         created = await plane.client.create(CONFIG_MAP, config_map())
         metadata = created["metadata"]
@@ -50,7 +50,7 @@ def test_a_created_object_has_what_only_the_server_says(in_cluster):
     in_cluster(scenario)
 
 
-def test_what_a_client_says_of_the_servers_fields_is_not_believed(in_cluster):
+def test_client_values_for_server_set_fields_are_ignored(in_cluster):
     async def scenario(plane):
         wanted = config_map()
         wanted["metadata"] |= {"uid": "mine", "creationTimestamp": "2001-01-01T00:00:00Z", "generation": 7}
@@ -109,7 +109,7 @@ def test_a_generated_name_that_is_taken_is_replaced_and_the_object_checked_once(
     in_cluster(scenario)
 
 
-def test_a_name_is_needed_and_must_be_a_name(in_cluster):
+def test_name_is_required_and_validated(in_cluster):
     async def scenario(plane):
         with pytest.raises(Invalid, match=r"metadata\.name: Required value: name or generateName is required"):
             await plane.client.create(CONFIG_MAP, {"metadata": {}}, "default")
@@ -158,7 +158,7 @@ def test_the_namespace_of_the_path_and_of_the_object_agree(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_namespace_on_what_has_none_is_dropped(in_cluster):
+def test_namespace_of_a_cluster_scoped_object_is_dropped(in_cluster):
     async def scenario(plane):
         created = await plane.client.create(NAMESPACE, {"metadata": {"name": "x", "namespace": "y"}})
         assert "namespace" not in created["metadata"]
@@ -211,7 +211,7 @@ def test_another_kind_or_version_is_refused_in_upstreams_words(in_cluster, body,
     in_cluster(scenario)
 
 
-def test_an_empty_body_is_no_object(in_cluster):
+def test_empty_body_is_rejected(in_cluster):
     async def scenario(plane):
         answer = await plane.client.raw("POST", "/api/v1/namespaces/default/configmaps", b"\n", {})
         assert answer[0] == 400 and b"unexpected end of JSON input (<empty>)" in answer[2]
@@ -234,7 +234,7 @@ def owned(obj):
     return {entry["manager"]: entry["fieldsV1"] for entry in obj["metadata"]["managedFields"]}
 
 
-def test_what_admission_and_the_server_add_is_nobodys_field():
+def test_fields_added_by_admission_or_the_server_have_no_manager():
     async def scenario():
         async with ControlPlane(extension=Extension(admission=[Tolerating()])) as plane:
             pod = {
@@ -259,7 +259,7 @@ def test_what_admission_and_the_server_add_is_nobodys_field():
 
 
 @pytest.mark.parametrize(("group", "plural"), [("apiextensions.k8s.io", "customresourcedefinitions"), ("", "pods")])
-def test_only_kinds_of_the_core_ask_finalizers_for_a_domain(group, plural):
+def test_only_core_kinds_require_domain_qualified_finalizers(group, plural):
     resource = next(r for r in BUILTIN if (r.group, r.plural) == (group, plural))
     errors = validate(resource, {"name": "a.b", "namespace": "", "finalizers": ["cleanup.example.com"]})
     assert any("fully qualified" in str(error) for error in errors) is (plural == "pods")
@@ -276,7 +276,7 @@ def test_a_resource_version_at_creation_is_refused(in_cluster):
 
 
 @pytest.mark.parametrize("version", ["", "0", "x", "\u00b2", "9" * 5_000])
-def test_what_is_no_resource_version_at_creation_counts_as_none(in_cluster, version):
+def test_malformed_resource_version_on_create_is_ignored(in_cluster, version):
     async def scenario(plane):
         wanted = config_map()
         wanted["metadata"]["resourceVersion"] = version
@@ -315,7 +315,7 @@ def test_unknown_fields_are_dropped_with_a_warning_or_refused(in_cluster):
     in_cluster(scenario)
 
 
-def test_equal_bodies_make_objects_of_their_own(in_cluster):
+def test_equal_bodies_create_independent_objects(in_cluster):
     async def scenario(plane):
         path = "/api/v1/namespaces/default/configmaps"
         wanted = {"metadata": {"generateName": "a-", "labels": {"k": "v"}}, "data": {"k": "v"}}
@@ -338,7 +338,7 @@ def test_duplicate_fields_are_refused_when_strict(in_cluster):
     in_cluster(scenario)
 
 
-def test_malformed_bodies_are_the_clients_fault(in_cluster):
+def test_malformed_body_is_a_client_error(in_cluster):
     async def scenario(plane):
         path = "/api/v1/namespaces/default/configmaps"
         for body in (b"{", b"[]", b'"x"', b'{"metadata": []}', b'{"metadata":{"name":3}}'):
@@ -350,7 +350,7 @@ def test_malformed_bodies_are_the_clients_fault(in_cluster):
     in_cluster(scenario)
 
 
-def test_documents_nested_beyond_reason_are_the_clients_fault(in_cluster):
+def test_excessive_nesting_is_a_client_error(in_cluster):
     async def scenario(plane):
         deep = b'{"metadata":{"name":"a","namespace":"default"},"spec":' + b'{"not":' * 600 + b"{}" + b"}" * 600 + b"}"
         path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
@@ -383,7 +383,7 @@ def test_dry_run_leaves_nothing(in_cluster):
     in_cluster(scenario)
 
 
-def test_an_update_moves_the_revision_and_keeps_the_servers_fields(in_cluster):
+def test_update_advances_the_revision_and_keeps_server_set_fields(in_cluster):
     async def scenario(plane):
         created = await plane.client.create(CONFIG_MAP, config_map())
         changed = {**created, "metadata": {"name": "a", "namespace": "default"}, "data": {"k": "w"}}
@@ -441,7 +441,7 @@ def test_an_update_without_a_resource_version_or_with_zero_is_unconditional(in_c
     in_cluster(scenario)
 
 
-def test_some_kinds_are_updated_by_those_alone_who_know_the_version(in_cluster):
+def test_some_kinds_require_a_resource_version_on_update(in_cluster):
     async def scenario(plane):
         path = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
         _, _, made = await send(plane, "POST", path, {"metadata": {"name": "a"}})
@@ -576,7 +576,7 @@ def test_concurrent_patches_all_take_effect(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_patch_of_what_does_not_exist(in_cluster):
+def test_patch_of_a_missing_object_is_not_found(in_cluster):
     async def scenario(plane):
         with pytest.raises(NotFound, match='configmaps "a" not found'):
             await plane.client.patch(CONFIG_MAP, "a", {}, "default")
@@ -622,7 +622,7 @@ def test_a_scale_is_decoded_and_shown_like_any_object(in_cluster):
     in_cluster(scenario)
 
 
-def test_who_scales_owns_the_replicas_in_an_entry_without_a_time(in_cluster):
+def test_scale_update_owns_replicas_in_an_entry_without_a_time(in_cluster):
     async def scenario(plane):
         await plane.client.create(DEPLOYMENT, deployment())
         path = "/apis/apps/v1/namespaces/default/deployments/d"
@@ -677,7 +677,7 @@ def test_scale_reads_and_writes_the_replicas(in_cluster):
     in_cluster(scenario)
 
 
-def test_who_applies_a_scale_owns_the_replicas(in_cluster):
+def test_scale_apply_owns_the_replicas(in_cluster):
     async def scenario(plane):
         path = "/apis/apps/v1/namespaces/default/deployments/d"
         form = {"content_type": "application/apply-patch+yaml"}
@@ -705,7 +705,7 @@ def test_who_applies_a_scale_owns_the_replicas(in_cluster):
     ("resource", "labels", "finalizers"),
     [(CONFIG_MAP, 4, 2), (DEPLOYMENT, 3, 1), (EVENT, 2, 0), (LIMIT_RANGE, 3, 1), (PERSISTENT_VOLUME, 4, 2)],
 )
-def test_each_time_that_an_updates_metadata_is_judged_is_a_cause(resource, labels, finalizers):
+def test_metadata_errors_repeat_as_often_as_upstream_validates_them(resource, labels, finalizers):
     bad = [invalid("metadata.labels", "-", "no"), invalid("metadata.finalizers[0]", "-", "no")]
     assert [e.field for e in each_time(resource, bad, "")] == [bad[0].field] * labels + [bad[1].field] * finalizers
 
@@ -736,7 +736,7 @@ def test_pods_of_a_kubelet_are_found_by_node(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_strategic_patch_of_a_scale_may_call_it_anything(in_cluster):
+def test_strategic_patch_of_a_scale_ignores_the_kind(in_cluster):
     """Ansible does this: it sends the kind that is scaled. Other patches would change the type, and are refused."""
 
     async def scenario(plane):
@@ -752,7 +752,7 @@ def test_a_strategic_patch_of_a_scale_may_call_it_anything(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_name_that_is_being_given_up_is_still_taken(in_cluster):
+def test_name_of_a_terminating_object_is_still_taken(in_cluster):
     async def scenario(plane):
         held = {"metadata": {"name": "a", "namespace": "default", "finalizers": ["example.com/x"]}}
         await plane.client.create(CONFIG_MAP, held)

@@ -28,7 +28,7 @@ async def gone(plane, resource, name, namespace="default"):
     return False
 
 
-def test_an_object_goes_at_once_and_a_status_says_so(in_cluster):
+def test_delete_removes_the_object_and_returns_a_status(in_cluster):
     async def scenario(plane):
         created = await plane.client.create(CONFIG_MAP, config_map())
         answer = await plane.client.delete(CONFIG_MAP, "a", "default")
@@ -76,7 +76,7 @@ def test_a_grace_period_can_be_shortened_but_not_lengthened(in_cluster):
 
 
 @pytest.mark.parametrize("phase", [None, "Succeeded", "Failed"])
-def test_a_pod_that_runs_nowhere_goes_at_once(in_cluster, phase):
+def test_unscheduled_pod_is_deleted_immediately(in_cluster, phase):
     async def scenario(plane):
         await plane.client.create(POD, pod(node="n" if phase else ""))
         if phase:
@@ -116,7 +116,7 @@ def test_propagation_policies_are_finalizers(in_cluster, policy, finalizer):
     in_cluster(scenario)
 
 
-def test_a_job_keeps_its_pods_unless_told_otherwise(in_cluster):
+def test_job_delete_orphans_pods_by_default(in_cluster):
     async def scenario(plane):
         template = {"spec": {"containers": [{"name": "c", "image": "i"}], "restartPolicy": "Never"}}
         job = {"metadata": {"name": "j", "namespace": "default"}, "spec": {"template": template}}
@@ -164,7 +164,7 @@ def test_delete_options_may_come_as_a_query(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_collection_goes_by_selector(in_cluster):
+def test_delete_collection_uses_the_selector(in_cluster):
     async def scenario(plane):
         for index in range(6):
             await plane.client.create(CONFIG_MAP, config_map(f"c{index}", labels={"even": str(index % 2 == 0)}))
@@ -187,7 +187,7 @@ def test_a_namespace_stays_terminating_until_it_is_finalized(in_cluster):
     in_cluster(scenario)
 
 
-def test_the_servers_own_parts_delete_alike(in_cluster):
+def test_internal_deletes_respect_finalizers(in_cluster):
     async def scenario(plane):
         await plane.client.create(CONFIG_MAP, config_map(finalizers=["a.example.com/x"]))
         await plane.server.objects.delete(CONFIG_MAP, "a", "default")
@@ -202,7 +202,7 @@ def test_the_servers_own_parts_delete_alike(in_cluster):
     in_cluster(scenario)
 
 
-def test_hooks_run_around_writes_and_take_back_what_fails(in_cluster):
+def test_hooks_run_around_writes_and_roll_back_on_failure(in_cluster):
     from kajitori.apiserver.extension import Extension
     from kajitori.apiserver.requests.hooks import RestHooks
 
@@ -242,7 +242,7 @@ def test_hooks_run_around_writes_and_take_back_what_fails(in_cluster):
     in_cluster(scenario)
 
 
-def test_the_priority_classes_of_the_system_stay(in_cluster):
+def test_system_priority_classes_cannot_be_deleted(in_cluster):
     async def scenario(plane):
         for name, value in (("system-node-critical", 2000001000), ("mine", 5)):
             await plane.client.create(PRIORITY_CLASS, {"metadata": {"name": name}, "value": value})

@@ -66,7 +66,7 @@ def with_shared_store():
     return run
 
 
-def test_what_the_cache_has_seen_is_deleted_without_a_read(with_shared_store):
+def test_cached_object_is_deleted_without_a_read(with_shared_store):
     async def scenario(plane, storage, metadata):
         await plane.client.delete(CONFIG_MAP, "a", "default", uid=metadata["uid"])
         assert storage.reads == 0
@@ -89,7 +89,7 @@ def test_a_finalizer_added_elsewhere_is_never_lost(with_shared_store):
     with_shared_store(scenario)
 
 
-def test_preconditions_are_of_the_newest_state(with_shared_store):
+def test_preconditions_use_the_newest_state(with_shared_store):
     async def scenario(plane, storage, metadata):
         storage.hold()
         changed = str(await storage.elsewhere(labels={"new": "1"}))
@@ -101,7 +101,7 @@ def test_preconditions_are_of_the_newest_state(with_shared_store):
     with_shared_store(scenario)
 
 
-def test_what_was_made_again_elsewhere_is_another_object(with_shared_store):
+def test_object_recreated_on_another_server_is_a_different_object(with_shared_store):
     async def scenario(plane, storage, metadata):
         storage.hold()
         await storage.elsewhere(uid="another")
@@ -113,7 +113,7 @@ def test_what_was_made_again_elsewhere_is_another_object(with_shared_store):
 
 
 @pytest.mark.parametrize("query", ["", "?dryRun=All"])
-def test_what_has_gone_elsewhere_is_not_found(with_shared_store, query):
+def test_object_deleted_on_another_server_is_not_found(with_shared_store, query):
     async def scenario(plane, storage, metadata):
         storage.hold()
         await storage.commit(Delete(KEY))
@@ -122,7 +122,7 @@ def test_what_has_gone_elsewhere_is_not_found(with_shared_store, query):
     with_shared_store(scenario)
 
 
-def test_what_the_cache_does_not_know_yet_is_deleted(with_shared_store):
+def test_object_not_yet_in_the_cache_is_deleted(with_shared_store):
     async def scenario(plane, storage, metadata):
         await plane.client.delete(CONFIG_MAP, "a", "default")
         await plane.settle()
@@ -136,7 +136,7 @@ def test_what_the_cache_does_not_know_yet_is_deleted(with_shared_store):
 
 
 @pytest.mark.parametrize("verb", ["DELETE", "PATCH"])
-def test_an_outcome_that_changes_nothing_is_of_the_newest_state(with_shared_store, verb):
+def test_no_op_delete_is_checked_against_the_newest_state(with_shared_store, verb):
     async def scenario(plane, storage, metadata):
         await storage.elsewhere(finalizers=["a.example.com/x"])
         await plane.client.delete(CONFIG_MAP, "a", "default")
@@ -172,7 +172,7 @@ class Guard:
         ("no", "yes", ["no", "yes"], False),
     ],
 )
-def test_admission_judges_the_newest_state(with_shared_store, before, elsewhere, asked, goes):
+def test_admission_sees_the_newest_state(with_shared_store, before, elsewhere, asked, goes):
     async def scenario(plane, storage, metadata):
         guard = Guard()
         plane.server.install(Extension(admission=[guard]))
@@ -191,7 +191,7 @@ def test_admission_judges_the_newest_state(with_shared_store, before, elsewhere,
     with_shared_store(scenario)
 
 
-def test_of_deletes_and_updates_at_once_no_finalizer_is_lost(with_shared_store):
+def test_concurrent_deletes_and_updates_lose_no_finalizer(with_shared_store):
     async def scenario(plane, storage, metadata):
         def with_finalizer(obj):
             obj["metadata"]["finalizers"] = ["a.example.com/x"]
@@ -206,7 +206,7 @@ def test_of_deletes_and_updates_at_once_no_finalizer_is_lost(with_shared_store):
     with_shared_store(scenario)
 
 
-def test_a_collection_goes_although_the_cache_is_behind(with_shared_store):
+def test_delete_collection_works_with_a_stale_cache(with_shared_store):
     async def scenario(plane, storage, metadata):
         storage.hold()
         await storage.elsewhere(finalizers=["a.example.com/x"])

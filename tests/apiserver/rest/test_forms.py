@@ -49,7 +49,7 @@ async def fill(plane):
         ("application/json;as=", Form.OBJECT),
     ],
 )
-def test_the_first_acceptable_form_is_served(header, form):
+def test_first_acceptable_media_type_is_served(header, form):
     assert accepted(header).form is form
 
 
@@ -62,7 +62,7 @@ def test_the_first_acceptable_form_is_served(header, form):
         (rb"\ud83d\ude00", "😀"),
     ],
 )
-def test_json_that_is_no_unicode_is_taken_with_replacement_characters(in_cluster, sent, read):
+def test_invalid_unicode_in_json_becomes_replacement_characters(in_cluster, sent, read):
     async def scenario(plane):
         body = b'{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"m"},"data":{"k":"%b"}}' % sent
         headers = {"content-type": "application/json"}
@@ -77,7 +77,7 @@ def test_json_that_is_no_unicode_is_taken_with_replacement_characters(in_cluster
     in_cluster(scenario)
 
 
-def test_a_form_that_cannot_be_served():
+def test_unsupported_media_type_is_not_acceptable():
     for header in ("application/xml", "application/*", "APPLICATION/JSON", "*"):
         with pytest.raises(NotAcceptable, match="406: Not Acceptable\n\nAvailable representations: application/json, "):
             accepted(header)
@@ -122,7 +122,7 @@ def test_tables(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_table_of_flow_schemas_is_read_from_the_first_that_is_asked_to_the_last(in_cluster):
+def test_flow_schema_table_is_sorted_by_precedence(in_cluster):
     async def scenario(plane):
         path = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas"
         for name, precedence in (("b", 700), ("z", 20), ("a", 700)):
@@ -138,7 +138,7 @@ def test_a_table_of_flow_schemas_is_read_from_the_first_that_is_asked_to_the_las
     in_cluster(scenario)
 
 
-def test_metadata_alone(in_cluster):
+def test_partial_object_metadata(in_cluster):
     async def scenario(plane):
         await fill(plane)
         _, _, body = await get(plane, MAPS, PARTIAL_LIST)
@@ -189,7 +189,7 @@ def test_a_watch_of_metadata_in_protobuf_has_a_frame_for_each_line():
 
 
 @pytest.mark.parametrize("accept", ["application/json", "application/yaml"])
-def test_items_of_a_built_in_kind_do_not_say_what_they_are(in_cluster, accept):
+def test_list_items_of_built_in_kinds_omit_the_kind(in_cluster, accept):
     async def scenario(plane):
         await fill(plane)
         _, _, body = await get(plane, MAPS, accept)
@@ -234,7 +234,7 @@ def test_one_object_in_two_versions(in_cluster):
     in_cluster(scenario)
 
 
-def test_events_are_forgotten_after_an_hour(in_cluster):
+def test_events_expire_after_an_hour(in_cluster):
     async def scenario(plane):
         def event(name):
             return {
@@ -278,7 +278,7 @@ def test_discovery_of_groups_and_resources(in_cluster):
     in_cluster(scenario)
 
 
-def test_aggregated_discovery_says_the_same_and_has_an_etag(in_cluster):
+def test_aggregated_discovery_matches_legacy_discovery_and_has_an_etag(in_cluster):
     async def scenario(plane):
         accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json"
         _, headers, body = await get(plane, "/apis", accept)
@@ -350,7 +350,7 @@ def test_openapi_documents_are_served_with_etags(in_cluster):
         ("", "application/json"),
     ],
 )
-def test_openapi_version_2_is_given_in_the_form_that_was_asked_for(in_cluster, accept, answered):
+def test_openapi_v2_is_served_in_the_requested_media_type(in_cluster, accept, answered):
     async def scenario(plane):
         status, headers, body = await get(plane, "/openapi/v2", accept=accept)
         assert (status, headers["content-type"]) == (200, answered)
@@ -368,7 +368,7 @@ def test_openapi_version_3_in_protobuf_is_not_acceptable(in_cluster):
     in_cluster(scenario)
 
 
-def test_metadata_of_a_list_is_a_list_and_of_an_object_is_none(in_cluster):
+def test_partial_metadata_type_must_match_list_or_object(in_cluster):
     async def scenario(plane):
         await fill(plane)
         alone = PARTIAL_LIST.replace("PartialObjectMetadataList", "PartialObjectMetadata")
@@ -382,7 +382,7 @@ def test_metadata_of_a_list_is_a_list_and_of_an_object_is_none(in_cluster):
     in_cluster(scenario)
 
 
-def test_what_cannot_be_answered_is_not_done(in_cluster):
+def test_unacceptable_response_type_prevents_the_write(in_cluster):
     async def scenario(plane):
         body = orjson.dumps({"metadata": {"name": "a"}})
         status, _, _ = await plane.client.raw("POST", MAPS, body, {"accept": "text/html"})

@@ -65,7 +65,7 @@ def test_any_json_patch(document: Any, patch: Any) -> None:
 
 @CHECKED
 @given(DOCUMENTS, VALUES)
-def test_any_merge_patch_and_once_is_as_good_as_twice(document: Any, patch: Any) -> None:
+def test_any_merge_patch_is_idempotent(document: Any, patch: Any) -> None:
     patched = refused_or_written(merge.apply, document, patch)
     if patched is not None:
         assert merge.apply(patched, patch) == patched

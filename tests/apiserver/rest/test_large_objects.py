@@ -59,7 +59,7 @@ def test_as_many_unknown_as_repeated_fields() -> None:
     assert len(strict_messages(unknown, duplicate_fields(body), body)) == 1000
 
 
-def test_errors_beyond_what_anybody_reads_are_not_told() -> None:
+def test_reported_errors_are_bounded() -> None:
     schema = {"type": "array", "items": {"type": "string", "enum": [f"e{n}" for n in range(1000)]}}
     errors = validate(schema, ["a"] * MANY, "spec")
     assert len(errors) == ERRORS_MAX
@@ -91,7 +91,7 @@ def test_options_of_a_deletion_have_types(options: Any) -> None:
 @pytest.mark.parametrize(
     "query", ["resourceVersion=%C2%B2", "resourceVersion=" + "9" * 5000, "limit=%D9%A3", "limit=1_0"]
 )
-def test_numbers_that_only_python_reads_are_refused(query: str) -> None:
+def test_non_standard_json_numbers_are_rejected(query: str) -> None:
     async def scenario() -> int:
         async with ControlPlane() as plane:
             return (await plane.server._pipeline(Request("GET", "/api/v1/configmaps", Query(query)))).status
@@ -99,7 +99,7 @@ def test_numbers_that_only_python_reads_are_refused(query: str) -> None:
     assert asyncio.run(scenario()) == 400
 
 
-def test_a_negative_limit_is_none() -> None:
+def test_negative_limit_means_no_limit() -> None:
     async def scenario() -> int:
         async with ControlPlane() as plane:
             return (await plane.server._pipeline(Request("GET", "/api/v1/namespaces", Query("limit=-1")))).status

@@ -29,7 +29,7 @@ async def answer(plane, path):
     return status, orjson.loads(body)
 
 
-def test_namespaces_are_apart_and_all_together_in_order(in_cluster):
+def test_lists_are_per_namespace_and_sorted_across_namespaces(in_cluster):
     async def scenario(plane):
         await fill(plane, 2, "kube-system")
         await fill(plane, 1, "default")
@@ -100,7 +100,7 @@ def test_bad_selectors(in_cluster):
 
 
 @pytest.mark.parametrize("selector", ["", "app"])
-def test_pages_show_one_moment_whatever_is_written_between_them(in_cluster, selector):
+def test_pages_are_a_consistent_snapshot(in_cluster, selector):
     async def scenario(plane):
         await fill(plane, 7)
         first = await plane.client.list(CONFIG_MAP, "default", limit=3, label_selector=selector)
@@ -133,7 +133,7 @@ def test_the_remaining_items_are_counted_when_that_is_known(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_token_of_a_forgotten_revision_expires_and_offers_another(in_cluster):
+def test_expired_continue_token_returns_an_inconsistent_token(in_cluster):
     async def scenario(plane):
         await fill(plane, 5)
         first = await plane.client.list(CONFIG_MAP, "default", limit=2)
@@ -150,7 +150,7 @@ def test_a_token_of_a_forgotten_revision_expires_and_offers_another(in_cluster):
     in_cluster(scenario)
 
 
-def test_tokens_that_are_none(in_cluster):
+def test_invalid_continue_tokens_are_rejected(in_cluster):
     async def scenario(plane):
         for token in ("x", "e30", "AAAA"):
             with pytest.raises(BadRequest, match="continue key is not valid"):
@@ -159,7 +159,7 @@ def test_tokens_that_are_none(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_read_sees_every_write_that_was_answered(in_cluster):
+def test_read_sees_every_acknowledged_write(in_cluster):
     async def scenario(plane):
         for index in range(50):
             created = await plane.client.create(CONFIG_MAP, {"metadata": {"name": f"x{index}", "namespace": "default"}})
@@ -170,7 +170,7 @@ def test_a_read_sees_every_write_that_was_answered(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_past_moment_can_be_listed_exactly(in_cluster):
+def test_list_at_an_exact_past_revision(in_cluster):
     async def scenario(plane):
         await fill(plane, 2)
         before = await plane.client.list(CONFIG_MAP, "default")
@@ -198,7 +198,7 @@ def test_options_that_contradict_each_other(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_revision_of_the_future_is_waited_for_and_then_refused(in_cluster):
+def test_future_revision_waits_and_then_times_out(in_cluster):
     async def scenario(plane):
         import asyncio
 
@@ -274,7 +274,7 @@ def test_options_are_refused_in_upstreams_words(in_cluster, query, why):
         ("/apis/storage.k8s.io/v1/storageclasses?fieldSelector=metadata.namespace%3Dy", None),
     ],
 )
-def test_kinds_say_in_their_own_words_by_what_they_cannot_be_selected(in_cluster, path, why):
+def test_unsupported_field_selector_has_the_kinds_own_message(in_cluster, path, why):
     async def scenario(plane):
         _, _, body = await plane.client.raw("GET", path, b"", {})
         assert orjson.loads(body).get("message") == why
@@ -345,7 +345,7 @@ def test_options_of_deletion_are_refused_in_upstreams_words(in_cluster, query, w
         ("fieldSelector=metadata.name%3Dc09", 0, False),
     ],
 )
-def test_a_full_page_goes_on_when_anything_follows(in_cluster, query, found, goes_on):
+def test_full_page_has_a_continue_token_if_any_object_follows(in_cluster, query, found, goes_on):
     async def scenario(plane):
         await fill(plane, 4)
         await plane.settle()
@@ -369,7 +369,7 @@ def test_a_full_page_goes_on_when_anything_follows(in_cluster, query, found, goe
         (b'{"v":"meta.k8s.io/v1","rv":3,"start":"/../a"}', "/../a"),
     ],
 )
-def test_tokens_are_read_as_a_struct_is(document, why):
+def test_continue_token_is_decoded_like_a_go_struct(document, why):
     token = base64.urlsafe_b64encode(document).decode().rstrip("=")
     with pytest.raises(BadRequest) as refused:
         decode_token(token)

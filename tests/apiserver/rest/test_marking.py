@@ -25,36 +25,36 @@ def marks(marked):
     return tuple(metadata.get(field) for field in fields)
 
 
-def test_an_unscheduled_pod_goes_at_once_and_is_shown_as_it_went():
+def test_unscheduled_pod_is_deleted_immediately_and_returned_as_marked():
     marked = mark(POD, pod(node=""), DeleteOptions(), NOW_S)
     assert not marked.stays and marks(marked) == (NOW, 0, 2, None)
 
 
-def test_a_policy_said_too_late_changes_nothing():
+def test_propagation_policy_on_a_repeated_delete_is_ignored():
     held = deleting(IN_30_S, 30, finalizers=["e.x/f"])
     marked = mark(POD, held, DeleteOptions(policy="Orphan"), NOW_S)
     assert marked == (held, True)
     assert mark(POD, held, DeleteOptions(grace_period_s=30, policy="Orphan"), NOW_S) == (held, True)
 
 
-def test_a_deletion_is_hurried_from_when_it_was_asked_for():
+def test_shortened_grace_period_counts_from_the_first_delete():
     marked = mark(POD, deleting(IN_30_S, 30), DeleteOptions(grace_period_s=10), NOW_S)
     assert marked.stays and marks(marked)[:2] == (IN_10_S, 10)
 
 
-def test_a_hurried_deletion_does_not_end_in_the_past():
+def test_shortened_grace_period_does_not_end_in_the_past():
     marked = mark(POD, deleting(NOW, 30), DeleteOptions(grace_period_s=5), NOW_S)
     assert marked.stays and marks(marked)[:2] == (NOW, 1)
     marked = mark(POD, deleting(NOW, 30), DeleteOptions(grace_period_s=0), NOW_S)
     assert not marked.stays and marks(marked)[:2] == (NOW, 0)
 
 
-def test_what_its_finalizers_hold_has_no_grace_left():
+def test_object_held_by_finalizers_has_a_zero_grace_period():
     held = {"metadata": {"name": "c", "finalizers": ["e.x/f"], "generation": 3}}
     assert marks(mark(CONFIG_MAP, held, DeleteOptions(), NOW_S)) == (NOW, 0, 4, ["e.x/f"])
 
 
-def test_what_loses_its_last_finalizer_is_shown_as_it_was():
+def test_removing_the_last_finalizer_returns_the_previous_object():
     held = {"metadata": {"name": "c", "finalizers": ["foregroundDeletion"]}}
     assert mark(CONFIG_MAP, held, DeleteOptions(policy="Background"), NOW_S) == (held, False)
 
@@ -73,7 +73,7 @@ def test_events_have_no_dependents_to_wait_for():
         (DeleteOptions(policy="Foreground"), ["e.x/f", "foregroundDeletion"]),
     ],
 )
-def test_a_namespace_never_goes_at_the_first_request(options, finalizers):
+def test_namespace_is_never_removed_by_the_first_delete(options, finalizers):
     namespace = {"metadata": {"name": "n", "finalizers": ["e.x/f"]}, "spec": {}, "status": {"phase": "Active"}}
     marked = mark(NAMESPACE, namespace, options, NOW_S)
     assert marked.stays and marks(marked) == (NOW, None, None, finalizers)

@@ -18,7 +18,7 @@ def request(**metadata: Any) -> AdmissionRequest:
 
 
 @pytest.mark.parametrize(("admitted", "when"), [(False, ""), (True, " after mutating admission happens")])
-def test_an_owner_that_is_named_twice_is_kept_once(admitted: bool, when: str) -> None:
+def test_duplicate_owner_reference_is_removed(admitted: bool, when: str) -> None:
     other = {**OWNER, "controller": True}
     asked = request(ownerReferences=[OWNER, other, copy.deepcopy(OWNER)])
     mend_owners(asked, admitted=admitted)
@@ -41,7 +41,7 @@ def test_an_owner_that_is_named_twice_is_kept_once(admitted: bool, when: str) ->
         ({"fieldsType": "V2"}, 'invalid fieldsType "V2" in managed fields entry 0'),
     ],
 )
-def test_spoiled_managed_fields_are_put_back(spoiled: dict[str, str], why: str) -> None:
+def test_managed_fields_corrupted_by_admission_are_restored(spoiled: dict[str, str], why: str) -> None:
     asked = request(managedFields=[{**ENTRY, **spoiled}])
     mend_managed_fields(asked, [ENTRY])
     assert asked.object is not None
@@ -49,7 +49,7 @@ def test_spoiled_managed_fields_are_put_back(spoiled: dict[str, str], why: str) 
     assert asked.warnings[0].endswith(f"please fix your requests: {why}")
 
 
-def test_managed_fields_that_can_be_read_stay_as_admission_left_them() -> None:
+def test_valid_managed_fields_from_admission_are_kept() -> None:
     changed = {**ENTRY, "manager": "webhook"}
     asked = request(managedFields=[changed])
     mend_managed_fields(asked, [ENTRY])

@@ -16,7 +16,7 @@ def refused(call):
     return str(caught.value).partition("is invalid: ")[2]
 
 
-def test_the_manager_is_judged_first_and_the_validation_last():
+def test_field_manager_is_validated_first_and_field_validation_last():
     said = refused(lambda: write_options(Query("fieldValidation=y&dryRun=x&fieldManager=%00")))
     assert said == (
         '[fieldManager: Invalid value: "\\x00": invalid character U+0000 (at position 0), '
@@ -25,7 +25,7 @@ def test_the_manager_is_judged_first_and_the_validation_last():
     )
 
 
-def test_every_character_of_a_manager_that_cannot_be_seen_is_told_with_its_byte():
+def test_each_unprintable_character_of_a_manager_is_reported_with_its_offset():
     said = refused(lambda: write_options(Query("fieldManager=%C3%A9%0A%E2%80%8B")))
     shown = '"é\\n\\u200b"'
     assert said == (
@@ -41,13 +41,13 @@ def test_a_manager_is_measured_in_bytes():
 
 
 @pytest.mark.parametrize("query", ["force=true", "force=false", "force="])
-def test_force_is_for_apply_alone(query):
+def test_force_is_allowed_only_for_apply(query):
     said = refused(lambda: patch_options(Query(query), apply=False))
     assert said == "force: Forbidden: may not be specified for non-apply patch"
     assert patch_options(Query(f"{query}&fieldManager=m"), apply=True).force == (query != "force=false")
 
 
-def test_who_applies_says_who_it_is_whatever_else_is_wrong():
+def test_apply_requires_a_field_manager_before_other_errors():
     assert refused(lambda: patch_options(Query(""), apply=True)) == (
         "fieldManager: Required value: is required for apply patch"
     )
@@ -90,7 +90,7 @@ def test_who_applies_says_who_it_is_whatever_else_is_wrong():
         ),
     ],
 )
-def test_what_is_no_document_of_delete_options_is_refused(body, why):
+def test_invalid_delete_options_body_is_rejected(body, why):
     with pytest.raises(BadRequest) as caught:
         delete_options(Query(""), body, JSON)
     assert str(caught.value).startswith(why)
@@ -102,7 +102,7 @@ def test_delete_options_are_known_in_every_version(version):
     assert delete_options(Query(""), body, JSON).grace_period_s == 7
 
 
-def test_a_policy_beside_the_older_field_is_refused_for_both_reasons():
+def test_propagation_policy_with_orphan_dependents_reports_both_errors():
     said = refused(lambda: delete_options(Query(""), b'{"propagationPolicy":"","orphanDependents":true}', JSON))
     assert said == (
         '[propagationPolicy: Invalid value: "": orphanDependents and deletionPropagation cannot be both set, '
@@ -116,7 +116,7 @@ def test_an_empty_policy_is_refused_by_the_query_too():
     assert refused(lambda: delete_options(Query("propagationPolicy="), b"", JSON)).startswith("propagationPolicy: Unsu")
 
 
-def test_a_precondition_that_is_given_empty_is_given():
+def test_empty_precondition_is_still_enforced():
     options = delete_options(Query(""), b'{"preconditions":{"uid":""}}', JSON)
     assert (options.uid, options.resource_version) == ("", None)
     assert delete_options(Query(""), b'{"preconditions":{}}', JSON).uid is None

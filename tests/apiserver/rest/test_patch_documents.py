@@ -31,19 +31,19 @@ _OPERATION = "handlers.jsonPatchOp"
         ),
     ],
 )
-def test_what_is_no_patch(media: str, body: bytes, message: str) -> None:
+def test_invalid_patch_document_is_rejected(media: str, body: bytes, message: str) -> None:
     with pytest.raises(BadRequest) as caught:
         decode_patch(media, body)
     assert caught.value.message == message
 
 
-def test_nothing_at_all_changes_nothing() -> None:
+def test_empty_patch_changes_nothing() -> None:
     assert decode_patch(STRATEGIC_PATCH, b"null") == {}
     assert decode_patch(JSON_PATCH, b"null") == []
     assert decode_patch(JSON_PATCH, b"[null]") == [{}]
 
 
-def test_integers_beyond_64_bits_are_floats_where_nothing_says_their_type() -> None:
+def test_untyped_integers_beyond_64_bits_become_floats() -> None:
     body = b'{"a":[9223372036854775807,9223372036854775808,true]}'
     for media in (STRATEGIC_PATCH, APPLY_PATCH):
         assert repr(decode_patch(media, body)) == "{'a': [9223372036854775807, 9.223372036854776e+18, True]}"

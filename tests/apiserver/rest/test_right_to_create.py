@@ -31,7 +31,7 @@ async def _apply(world: World, user: str, name: str) -> tuple[int, dict[str, Any
     return answer.status, orjson.loads(answer.body)
 
 
-def test_an_apply_without_the_right_to_create_changes_what_is_there_and_makes_nothing(tmp_path: Path) -> None:
+def test_apply_without_create_permission_updates_but_does_not_create(tmp_path: Path) -> None:
     async def scenario(world: World) -> None:
         await _grant(world, "low", "get", "patch")
         assert (await _apply(world, "low", "c"))[0] == 200
@@ -47,7 +47,7 @@ def test_an_apply_without_the_right_to_create_changes_what_is_there_and_makes_no
     within(tmp_path, scenario)
 
 
-def test_an_update_without_the_right_to_create_makes_nothing(tmp_path: Path) -> None:
+def test_update_without_create_permission_does_not_create(tmp_path: Path) -> None:
     async def scenario(world: World) -> None:
         await _grant(world, "low", "get", "update")
         service = {"metadata": {"name": "new"}, "spec": {"ports": [{"port": 80}]}}
@@ -58,7 +58,7 @@ def test_an_update_without_the_right_to_create_makes_nothing(tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize(("verbs", "expected"), [(("patch",), 403), (("patch", "create"), 201)])
-def test_a_right_to_one_name_makes_that_object_only_with_create(
+def test_permission_on_one_name_creates_it_only_with_the_create_verb(
     tmp_path: Path, verbs: tuple[str, ...], expected: int
 ) -> None:
     """An apply has the object's name in its path, so a rule with resourceNames can apply to it."""
@@ -71,7 +71,7 @@ def test_a_right_to_one_name_makes_that_object_only_with_create(
     within(tmp_path, scenario)
 
 
-def test_an_invalid_object_is_told_before_the_missing_right(tmp_path: Path) -> None:
+def test_validation_error_is_reported_before_the_missing_permission(tmp_path: Path) -> None:
     async def scenario(world: World) -> None:
         await _grant(world, "low", "patch")
         assert (await _apply(world, "low", "Not.A.Name!"))[0] == 422

@@ -39,19 +39,19 @@ def written(kind: Resource, status: Object, before: Object, **metadata: Object) 
     return new
 
 
-def test_a_volume_tells_when_its_phase_changed() -> None:
+def test_volume_records_its_last_phase_transition_time() -> None:
     before = {"phase": "Pending", "lastPhaseTransitionTime": "then"}
     assert written(PERSISTENT_VOLUME, {"phase": "Pending"}, before)["status"] == before
     changed = written(PERSISTENT_VOLUME, {"phase": "Bound", "lastPhaseTransitionTime": "then"}, before)
     assert changed["status"] == {"phase": "Bound", "lastPhaseTransitionTime": "now"}
 
 
-def test_an_autoscaler_tells_its_metrics_even_when_there_are_none() -> None:
+def test_hpa_status_has_current_metrics_even_when_empty() -> None:
     status = written(HORIZONTAL_POD_AUTOSCALER, {"currentReplicas": 1}, {})["status"]
     assert status == {"currentReplicas": 1, "desiredReplicas": 0, "currentMetrics": None}
 
 
-def test_a_pods_class_and_what_was_seen_of_its_generation_stay() -> None:
+def test_pod_qos_class_and_observed_generation_are_preserved() -> None:
     before = {"qosClass": "Burstable", "conditions": [{"type": "Ready", "observedGeneration": 3}]}
     status = written(POD, {"conditions": [{"type": "Ready", "status": "True"}]}, before)["status"]
     times = {"lastProbeTime": None, "lastTransitionTime": None}
@@ -61,7 +61,7 @@ def test_a_pods_class_and_what_was_seen_of_its_generation_stay() -> None:
     }
 
 
-def test_finalize_leaves_the_status_alone_and_nothing_else() -> None:
+def test_finalize_changes_everything_except_the_status() -> None:
     merge = scope_of(NAMESPACE, "finalize")
     assert merge is not None
     new = {"metadata": {"name": "n"}, "spec": {}, "status": {"phase": "Other"}}
@@ -79,7 +79,7 @@ def test_a_resize_that_adds_a_container_is_left_to_validation() -> None:
     assert merge(more, {"metadata": {}, "spec": {"containers": [{"name": "a"}]}}) == more
 
 
-def test_a_definitions_status_endpoint_writes_metadata_and_owns_it(
+def test_crd_status_endpoint_writes_and_owns_metadata(
     in_cluster: Callable[..., None],
 ) -> None:
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}

@@ -38,7 +38,7 @@ def test_kinds_that_say_so_default_and_validate_without_their_status(resource):
     assert resource.revalidate(obj, {**obj, "spec": {}}) == []
 
 
-def test_no_request_changes_the_pod_that_is_kept(tmp_path):
+def test_no_request_mutates_the_cached_pod(tmp_path):
     ready = {"conditions": [{"type": "Ready", "status": "True"}], "podIPs": [{"ip": "10.0.0.1"}]}
     patches = [
         ({"status": ready}, 200),
@@ -101,7 +101,7 @@ def test_the_defaults_after_a_policy_leave_the_stored_spec_alone(tmp_path):
     within(tmp_path, scenario)
 
 
-def test_only_the_newest_state_of_a_few_pending_pods_is_kept(tmp_path, monkeypatch):
+def test_only_the_newest_state_of_a_few_pending_pods_is_cached(tmp_path, monkeypatch):
     async def scenario(world):
         await world.make(f"{PODS}/p/binding", {"metadata": {"name": "p"}, "target": {"name": "node-2"}})
         assert await stored(world) == kept(world)

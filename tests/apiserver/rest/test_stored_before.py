@@ -23,7 +23,7 @@ def stored_pod() -> Object:
     return pod
 
 
-def test_a_field_that_a_default_adds_is_no_change_by_the_client() -> None:
+def test_field_added_by_defaulting_is_not_a_client_change() -> None:
     old = stored_pod()
     del old["spec"]["dnsPolicy"]
     new = deepcopy(old)
@@ -38,7 +38,7 @@ def test_a_field_that_a_default_adds_is_no_change_by_the_client() -> None:
     assert "ClusterFirst" not in str(refused.value)
 
 
-def test_a_value_that_is_refused_now_holds_up_neither_the_status_nor_the_end() -> None:
+def test_stored_invalid_value_blocks_neither_status_updates_nor_deletion() -> None:
     old = stored_pod()
     old["spec"]["runtimeClassName"] = ""
     new = deepcopy(old)

@@ -16,7 +16,7 @@ def config_map(**metadata):
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a", **metadata}, "data": {"k": "v"}}
 
 
-def test_an_update_of_another_uid_tells_of_the_store(in_cluster):
+def test_update_with_another_uid_returns_a_storage_error(in_cluster):
     async def scenario(plane):
         _, created = await send(plane, "POST", MAPS, config_map())
         status, answer = await send(plane, "PUT", f"{MAPS}/a", config_map(uid="other"))
@@ -30,7 +30,7 @@ def test_an_update_of_another_uid_tells_of_the_store(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_put_that_would_create_is_held_to_its_uid(in_cluster):
+def test_create_on_update_checks_the_uid_precondition(in_cluster):
     async def scenario(plane):
         limits = {
             "apiVersion": "v1",
@@ -76,7 +76,7 @@ def test_neither_uid_nor_namespace_change(in_cluster, method, media, document, e
     in_cluster(scenario)
 
 
-def test_whether_the_object_exists_is_asked_before_what_is_applied_to_its_status(in_cluster):
+def test_status_apply_checks_existence_before_the_body(in_cluster):
     async def scenario(plane):
         pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "status": {"conditions": [7]}}
         path = "/api/v1/namespaces/default/pods/a/status?fieldManager=m"
@@ -85,7 +85,7 @@ def test_whether_the_object_exists_is_asked_before_what_is_applied_to_its_status
     in_cluster(scenario)
 
 
-def test_who_has_no_field_left_has_no_entry(in_cluster):
+def test_manager_without_fields_has_no_entry(in_cluster):
     async def scenario(plane):
         await send(plane, "POST", MAPS, config_map())
         status, answer = await send(plane, "PATCH", f"{MAPS}/a", {"data": None}, MERGE)
@@ -101,7 +101,7 @@ def test_who_has_no_field_left_has_no_entry(in_cluster):
         ({"deletionGracePeriodSeconds": 0}, "deletionGracePeriodSeconds", "0"),
     ],
 )
-def test_nothing_is_deleted_by_an_update(in_cluster, said, field, shown):
+def test_update_cannot_set_the_deletion_timestamp(in_cluster, said, field, shown):
     async def scenario(plane):
         await send(plane, "POST", MAPS, config_map())
         for method, media in (("PUT", "application/json"), ("PATCH", MERGE)):
@@ -114,7 +114,7 @@ def test_nothing_is_deleted_by_an_update(in_cluster, said, field, shown):
     in_cluster(scenario)
 
 
-def test_a_deletion_is_not_taken_back_by_an_update(in_cluster):
+def test_update_cannot_clear_the_deletion_timestamp(in_cluster):
     async def scenario(plane):
         await send(plane, "POST", MAPS, config_map(finalizers=["e.x/f"]))
         _, deleted = await send(plane, "DELETE", f"{MAPS}/a", {})
@@ -129,7 +129,7 @@ def test_a_deletion_is_not_taken_back_by_an_update(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_manager_that_a_client_writes_is_judged_as_one_that_it_asks_for(in_cluster):
+def test_manager_in_managed_fields_is_validated_like_the_field_manager_option(in_cluster):
     async def scenario(plane):
         await send(plane, "POST", MAPS, config_map())
         entry = {"operation": "Update", "apiVersion": "v1", "fieldsType": "FieldsV1", "fieldsV1": {"f:data": {}}}

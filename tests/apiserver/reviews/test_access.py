@@ -47,7 +47,7 @@ def review(kind: str, spec: dict[str, Any], user: User = JANE, namespace: str = 
     return orjson.loads(response.body)  # type: ignore[no-any-return]
 
 
-def test_can_i() -> None:
+def test_self_subject_access_review() -> None:
     pods = {"verb": "get", "resource": "pods", "namespace": "default"}
     assert review("SelfSubjectAccessReview", {"resourceAttributes": pods})["status"]["allowed"] is True
     secrets = {**pods, "resource": "secrets"}
@@ -61,7 +61,7 @@ def test_can_i() -> None:
         review("SubjectAccessReview", {"resourceAttributes": pods})
 
 
-def test_selectors_that_are_not_understood_only_widen_the_question() -> None:
+def test_unparsable_selectors_only_widen_the_review() -> None:
     def asked(**selectors: dict[str, Any]) -> Any:
         pods = {"verb": "list", "resource": "pods", **selectors}
         return review("SelfSubjectAccessReview", {"resourceAttributes": pods})["status"].get("evaluationError")
@@ -75,7 +75,7 @@ def test_selectors_that_are_not_understood_only_widen_the_question() -> None:
     assert asked(labelSelector={"requirements": [known, newer]}) == f"{label} partially ignored due to parse error"
 
 
-def test_a_review_says_who_wrote_it_and_has_no_other_metadata() -> None:
+def test_review_has_managed_fields_and_no_other_metadata() -> None:
     answered = review("SelfSubjectAccessReview", {"resourceAttributes": {"verb": "get", "resource": "pods"}})
     (entry,) = answered["metadata"].pop("managedFields")
     assert entry["fieldsV1"] == {"f:spec": {"f:resourceAttributes": {".": {}, "f:resource": {}, "f:verb": {}}}}
@@ -102,19 +102,19 @@ def test_a_rules_review_names_roles_that_do_not_exist() -> None:
     assert (status["evaluationError"], status["incomplete"]) == (f"[{', '.join(missing)}]", False)
 
 
-def test_an_extra_field_of_nothing_is_an_empty_one() -> None:
+def test_null_extra_value_is_treated_as_empty() -> None:
     pods = {"verb": "get", "resource": "pods", "namespace": "default"}
     asked = {"user": "jane", "extra": {"a": None}, "resourceAttributes": pods}
     assert review("SubjectAccessReview", asked, BOSS)["status"]["allowed"] is True
 
 
-def test_rules_review_lists_what_holds_in_the_namespace() -> None:
+def test_rules_review_lists_the_namespaces_rules() -> None:
     status = review("SelfSubjectRulesReview", {"namespace": "default"})["status"]
     assert status["resourceRules"] == [{"verbs": ["get", "list"], "apiGroups": [""], "resources": ["pods"]}]
     assert status["incomplete"] is False
 
 
-def test_nobody_grants_what_he_does_not_hold() -> None:
+def test_role_cannot_grant_permissions_that_its_author_lacks() -> None:
     authorizer = world()
     hooks = RoleHooks(rbac.ROLE, authorizer, authorizer)
     rules = [{"verbs": ["get", "delete"], "apiGroups": [""], "resources": ["pods"]}]
@@ -129,7 +129,7 @@ def test_nobody_grants_what_he_does_not_hold() -> None:
     asyncio.run(hooks.before_update(role, role, WriteContext(JANE)))
 
 
-def test_a_label_is_no_way_around_either() -> None:
+def test_aggregation_label_cannot_escalate_privileges() -> None:
     """The label would aggregate a role with more permissions than the writer has into a role that the writer is bound
     to."""
     authorizer = world()
@@ -145,7 +145,7 @@ def test_a_label_is_no_way_around_either() -> None:
     asyncio.run(hooks.before_update(let_go, old, WriteContext(JANE)))
 
 
-def test_the_right_to_escalate_one_role_is_none_to_create_it() -> None:
+def test_escalate_permission_on_one_role_does_not_allow_creating_it() -> None:
     """A create has no name in its path, so no rule with resourceNames applies to it."""
     objects = FakeObjects()
     rule = {"verbs": ["escalate"], "apiGroups": [rbac.ROLE.group], "resources": ["roles"], "resourceNames": ["r"]}
@@ -162,7 +162,7 @@ def test_the_right_to_escalate_one_role_is_none_to_create_it() -> None:
     asyncio.run(hooks.before_update(wanted, old, WriteContext(JANE, name="r")))
 
 
-def test_nobody_binds_what_he_does_not_hold() -> None:
+def test_binding_cannot_grant_permissions_that_its_author_lacks() -> None:
     authorizer = world()
     hooks = BindingHooks(rbac.ROLE_BINDING, authorizer, authorizer)
 
@@ -177,7 +177,7 @@ def test_nobody_binds_what_he_does_not_hold() -> None:
     assert absent.value.message == 'rolebindings.rbac.authorization.k8s.io "absent" not found'
 
 
-def test_who_no_longer_aggregates_needs_to_have_everything_too() -> None:
+def test_removing_an_aggregation_rule_requires_cluster_admin() -> None:
     authorizer = world()
     hooks = RoleHooks(rbac.CLUSTER_ROLE, authorizer, authorizer)
     new = {"metadata": {"name": "r"}, "rules": []}

@@ -9,7 +9,7 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
 
 
-def test_a_token_secret_is_filled_and_goes_with_its_account() -> None:
+def test_token_secret_is_populated_and_deleted_with_its_account() -> None:
     clock = VirtualClock()
     objects = FakeObjects(clock.now())
     issuer = TokenIssuer(SigningKey(pki.create_signing_key()), "https://issuer")

@@ -68,7 +68,7 @@ def test_a_service_may_have_an_ip_of_each_family() -> None:
     assert other["spec"]["ipFamilies"] == ["IPv6"]
 
 
-def test_further_ranges_are_of_either_family() -> None:
+def test_additional_service_cidrs_may_be_of_either_family() -> None:
     world = World("10.96.0.0/16", "fd00:10:96::/112")
     world.objects.put(networking.SERVICE_CIDR, service_cidr("more", "2001:db8::/64"))
     asked = {"ipFamilyPolicy": "PreferDualStack", "ipFamilies": ["IPv6"]}
@@ -77,7 +77,7 @@ def test_further_ranges_are_of_either_family() -> None:
     assert all(ip.startswith("10.96.") for _, ip in given)
 
 
-def test_an_ip_asked_for_by_name_is_given_once_and_returned_with_its_service() -> None:
+def test_requested_ip_is_allocated_once_and_released_with_its_service() -> None:
     world = World()
     world.create(service("dns", clusterIP="10.96.0.10"))
     with pytest.raises(Invalid) as refused:
@@ -92,7 +92,7 @@ def test_an_ip_asked_for_by_name_is_given_once_and_returned_with_its_service() -
     assert world.create(service("other", clusterIP="10.96.0.10"))["spec"]["clusterIP"] == "10.96.0.10"
 
 
-def test_headless_and_external_name_take_nothing() -> None:
+def test_headless_and_external_name_services_allocate_nothing() -> None:
     world = World()
     headless = world.create(service("h", clusterIP="None"))["spec"]
     assert (headless["clusterIPs"], headless["ipFamilyPolicy"]) == (["None"], "SingleStack")
@@ -117,7 +117,7 @@ def test_node_ports_are_unique_and_shared_by_protocols_of_one_port() -> None:
         world.create(service("other", type="NodePort", ports=[{"port": 80, "nodePort": 80}]))
 
 
-def test_what_was_given_stays_through_updates_and_cannot_be_changed() -> None:
+def test_allocations_survive_updates_and_are_immutable() -> None:
     world = World()
     old = world.create(service(type="NodePort"))
     same = world.update(service(type="NodePort"), old)
@@ -130,7 +130,7 @@ def test_what_was_given_stays_through_updates_and_cannot_be_changed() -> None:
 
 
 @pytest.mark.parametrize("kind", ["ClusterIP", "NodePort", "LoadBalancer"])
-def test_who_becomes_an_external_name_loses_what_it_was_given(kind: str) -> None:
+def test_change_to_external_name_releases_allocations(kind: str) -> None:
     world = World()
     old = world.create(service(type=kind))
     external = {**old["spec"], "type": "ExternalName", "externalName": "db.example.com"}
@@ -139,7 +139,7 @@ def test_who_becomes_an_external_name_loses_what_it_was_given(kind: str) -> None
     assert "nodePort" not in spec["ports"][0]
 
 
-def test_a_refused_write_returns_what_it_held() -> None:
+def test_rejected_write_releases_its_allocations() -> None:
     world = World()
     obj = service(clusterIP="10.96.0.20")
     asyncio.run(world.hooks.before_create(obj, WRITE))
@@ -147,7 +147,7 @@ def test_a_refused_write_returns_what_it_held() -> None:
     world.create(service("other", clusterIP="10.96.0.20"))
 
 
-def test_a_dry_run_asks_whether_an_ip_could_be_given_and_not_whose_it_is() -> None:
+def test_dry_run_checks_the_ip_range_but_not_ownership() -> None:
     world, dry = World(), WriteContext(ADMIN, dry_run=True)
     world.create(service("dns", clusterIP="10.96.0.10"))
     asyncio.run(world.hooks.before_create(service("other", clusterIP="10.96.0.10"), dry))
@@ -157,7 +157,7 @@ def test_a_dry_run_asks_whether_an_ip_could_be_given_and_not_whose_it_is() -> No
         world.create(service("other", clusterIP="10.96.0.10"))
 
 
-def test_dry_run_holds_nothing() -> None:
+def test_dry_run_allocates_nothing() -> None:
     world = World()
     obj = service(type="NodePort")
     asyncio.run(world.hooks.before_create(obj, WriteContext(ADMIN, dry_run=True)))
@@ -168,7 +168,7 @@ def test_dry_run_holds_nothing() -> None:
     world.create(service("other", clusterIP="10.96.0.20"))
 
 
-def test_what_is_stored_is_known_after_a_restart() -> None:
+def test_allocations_are_restored_after_a_restart() -> None:
     world = World()
     world.create(service("dns", clusterIP="10.96.0.10"))
     restarted = ServiceHooks(world.objects, ("10.96.0.0/16",), random.Random(2))

@@ -95,7 +95,7 @@ def test_a_service_has_an_ip_address_object_as_upstream_makes_it() -> None:
     play(scenario)
 
 
-def test_servers_that_do_not_hear_of_each_other_give_out_different_numbers() -> None:
+def test_servers_with_stale_caches_allocate_different_values() -> None:
     async def scenario(store: Store, clock: VirtualClock) -> None:
         # With the same seed, both would choose the same random numbers.
         servers = [Server(store.deaf(), clock), Server(store.deaf(), clock)]
@@ -110,7 +110,7 @@ def test_servers_that_do_not_hear_of_each_other_give_out_different_numbers() -> 
     play(scenario)
 
 
-def test_a_number_asked_for_at_two_servers_is_given_once() -> None:
+def test_value_requested_at_two_servers_is_allocated_once() -> None:
     async def scenario(store: Store, clock: VirtualClock) -> None:
         a, b = Server(store.deaf(), clock), Server(store.deaf(), clock)
         await a.create("a", clusterIP="10.96.0.20")
@@ -127,7 +127,7 @@ def test_a_number_asked_for_at_two_servers_is_given_once() -> None:
     play(scenario)
 
 
-def test_a_number_comes_back_with_its_service() -> None:
+def test_allocation_is_released_with_its_service() -> None:
     async def scenario(store: Store, clock: VirtualClock) -> None:
         server = Server(store, clock)
         await server.create("a", clusterIP="10.96.0.20")
@@ -140,7 +140,7 @@ def test_a_number_comes_back_with_its_service() -> None:
     play(scenario)
 
 
-def test_a_number_that_an_update_drops_comes_back() -> None:
+def test_allocation_dropped_by_an_update_is_released() -> None:
     async def scenario(store: Store, clock: VirtualClock) -> None:
         server = Server(store, clock)
         old = await server.create("a", type="NodePort")
@@ -156,7 +156,7 @@ def test_a_number_that_an_update_drops_comes_back() -> None:
     play(scenario)
 
 
-def test_a_failed_write_gives_its_claims_back() -> None:
+def test_failed_write_releases_its_claims() -> None:
     async def scenario(store: Store, clock: VirtualClock) -> None:
         server = Server(store, clock)
         obj = service("a", type="NodePort")
@@ -169,7 +169,7 @@ def test_a_failed_write_gives_its_claims_back() -> None:
     play(scenario)
 
 
-def test_a_refused_twin_does_not_take_the_claim_away() -> None:
+def test_rejected_duplicate_create_does_not_release_the_claim() -> None:
     """Two servers create the same Service with the same address; one of them is too late."""
 
     async def scenario(store: Store, clock: VirtualClock) -> None:
@@ -208,7 +208,7 @@ def test_claims_are_repaired() -> None:
     play(scenario)
 
 
-def test_what_was_left_behind_is_taken_over_by_who_asks_for_it() -> None:
+def test_leaked_claim_can_be_taken_over() -> None:
     async def scenario(store: Store, clock: VirtualClock) -> None:
         server = Server(store, clock)
         await server.claims.take(service("never"), numbers_of(service("never", clusterIP="10.96.0.31")))

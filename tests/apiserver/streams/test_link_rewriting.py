@@ -40,7 +40,7 @@ def shown(*pieces):
         ("http://[bad/x", "http://[bad/x"),
     ],
 )
-def test_what_is_of_the_proxied_host_leads_through_the_proxy(url, expected):
+def test_links_to_the_proxied_host_are_rewritten(url, expected):
     assert LINKS.moved(url) == expected
 
 
@@ -54,7 +54,7 @@ def test_what_is_of_the_proxied_host_leads_through_the_proxy(url, expected):
         (b"\xff<a data-href='/x'>\xfe", None),
     ],
 )
-def test_attributes_that_are_links_are_changed_and_nothing_else(page, expected):
+def test_only_link_attributes_are_rewritten(page, expected):
     assert shown(page) == (page if expected is None else expected.encode())
 
 
@@ -62,20 +62,20 @@ PIECES = [b"<a href=", b'"/x"', b"'", b'"', b">", b"<", b"text", b" ", b"<img sr
 
 
 @given(st.lists(st.sampled_from(PIECES), max_size=30), st.integers(0, 30 * max(map(len, PIECES))))
-def test_where_a_page_is_cut_does_not_matter(parts, cut):
+def test_chunk_boundaries_do_not_matter(parts, cut):
     """This holds for pages that are shorter than `TAG_BYTES_MAX`."""
     page = b"".join(parts)
     assert shown(page[:cut], page[cut:]) == shown(page)
 
 
-def test_a_tag_without_an_end_is_not_kept_for_ever():
+def test_unterminated_tag_is_not_buffered_without_bound():
     held = b""
     for _ in range(5):
         _, held = LINKS.rewritten(held + b'<a "' + b"x" * (TAG_BYTES_MAX // 2))
         assert len(held) <= TAG_BYTES_MAX
 
 
-def test_redirects_lead_through_the_proxy_too():
+def test_redirects_are_rewritten():
     answer = through_proxy(Response(302, b"", "text/html", (("location", "/next/"),)), LINKS)
     assert answer.headers == (("location", f"{PREFIX}/next/"),)
 

@@ -35,12 +35,12 @@ def begun(*asked):
     return wire, opened
 
 
-def test_a_stream_is_opened_for_each_thing_asked_for():
+def test_one_stream_is_opened_per_requested_channel():
     for asked, streams in ((("stdout",), 2), (("stdin", "stdout", "stderr"), 4), (("stdin", "stdout", "tty"), 4)):
         assert begun(*asked)[1].count(b"\x80\x03\x00\x01") == streams
 
 
-def test_channels_and_streams_carry_the_same():
+def test_channels_and_streams_carry_the_same_data():
     wire, _ = begun("stdin", "stdout", "stderr")
     wire.from_client(said(b"\0hello"))
     assert wire.to_backend == SpdySession.data(STDIN, b"hello")
@@ -62,14 +62,14 @@ def test_sizes_of_the_terminal_have_their_stream():
     assert wire.to_backend == SpdySession.data(7, b'{"Width":80}')
 
 
-def test_the_exit_code_comes_on_the_error_channel_before_the_goodbye():
+def test_exit_code_is_sent_on_the_error_channel_before_close():
     wire, _ = begun("stdout")
     status = b'{"status":"Failure","reason":"NonZeroExitCode"}'
     wire.from_backend(SpdySession.data(3, b"", ended=True) + SpdySession.data(ERROR, status, ended=True))
     assert heard(wire) == [(2, b"\3" + status), (8, b"\x03\xe8")] and wire.over
 
 
-def test_a_kubelet_that_hangs_up_early_is_a_failure():
+def test_early_kubelet_disconnect_is_a_failure():
     wire, _ = begun("stdout")
     wire.backend_ended()
     (_, failure), (opcode, code) = heard(wire)
@@ -77,7 +77,7 @@ def test_a_kubelet_that_hangs_up_early_is_a_failure():
     assert (opcode, int.from_bytes(code[:2])) == (8, 1011) and wire.over
 
 
-def test_a_kubelet_that_breaks_off_the_error_stream_has_not_said_that_all_went_well():
+def test_truncated_error_stream_is_not_a_success():
     wire, _ = begun("stdout")
     reset = b"\x80\x03\x00\x03" + (8).to_bytes(4) + ERROR.to_bytes(4) + (6).to_bytes(4)
     wire.from_backend(SpdySession.data(3, b"", ended=True) + reset)
@@ -97,7 +97,7 @@ def test_a_runtime_may_reset_its_streams_once_the_end_is_known():
     assert (opcode, int.from_bytes(code[:2])) == (8, 1000) and wire.over
 
 
-def test_who_breaks_the_protocol_is_told_and_the_rest_is_not_read():
+def test_protocol_violation_is_reported_and_ends_reading():
     wire, _ = begun("stdin", "stdout")
     wire.from_client(b"\x82\x01x")
     [(opcode, code)] = heard(wire)
@@ -107,7 +107,7 @@ def test_who_breaks_the_protocol_is_told_and_the_rest_is_not_read():
     assert not wire.over or heard(wire)
 
 
-def test_a_tunnel_carries_bytes_whatever_they_are():
+def test_tunnel_carries_arbitrary_bytes():
     wire = Tunnel()
     wire.from_client(said(b"\x80\x03") + said(b"abc"))
     assert wire.to_backend == b"\x80\x03abc"
@@ -117,7 +117,7 @@ def test_a_tunnel_carries_bytes_whatever_they_are():
 
 
 @given(st.lists(st.tuples(st.booleans(), st.binary(max_size=100))))
-def test_whatever_either_side_sends_is_no_fault_of_ours(pieces):
+def test_arbitrary_input_from_either_side_causes_no_crash(pieces):
     wire, _ = begun("stdin", "stdout", "stderr", "tty")
     for client, piece in pieces:
         (wire.from_client if client else wire.from_backend)(piece)

@@ -83,7 +83,7 @@ def test_pages_and_redirects_of_a_pod_lead_through_the_proxy(tmp_path: Path) -> 
     assert [value for name, value in moved.headers if name == "set-cookie"] == ["a=1", "b=2"]
 
 
-def test_names_of_proxied_things() -> None:
+def test_proxy_target_names_are_parsed() -> None:
     assert parse_proxy_name("https:web:443", "pod") == ("https", "web", "443")
     assert parse_proxy_name("web:http", "pod") == ("", "web", "http")
     for wrong in ("a:b:c:d", "ftp:web:80"):
@@ -91,7 +91,7 @@ def test_names_of_proxied_things() -> None:
             parse_proxy_name(wrong, "pod")
 
 
-def test_nobody_is_led_to_addresses_of_this_host_or_its_link(tmp_path: Path) -> None:
+def test_proxy_rejects_loopback_and_link_local_addresses(tmp_path: Path) -> None:
     world = World(tmp_path, checked=True)
     addresses = [{"type": "InternalIP", "address": "127.0.0.1"}]
     world.objects.put(core.NODE, {"metadata": {"name": "n1"}, "status": {"addresses": addresses}})
@@ -125,7 +125,7 @@ def test_nobody_is_led_to_addresses_of_this_host_or_its_link(tmp_path: Path) -> 
         ("outside:no", ServiceUnavailable('no endpoints available for service "outside:no"')),
     ],
 )
-def test_a_service_leads_to_pods_alone(tmp_path: Path, name: str, refusal: StatusError) -> None:
+def test_service_proxy_reaches_only_pods(tmp_path: Path, name: str, refusal: StatusError) -> None:
     """Otherwise a user who may write EndpointSlices could make the server connect to any address."""
     world = World(tmp_path)
     endpoints = [

@@ -64,7 +64,7 @@ def test_reads_share_a_connection_and_writes_have_their_own() -> None:
     with_backend(scenario)
 
 
-def test_without_a_place_for_idle_connections_each_request_has_its_own() -> None:
+def test_without_an_idle_pool_each_request_has_its_own_connection() -> None:
     async def scenario(backend: Backend) -> None:
         for _ in range(2):
             await ask(backend, "GET", "/a", None)
@@ -73,7 +73,7 @@ def test_without_a_place_for_idle_connections_each_request_has_its_own() -> None
     with_backend(scenario)
 
 
-def test_a_body_that_is_not_read_to_its_end_takes_its_connection_along() -> None:
+def test_partly_read_body_closes_its_connection() -> None:
     async def scenario(backend: Backend) -> None:
         idle = IdleConnections(VirtualClock(), 8)
         response = await relay(backend.address, "GET", "/left", {}, idle=idle)
@@ -88,7 +88,7 @@ def test_a_body_that_is_not_read_to_its_end_takes_its_connection_along() -> None
     with_backend(scenario)
 
 
-def test_an_answer_that_nobody_reads_takes_its_connection_along() -> None:
+def test_unread_response_closes_its_connection() -> None:
     async def scenario(backend: Backend) -> None:
         response = await relay(backend.address, "GET", "/left", {})
         del response
@@ -97,7 +97,7 @@ def test_an_answer_that_nobody_reads_takes_its_connection_along() -> None:
     with_backend(scenario)
 
 
-def test_every_cookie_is_handed_on_and_other_repeated_headers_are_joined() -> None:
+def test_every_cookie_is_forwarded_and_other_repeated_headers_are_joined() -> None:
     async def scenario(backend: Backend) -> None:
         backend.lines = b"set-cookie: a=1; expires=Mon, 1\r\nvary: a\r\nset-cookie: b=2\r\nvary: b\r\nkeep-alive: 5\r\n"
         response = await relay(backend.address, "GET", "/a", {})
@@ -107,7 +107,7 @@ def test_every_cookie_is_handed_on_and_other_repeated_headers_are_joined() -> No
     with_backend(scenario)
 
 
-def test_a_connection_that_lay_too_long_is_not_used_again() -> None:
+def test_long_idle_connection_is_not_reused() -> None:
     async def scenario(backend: Backend) -> None:
         clock = VirtualClock()
         idle = IdleConnections(clock, 8)

@@ -15,7 +15,7 @@ def received(session, data):
     return list(session.receive(data))
 
 
-def test_the_dictionary_is_the_drafts():
+def test_compression_dictionary_matches_the_spdy_draft():
     assert (len(DICTIONARY), zlib.adler32(DICTIONARY)) == (1423, 0xE3C6A7C2)
 
 
@@ -29,7 +29,7 @@ def test_streams_are_opened_with_headers_compressed_in_one_go():
         assert block == b"\0\0\0\1\0\0\0\x0astreamtype" + len(kind).to_bytes(4) + kind
 
 
-def test_data_is_handed_on_as_it_comes_and_ends_with_fin():
+def test_data_is_delivered_incrementally_and_ends_with_fin():
     session = SpdySession()
     frame = SpdySession.data(3, b"hello", ended=True)
     assert received(session, frame[:10]) == [Data(3, b"he", False)]
@@ -51,13 +51,13 @@ def test_pings_are_answered_and_a_reset_stream_has_ended():
     "data",
     [control(2, b"x" * (CONTROL_BYTES_MAX + 1))[:8], control(3, b"\0"), b"\x80\x02\0\x06" + bytes(4)],
 )
-def test_what_breaks_the_protocol_is_refused(data):
+def test_protocol_violations_are_rejected(data):
     with pytest.raises(SpdyError):
         received(SpdySession(), data)
 
 
 @given(st.lists(st.binary(max_size=200)))
-def test_whatever_arrives_is_events_or_an_error_and_little_is_held(pieces):
+def test_any_input_yields_events_or_an_error_with_bounded_buffering(pieces):
     session = SpdySession()
     try:
         for piece in pieces:

@@ -64,7 +64,7 @@ def test_a_browser_reads_logs_over_a_websocket(tmp_path: Path, protocols: str, f
     assert world.heads[0].startswith("GET /containerLogs/default/web/app HTTP/1.1\r\n")
 
 
-def test_a_log_that_is_followed_ends_when_the_browser_leaves(tmp_path: Path) -> None:
+def test_followed_log_ends_when_the_client_disconnects(tmp_path: Path) -> None:
     world = World(tmp_path)
     left = asyncio.Event()
 
@@ -103,7 +103,7 @@ def test_a_refused_log_becomes_a_status(tmp_path: Path) -> None:
     asyncio.run(scenario())
 
 
-def test_a_pod_that_is_nowhere_has_no_log_and_that_is_no_error(tmp_path: Path) -> None:
+def test_unscheduled_pod_has_an_empty_log(tmp_path: Path) -> None:
     world = World(tmp_path)
     world.objects.put(core.POD, {**POD, "spec": {**POD["spec"], "nodeName": ""}})
     answer = asyncio.run(world.ask("log"))
@@ -161,7 +161,7 @@ def test_each_forwarded_port_is_named_once(tmp_path: Path, query: str, asked: st
     assert line.count("80") == 1
 
 
-def test_a_refused_upgrade_is_handed_on(tmp_path: Path) -> None:
+def test_rejected_upgrade_is_relayed(tmp_path: Path) -> None:
     world = World(tmp_path)
     lines = "set-cookie: a=1, b\r\nset-cookie: c=2\r\nconnection: close\r\nx-why: it went\r\ncontent-type: text/x"
 
@@ -185,7 +185,7 @@ def test_a_refused_upgrade_is_handed_on(tmp_path: Path) -> None:
         b"no HTTP",
     ],
 )
-def test_a_refusal_that_cannot_be_read_is_a_status_too(tmp_path: Path, answer: bytes) -> None:
+def test_unparsable_rejection_becomes_a_status(tmp_path: Path, answer: bytes) -> None:
     world = World(tmp_path)
 
     async def scenario() -> None:
@@ -196,7 +196,7 @@ def test_a_refusal_that_cannot_be_read_is_a_status_too(tmp_path: Path, answer: b
     asyncio.run(scenario())
 
 
-def test_what_cannot_be_reached_says_so(tmp_path: Path) -> None:
+def test_unreachable_kubelet_is_reported(tmp_path: Path) -> None:
     world = World(tmp_path)
     status = {
         "addresses": [{"type": "InternalIP", "address": "127.0.0.1"}],
@@ -214,7 +214,7 @@ def test_what_cannot_be_reached_says_so(tmp_path: Path) -> None:
         assert (failed.value.message, failed.value.code, failed.value.reason) == (said, 500, "")
 
 
-def test_who_may_only_read_may_not_run(tmp_path: Path) -> None:
+def test_read_permission_does_not_allow_exec(tmp_path: Path) -> None:
     world = World(tmp_path)
     headers = {"connection": "Upgrade", "upgrade": "websocket"}
     with pytest.raises(Forbidden, match="cannot create resource"):
@@ -223,7 +223,7 @@ def test_who_may_only_read_may_not_run(tmp_path: Path) -> None:
         asyncio.run(world.ask("exec", "command=ls&stdout=1"))
 
 
-def test_which_container() -> None:
+def test_container_selection() -> None:
     pod = {
         "metadata": {"name": "p"},
         "spec": {"containers": [{"name": "a"}, {"name": "b"}], "initContainers": [{"name": "i"}]},
@@ -317,7 +317,7 @@ def test_a_v5_client_is_understood_by_a_kubelet_that_speaks_spdy(tmp_path: Path)
         ),
     ],
 )
-def test_a_v5_client_is_told_why_its_command_never_began(tmp_path: Path, reachable: bool, said: str) -> None:
+def test_v5_client_gets_the_reason_for_a_failed_command_start(tmp_path: Path, reachable: bool, said: str) -> None:
     world = World(tmp_path)
     refusal = b'HTTP/1.1 404 Not Found\r\ncontent-length: 27\r\n\r\ncontainer not found ("app")'
 

@@ -68,7 +68,7 @@ def test_a_service_is_reached_at_its_endpoint_under_its_own_name(tmp_path: Path)
     assert heads[0].startswith("POST /check?timeout=5s HTTP/1.1\r\nhost: hook.default.svc\r\n")
 
 
-def test_a_webhook_is_shown_who_asks(tmp_path: Path) -> None:
+def test_webhook_gets_the_configured_credentials(tmp_path: Path) -> None:
     authority, context = serving(tmp_path, "127.0.0.1")
     context.verify_mode = ssl.CERT_OPTIONAL
     context.load_verify_locations(cadata=authority.certificate.decode())
@@ -144,7 +144,7 @@ def test_a_connection_is_kept_for_the_next_call_and_replaced_when_it_died(tmp_pa
     asyncio.run(scenario())
 
 
-def test_it_asks_again_when_it_was_told_to_and_reads_what_is_packed(tmp_path: Path) -> None:
+def test_retry_after_is_honoured_and_gzip_is_decoded(tmp_path: Path) -> None:
     authority, context = serving(tmp_path, "127.0.0.1")
     packed, bomb = gzip.compress(b"yes"), gzip.compress(b"x" * (ANSWER_BYTES_MAX + 1))
     answers = [

@@ -22,5 +22,5 @@ STATUS = b'{"kind":"Status","apiVersion":"v1","status":"Failure","message":"not 
         (410, "text/plain", b"gone", "the server responded with the status code 410"),
     ],
 )
-def test_what_a_refusal_says(status: int, media: str, body: bytes, said: str) -> None:
+def test_webhook_error_messages(status: int, media: str, body: bytes, said: str) -> None:
     assert said in refusal(status, media, body)

@@ -78,7 +78,7 @@ def lines(*numbers: int) -> list[bytes]:
 
 
 @pytest.mark.parametrize("size", [1, FEW, FEW + 1, 3 * TOLD_A_TURN])
-def test_every_member_is_told_everything_once_and_in_order(size: int) -> None:
+def test_every_watcher_gets_every_event_once_and_in_order(size: int) -> None:
     async def test(stage: Stage) -> None:
         members = [Member(stage.audience) for _ in range(size)]
         for number in range(1, 20):
@@ -90,7 +90,7 @@ def test_every_member_is_told_everything_once_and_in_order(size: int) -> None:
     run(test)
 
 
-def test_what_comes_together_is_one_write() -> None:
+def test_simultaneous_events_are_one_write() -> None:
     async def test(stage: Stage) -> None:
         members = [Member(stage.audience) for _ in range(3)]
         stage.show(1, 2, 3)
@@ -100,7 +100,7 @@ def test_what_comes_together_is_one_write() -> None:
     run(test)
 
 
-def test_whether_one_line_alone_waits_is_asked_of_who_comes_next() -> None:
+def test_single_pending_event_is_detected_for_the_next_watcher() -> None:
     async def test(stage: Stage) -> None:
         audience = stage.audience
         for _ in range(3):
@@ -119,7 +119,7 @@ def test_whether_one_line_alone_waits_is_asked_of_who_comes_next() -> None:
     run(test)
 
 
-def test_who_joins_later_is_told_what_came_later() -> None:
+def test_late_watcher_gets_only_later_events() -> None:
     async def test(stage: Stage) -> None:
         early = Member(stage.audience)
         stage.show(1)
@@ -131,7 +131,7 @@ def test_who_joins_later_is_told_what_came_later() -> None:
     run(test)
 
 
-def test_who_is_slow_holds_up_nobody_and_misses_nothing() -> None:
+def test_slow_watcher_blocks_nobody_and_misses_nothing() -> None:
     async def test(stage: Stage) -> None:
         slow, quick = Member(stage.audience, flowing=False), Member(stage.audience)
         stage.show(1)
@@ -160,7 +160,7 @@ def test_large_lines_are_not_kept_for_a_slow_watcher(monkeypatch: pytest.MonkeyP
     run(test)
 
 
-def test_who_is_too_far_behind_is_expired_and_the_others_go_on(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_watcher_too_far_behind_expires_and_others_continue(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(audiences, "LINES_MAX", 4)
 
     async def test(stage: Stage) -> None:
@@ -174,7 +174,7 @@ def test_who_is_too_far_behind_is_expired_and_the_others_go_on(monkeypatch: pyte
     run(test)
 
 
-def test_more_than_a_connection_buffers_is_given_in_parts(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_backlog_larger_than_the_buffer_is_sent_in_chunks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(audiences, "WRITE_BYTES", 4)
 
     async def test(stage: Stage) -> None:
@@ -186,7 +186,7 @@ def test_more_than_a_connection_buffers_is_given_in_parts(monkeypatch: pytest.Mo
     run(test)
 
 
-def test_a_member_that_fails_is_closed_and_the_others_are_told() -> None:
+def test_failed_watcher_is_closed_and_others_still_get_events() -> None:
     async def test(stage: Stage) -> None:
         broken, whole = Member(stage.audience), Member(stage.audience)
         broken.catch_up = lambda: 1 / 0  # type: ignore[assignment,method-assign,return-value]
@@ -199,7 +199,7 @@ def test_a_member_that_fails_is_closed_and_the_others_are_told() -> None:
     run(test)
 
 
-def test_what_everybody_was_told_is_let_go_of() -> None:
+def test_events_delivered_to_all_watchers_are_released() -> None:
     async def test(stage: Stage) -> None:
         slow, _quick = Member(stage.audience, flowing=False), Member(stage.audience)
         stage.show(1, 2, 3)
@@ -218,7 +218,7 @@ def test_what_everybody_was_told_is_let_go_of() -> None:
     run(test)
 
 
-def test_the_last_to_leave_ends_it() -> None:
+def test_group_ends_when_its_last_watcher_leaves() -> None:
     async def test(stage: Stage) -> None:
         members = [Member(stage.audience) for _ in range(2)]
         stage.show(1)

@@ -74,7 +74,7 @@ def test_of_several_servers_one_compacts_in_each_interval():
     play(scenario)
 
 
-def test_a_server_that_cannot_compact_goes_on_trying():
+def test_failed_compaction_is_retried():
     async def scenario(storage, clock, begin):
         compactor = Compactor(storage, clock, 300)
         begin(compactor.run())
@@ -100,7 +100,7 @@ def event(name, age_s, **fields):
     return Put(f"/registry/core/events/default/{name}", b'{"kind":"Event","apiVersion":"v1",%s%s}' % (metadata, more))
 
 
-def test_events_go_an_hour_after_they_were_last_written_whenever_the_server_began():
+def test_events_expire_an_hour_after_their_last_write_across_restarts():
     async def left(storage):
         return {record.key.rpartition("/")[2] for record in (await storage.scan("/registry/")).records}
 

@@ -16,7 +16,7 @@ def small_chunks(monkeypatch):
 
 
 @given(st.lists(KEYS, unique=True), st.randoms(use_true_random=False), KEYS, st.none() | KEYS)
-def test_it_is_a_sorted_list(keys, rng, start, end):
+def test_behaves_like_a_sorted_list(keys, rng, start, end):
     order = KeyOrder()
     for key in keys:
         order.add(key)
