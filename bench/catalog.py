@@ -20,7 +20,7 @@ BENCHMARKS = {
     "install": Benchmark("install_size:main", "disk space of the installed control plane"),
     "inner-loop": Benchmark("node.inner_loop:main", "from a changed source file to its pod, with a Dockerfile"),
     "csi": Benchmark("node.csi:main", "time that a CSI volume adds to the start of a pod"),
-    "api": Benchmark("overview:main", "API server throughput and latency under load"),
+    "api": Benchmark("overview:main", "applies, patches, creates and reads, compared with upstream"),
     "reads": Benchmark("apiserver.reads:main", "CPU time of a GET, by stage"),
     "writes": Benchmark("apiserver.writes:main", "CPU time of a create, by stage"),
     "journal": Benchmark("apiserver.journal:main", "write throughput with and without the journal, side by side"),

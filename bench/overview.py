@@ -6,15 +6,10 @@ Each figure is shown beside its goal. A missed goal is not an error: tests check
 import argparse
 import os
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
-import uvloop
-
-from bench.apiserver import flat_cost
+from bench.apiserver import comparison, flat_cost
 from bench.apiserver.failover import measure_failover
-from bench.apiserver.load import Load
 from bench.apiserver.servers import measure_servers
 from bench.controlplane import workloads
 from bench.lib.cluster import running
@@ -23,22 +18,6 @@ from bench.network.links import measure_links
 from bench.node.latency import measure_idle, measure_pods, measure_start
 
 PARTS = ("node", "links", "api", "loops", "failover", "servers")
-
-
-async def _load(target: Target, pid: int | None, arguments: argparse.Namespace) -> None:
-    load = Load(target, pid, arguments.connections, arguments.seconds)
-    async for rate in load.all():
-        print(rate.row(), flush=True)
-    if (resident_mb := load.resident_mb()) is not None:
-        print(f"resident memory afterwards: {resident_mb:.0f} MB")
-
-
-@contextmanager
-def _own_server() -> Iterator[tuple[Target, int]]:
-    """A control plane without controllers, so that only the API server is measured."""
-    with running(("--nodes", "0", "--disable", "scheduler,controllers")) as (cluster, _):
-        cluster.kubectl("create", "serviceaccount", "default")  # a controller would have created it
-        yield cluster.target(), cluster.pid_of("apiserver")
 
 
 def _measure_node(arguments: argparse.Namespace) -> None:
@@ -63,7 +42,10 @@ def main() -> None:
     parser.add_argument("--pid", type=int, help="the pid of its process if it runs here: shows CPU and memory")
     parser.add_argument("--only", choices=PARTS, help="the same as `./run bench NAME`")
     parser.add_argument(
-        "--upstream", type=Path, metavar="FOLDER", help="with `servers`: measure its kube-apiserver beside ours"
+        "--upstream",
+        type=Path,
+        metavar="FOLDER",
+        help="with `api` or `servers`: measure its kube-apiserver beside ours",
     )
     parser.add_argument("--rounds", type=int, default=3, help="starts, failures or loads to measure (default 3)")
     parser.add_argument("--pods", type=int, default=10, help="pods to time (default 10)")
@@ -74,7 +56,8 @@ def main() -> None:
     if arguments.server:
         if not arguments.token:
             parser.error("--server needs --token: a bearer token of an administrator of that cluster")
-        uvloop.run(_load(Target(arguments.server, arguments.token), arguments.pid, arguments))
+        server = Target(arguments.server, arguments.token), arguments.pid
+        comparison.show({"throughput": server}, arguments.connections, arguments.seconds)
         return
     if arguments.upstream and not (arguments.upstream / "kube-apiserver").is_file():
         parser.error(f"--upstream {arguments.upstream}: there is no kube-apiserver in this folder")
@@ -99,8 +82,7 @@ def main() -> None:
         for line in measure_servers(arguments.upstream, arguments.rounds, arguments.connections, arguments.seconds):
             print(line, flush=True)
     if "api" in parts:
-        with _own_server() as (target, pid):
-            uvloop.run(_load(target, pid, arguments))
+        comparison.measure_api(arguments.upstream, arguments.connections, arguments.seconds)
         flat_cost.show(flat_cost.SHORT_SIZES)
     if "loops" in parts:
         workloads.show(workloads.NAMES)

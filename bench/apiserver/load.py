@@ -1,7 +1,7 @@
 """Measures how many requests a Kubernetes API server answers, for any server: `./run bench --server URL --token T`.
 
 Without a server, this starts its own: TLS, RBAC, every admission plugin, and SQLite that syncs each commit. The load
-runs on the same machine, so compare figures only within one run. The goals are for a machine with two cores.
+runs on the same machine, so compare figures only within one run.
 """
 
 import asyncio
@@ -14,12 +14,16 @@ from typing import Any, Self
 
 import orjson
 
+from bench.apiserver import everyday
 from bench.lib.cluster import cpu_s, resident_mb
 from bench.lib.connection import Clients, Connection, Target
 
 NAMESPACE = "/api/v1/namespaces/default"
 PODS = 11_000
 """The number of pods to list. It is the same for every server, however fast it creates them."""
+CREATES = 3_000
+"""The number of objects that an everyday workload creates, so that all servers end with the same objects."""
+_ESTABLISHED_MAX_S = 60.0
 _PODS, _MAPS, _NODES = f"{NAMESPACE}/pods", f"{NAMESPACE}/configmaps", "/api/v1/nodes"
 Object = dict[str, Any]
 
@@ -31,23 +35,8 @@ class Rate:
     name: str
     value: float
     unit: str
-    p50_ms: float
     p99_ms: float
     server_us: float | None
-    goal: float | None
-    p99_ms_max: float | None
-
-    def row(self) -> str:
-        cost = f"{self.server_us:8.0f} us" if self.server_us is not None else "           "
-        met = self.goal is None or self.value >= self.goal
-        met = met and (self.p99_ms_max is None or self.p99_ms <= self.p99_ms_max)
-        goals = [f">= {self.goal:,.0f}"] if self.goal else []
-        goals += [f"p99 <= {self.p99_ms_max:.0f} ms"] if self.p99_ms_max else []
-        verdict = f"goal {', '.join(goals)}: {'met' if met else 'missed'}" if goals else ""
-        return (
-            f"{self.name:32} {self.value:9,.0f} {self.unit:5} p50 {self.p50_ms:7.2f} ms  p99 {self.p99_ms:7.2f} ms "
-            f"{cost}  {verdict}"
-        )
 
 
 def configmap(number: int) -> Object:
@@ -86,54 +75,51 @@ class Load:
 
     async def all(self) -> AsyncIterator[Rate]:
         """Run all measurements, in an order in which each finds the objects that it needs."""
-        await fetch(self._target, "POST", _MAPS, orjson.dumps({**configmap(0), "metadata": {"name": "one"}}))
-        yield await self._repeat("get a ConfigMap", "GET", f"{_MAPS}/one", goal=12_000, p99_ms_max=24)
-        yield await self._repeat("create ConfigMaps", "POST", _MAPS, configmap, goal=4_700, p99_ms_max=36)
-        yield await self._repeat("create Pods", "POST", _PODS, pod, goal=2_800, p99_ms_max=56, at_most=PODS)
-        yield await self._create("create more Pods", _PODS, pod, PODS - await held(self._target, _PODS))
-        yield await self._repeat("list all Pods", "GET", f"{_PODS}?resourceVersion=0", connections=2, goal=160)
-        yield await self._repeat("list 500 Pods", "GET", f"{_PODS}?limit=500", connections=2, goal=91, p99_ms_max=48)
-        yield await self._fan_out(200, 300, goal=26_600, p99_ms_max=12)
+        await self._prepare()
+        for workload in everyday.WORKLOADS:
+            requests = workload.requests(self._target, everyday.OBJECTS)
+            creates = workload.method == "POST"
+            yield await self._work(
+                workload.name, itertools.islice(requests, CREATES) if creates else self._timed(requests)
+            )
+        yield await self._work("get a ConfigMap", self._reads(f"{_MAPS}/one"))
+        await self._create("create Pods", _PODS, pod, PODS - await held(self._target, _PODS))
+        yield await self._work(f"list all {PODS:,} Pods", self._reads(f"{_PODS}?resourceVersion=0"), "MB/s", 2)
+        yield await self._work("list 500 Pods", self._reads(f"{_PODS}?limit=500"), "MB/s", 2)
+        yield await self._fan_out(200, 300)
         yield await self._create("create 5,000 Nodes", _NODES, node, 5_000)
 
     def resident_mb(self) -> float | None:
         return resident_mb(self._pid) if self._pid is not None else None
 
-    async def _repeat(
-        self,
-        name: str,
-        method: str,
-        path: str,
-        make: Callable[[int], Object] | None = None,
-        *,
-        connections: int = 0,
-        goal: float | None = None,
-        p99_ms_max: float | None = None,
-        at_most: int | None = None,
-    ) -> Rate:
-        """Repeat a request until the time is over. Lists are measured in bytes."""
-        bodies = [orjson.dumps(make(number)) for number in range(10)] if make is not None else [b""]
-        every = itertools.cycle([self._target.request(method, path, body) for body in bodies])
-        requests = itertools.islice(every, at_most)
+    async def _prepare(self) -> None:
+        """Create the objects that the measurements read and update."""
+        account = f"{NAMESPACE}/serviceaccounts", {"metadata": {"name": "default"}}
+        one = _MAPS, {**configmap(0), "metadata": {"name": "one"}}
+        for path, obj in (account, one, *everyday.PREREQUISITES):
+            await fetch(self._target, "POST", path, orjson.dumps(obj))
+        until_s = time.monotonic() + _ESTABLISHED_MAX_S
+        while b'"items"' not in (response := await fetch(self._target, "GET", everyday.QUEUES)):
+            if time.monotonic() > until_s:
+                raise SystemExit(f"bench: the server does not serve {everyday.QUEUES}: {response.decode()}")
+            await asyncio.sleep(0.2)
+        await asyncio.sleep(5)  # upstream delays the creates of a new CRD's objects
+        for workload in everyday.APPLIES:
+            await self._work(workload.name, itertools.islice(workload.requests(self._target, 0), everyday.OBJECTS))
+
+    def _reads(self, path: str) -> Iterator[bytes]:
+        return self._timed(itertools.repeat(self._target.request("GET", path)))
+
+    def _timed(self, requests: Iterator[bytes]) -> Iterator[bytes]:
         until_s = time.perf_counter() + self._seconds
-        timed = iter(lambda: next(requests, None) if time.perf_counter() < until_s else None, None)
-        unit = "MB/s" if name.startswith("list") else "/s"
-        return await self._work(name, unit, timed, connections or self._connections, goal, p99_ms_max)
+        return itertools.takewhile(lambda _: time.perf_counter() < until_s, requests)
 
     async def _create(self, name: str, path: str, make: Callable[[int], Object], count: int) -> Rate:
         bodies = [orjson.dumps(make(number)) for number in range(max(count, 1))]
-        return await self._work(name, "/s", (self._target.request("POST", path, b) for b in bodies), self._connections)
+        return await self._work(name, (self._target.request("POST", path, body) for body in bodies))
 
-    async def _work(
-        self,
-        name: str,
-        unit: str,
-        requests: Iterator[bytes],
-        connections: int,
-        goal: float | None = None,
-        p99_ms_max: float | None = None,
-    ) -> Rate:
-        clients = Clients(self._target, connections)
+    async def _work(self, name: str, requests: Iterator[bytes], unit: str = "/s", connections: int = 0) -> Rate:
+        clients = Clients(self._target, connections or self._connections)
         with self._cost() as cost:
             took_s = await clients.run(lambda: next(requests, None))
         wrong = {status: many for status, many in clients.statuses.items() if not 200 <= status < 300}
@@ -141,12 +127,12 @@ class Load:
             raise SystemExit(f"bench: {name}: answered with {wrong} (status: how often) instead of success")
         done = len(clients.latencies_s)
         amount = clients.bytes / 1e6 if unit == "MB/s" else done
-        return Rate(name, amount / took_s, unit, *_cuts_ms(clients.latencies_s), cost.each_us(done), goal, p99_ms_max)
+        return Rate(name, amount / took_s, unit, _p99_ms(clients.latencies_s), cost.each_us(done))
 
     def _cost(self) -> "_Cost":
         return _Cost(self._pid)
 
-    async def _fan_out(self, watchers: int, events: int, goal: float, p99_ms_max: float) -> Rate:
+    async def _fan_out(self, watchers: int, events: int) -> Rate:
         """Send every event to every watcher. The delay is the time from the create's answer to the receipt."""
         since = orjson.loads(await fetch(self._target, "GET", f"{_MAPS}?limit=1"))["metadata"]["resourceVersion"]
         audience = Audience(watchers, events)
@@ -173,7 +159,7 @@ class Load:
             link.transport.close()
         deliveries = watchers * events
         name, each_us = f"fan out to {watchers} watchers", cost.each_us(deliveries)
-        return Rate(name, deliveries / took_s, "/s", *_cuts_ms(audience.delays_s), each_us, goal, p99_ms_max)
+        return Rate(name, deliveries / took_s, "/s", _p99_ms(audience.delays_s), each_us)
 
 
 async def fetch(target: Target, method: str, path: str, body: bytes = b"") -> bytes:
@@ -249,7 +235,5 @@ class _Cost:
         return self._spent_s * 1e6 / count if self._pid is not None else None
 
 
-def _cuts_ms(seconds: list[float]) -> tuple[float, float]:
-    """The median and the 99th percentile in milliseconds."""
-    cuts = statistics.quantiles(seconds if len(seconds) > 1 else seconds * 2, n=100)
-    return cuts[49] * 1e3, cuts[98] * 1e3
+def _p99_ms(seconds: list[float]) -> float:
+    return statistics.quantiles(seconds if len(seconds) > 1 else seconds * 2, n=100)[98] * 1e3

@@ -23,8 +23,8 @@ class Target:
         self.tls = ssl.create_default_context()
         self.tls.check_hostname, self.tls.verify_mode = False, ssl.CERT_NONE
 
-    def request(self, method: str, path: str, body: bytes = b"") -> bytes:
-        content = f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n" if body else ""
+    def request(self, method: str, path: str, body: bytes = b"", media_type: str = "application/json") -> bytes:
+        content = f"Content-Type: {media_type}\r\nContent-Length: {len(body)}\r\n" if body else ""
         return f"{method} {path} HTTP/1.1\r\n{self._head}{content}\r\n".encode() + body
 
     async def open(self, connection: "Connection") -> "Connection":

@@ -76,9 +76,10 @@ def server_options(folder: Path) -> dict[str, object]:
 
 @contextmanager
 def upstream(
-    programs: Path, *, schedules: bool, controls: bool = True, controllers: str = "*"
+    programs: Path, *, schedules: bool, controls: bool = True, admits: bool = False, controllers: str = "*"
 ) -> Iterator[ControlPlane]:
-    """`programs` is the folder of PROGRAMS. Client rate limits are lifted. `controls` starts the controllers."""
+    """`programs` is the folder of PROGRAMS. Client rate limits are lifted. `controls` starts the controllers.
+    `admits` keeps the admission plugins that rely on them even without."""
     with tempfile.TemporaryDirectory(prefix="kajitori-upstream-") as temporary, ExitStack() as ends:
         folder, port = Path(temporary), free_port()
         store, url = f"http://127.0.0.1:{free_port()}", f"https://127.0.0.1:{port}"
@@ -107,7 +108,8 @@ def upstream(
         start("etcd", {"data-dir": folder / "etcd", "advertise-client-urls": store, **listening})
         # Without a default route, the API server finds no address to advertise.
         address = {"bind-address": "127.0.0.1", "secure-port": port, "advertise-address": "192.0.2.1"}
-        options = server_options(folder) | ({} if controls else {"disable-admission-plugins": _NEED_CONTROLLERS})
+        disabled = {} if controls or admits else {"disable-admission-plugins": _NEED_CONTROLLERS}
+        options = server_options(folder) | disabled
         start("kube-apiserver", {"etcd-servers": store, "cert-dir": folder, **address, **options})
         wait_for("/readyz", lambda answer: answer == b"ok")
         workers = {f"concurrent-{loop}-syncs": _WORKERS for loop in _LOOPS}
