@@ -14,7 +14,7 @@ def renewal(root):
     return subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()
 
 
-def test_it_learns_which_parts_have_to_start_again(tmp_path):
+def test_renewal_returns_the_components_to_restart(tmp_path):
     layout, record = Layout(tmp_path), ClusterRecord(nodes=0)
     write_record(layout, record)
     prepare(layout, record, time.time() - 300 * 86400)

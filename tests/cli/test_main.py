@@ -47,7 +47,7 @@ def test_up_passes_its_options_on(monkeypatch: pytest.MonkeyPatch, tmp_path: Pat
     assert given.data_dir == tmp_path
 
 
-def test_up_leaves_open_what_is_not_given(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_up_leaves_omitted_options_unset(monkeypatch: pytest.MonkeyPatch) -> None:
     application = Recorded()
     assert _run(monkeypatch, application, "up") == 0
     (_, (given,)) = application.calls[0]
@@ -86,7 +86,7 @@ def test_kubectl_gets_every_argument(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("part", ["scheduler", "controllers"])
-def test_what_upstream_s_scripts_pass_is_taken(monkeypatch: pytest.MonkeyPatch, part: str) -> None:
+def test_flags_of_upstreams_scripts_are_accepted(monkeypatch: pytest.MonkeyPatch, part: str) -> None:
     assert _run(monkeypatch, Recorded(), part, "--log-text-split-stream=true", "--permit-port-sharing=true") == 0
 
 
@@ -104,7 +104,7 @@ def test_the_data_directory_comes_from_the_environment(monkeypatch: pytest.Monke
         (KeyError("x"), "kajitori: KeyError: 'x': this is a bug in Kajitori; report it with the traceback above\n"),
     ],
 )
-def test_what_nobody_expected_still_ends_with_one_line(
+def test_unexpected_exception_exits_with_one_line(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], error: Exception, line: str
 ) -> None:
     class Failing(Recorded):

@@ -20,7 +20,7 @@ def test_the_page_has_what_the_program_prints():
     assert found == markdown(build_cli(Nothing())), "run `./run reference`"
 
 
-def test_every_option_says_what_it_does():
+def test_every_option_has_a_help_text():
     rows = [line.split(" | ") for line in markdown(build_cli(Nothing())).splitlines() if line.startswith("| `")]
     assert len(rows) > 100
     assert [row[0] for row in rows if not row[1].strip()] == []

@@ -32,7 +32,7 @@ def test_status_has_a_table_of_components_and_one_of_nodes(printed) -> None:
     assert (document["healthy"], document["parts"][0]["name"], document["nodes"]) == (False, "node-1", nodes)
 
 
-def test_node_list_tells_local_from_remote_nodes(printed) -> None:
+def test_node_list_distinguishes_local_and_remote_nodes(printed) -> None:
     local = {
         "metadata": {"name": "node-1", "labels": {"node-role.kubernetes.io/control-plane": ""}},
         "status": {

@@ -66,7 +66,7 @@ class World:
         return (await self.wire.request("GET", CONFIG_MAP.path("default"), b"", {})).status
 
 
-def test_a_loop_acts_as_its_account_and_the_process_as_itself() -> None:
+def test_controller_uses_its_service_account_and_the_process_its_own_identity() -> None:
     world = World("replicaset-controller")
 
     async def scenario() -> None:
@@ -78,7 +78,7 @@ def test_a_loop_acts_as_its_account_and_the_process_as_itself() -> None:
     assert world.own.seen == [""]
 
 
-def test_an_account_that_is_missing_is_made() -> None:
+def test_missing_service_account_is_created() -> None:
     world = World()
     assert asyncio.run(world.ask("job-controller")) == 200
     assert world.accounts.names == {"job-controller"}
@@ -96,7 +96,7 @@ def test_tokens_are_renewed_before_they_end() -> None:
     assert world.others.seen == ["job-controller-1", "job-controller-2"]
 
 
-def test_a_token_that_holds_no_more_is_replaced_once() -> None:
+def test_rejected_token_is_replaced_once() -> None:
     world = World("job-controller")
     world.others.revoked = {"job-controller-1"}
     assert asyncio.run(world.ask("job-controller")) == 200

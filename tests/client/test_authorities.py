@@ -68,24 +68,24 @@ def defaults_of_python_3_13(monkeypatch):
     monkeypatch.setattr(ssl, "create_default_context", strict)
 
 
-def test_a_certificate_needs_no_more_than_names_and_an_issuer(tmp_path):
+def test_certificate_needs_only_names_and_an_issuer(tmp_path):
     authority = plain("authority", authority=True)
     shake(trusting(pem(authority)), tmp_path, plain("hook.team.svc", authority))
     by_itself = plain("hook.team.svc")
     shake(trusting(pem(by_itself)), tmp_path, by_itself)
 
 
-def test_an_authority_between_is_as_good_as_the_first(tmp_path):
+def test_intermediate_ca_can_be_a_trust_anchor(tmp_path):
     between = plain("between", plain("authority", authority=True), authority=True)
     shake(trusting(pem(between)), tmp_path, plain("hook.team.svc", between), between)
 
 
-def test_a_bundle_may_name_its_authorities_in_any_language(tmp_path):
+def test_bundle_may_have_non_ascii_names(tmp_path):
     authority = plain("authority", authority=True)
     shake(trusting("Főtanúsítvány\n".encode() + pem(authority)), tmp_path, plain("hook.team.svc", authority))
 
 
-def test_others_are_refused(tmp_path):
+def test_untrusted_certificates_are_rejected(tmp_path):
     authority, namesake = (plain("authority", authority=True) for _ in range(2))
     with pytest.raises(ssl.SSLCertVerificationError, match="verify failed"):
         shake(trusting(pem(authority)), tmp_path, plain("hook.team.svc", namesake))
@@ -94,6 +94,6 @@ def test_others_are_refused(tmp_path):
 
 
 @pytest.mark.parametrize("bundle", [b"no certificate", "Főtanúsítvány".encode(), b"\xff\xfe"])
-def test_a_bundle_without_certificates_is_no_reason_to_trust_the_hosts(bundle):
+def test_empty_bundle_does_not_fall_back_to_system_cas(bundle):
     with pytest.raises((ValueError, ssl.SSLError)):
         trusting(bundle)

@@ -49,7 +49,7 @@ def scenario(server, story, **selection):
     asyncio.run(main())
 
 
-def test_the_first_list_is_told_as_added(server):
+def test_initial_list_is_delivered_as_added(server):
     server.put(pod("a"))
     server.put(pod("b"))
 
@@ -107,7 +107,7 @@ def test_a_handler_that_fails_does_not_harm_the_others(server, caplog):
     scenario(server, story)
 
 
-def test_a_watch_that_ends_goes_on_where_it_was(server):
+def test_closed_watch_resumes_from_its_last_revision(server):
     async def story(informer, heard, clock):
         server.put(pod("a"))
         await clock.settle()
@@ -133,7 +133,7 @@ def test_bookmarks_advance_the_resource_version(server):
     scenario(server, story)
 
 
-def test_a_lost_connection_is_taken_up_again_after_a_pause(server):
+def test_lost_connection_is_retried_after_a_delay(server):
     async def story(informer, heard, clock):
         server.fail = [Disconnected("no route")] * 3
         server.hang_up(Disconnected("reset"))
@@ -148,7 +148,7 @@ def test_a_lost_connection_is_taken_up_again_after_a_pause(server):
     scenario(server, story)
 
 
-def test_the_pause_grows_to_its_limit(server):
+def test_retry_delay_grows_to_its_limit(server):
     async def story(informer, heard, clock):
         server.fail = [Disconnected("no route")] * 3600
         server.hang_up(Disconnected("reset"))
@@ -159,7 +159,7 @@ def test_the_pause_grows_to_its_limit(server):
     scenario(server, story)
 
 
-def test_an_expired_watch_lists_again_and_tells_the_difference(server):
+def test_expired_watch_relists_and_emits_the_difference(server):
     server.put(pod("a"))
     server.put(pod("b"))
     server.put(pod("same"))
@@ -180,7 +180,7 @@ def test_an_expired_watch_lists_again_and_tells_the_difference(server):
     scenario(server, story)
 
 
-def test_a_revision_that_the_server_does_not_reach_is_forgotten(server):
+def test_revision_that_the_server_never_reaches_causes_a_relist(server):
     """The server's store was replaced, so the revisions of the old one mean nothing to it."""
     server.put(pod("a"))
 
@@ -196,7 +196,7 @@ def test_a_revision_that_the_server_does_not_reach_is_forgotten(server):
     scenario(server, story)
 
 
-def test_an_object_made_anew_while_no_one_watched_is_deleted_and_added(server):
+def test_object_recreated_while_disconnected_is_deleted_and_added(server):
     server.put(pod("a"))
 
     async def story(informer, heard, clock):
@@ -212,7 +212,7 @@ def test_an_object_made_anew_while_no_one_watched_is_deleted_and_added(server):
     scenario(server, story)
 
 
-def test_a_watch_that_ends_at_once_again_and_again_does_not_spin(server):
+def test_watch_that_keeps_closing_immediately_backs_off(server):
     async def story(informer, heard, clock):
         for _ in range(300):
             server.hang_up()
@@ -305,7 +305,7 @@ def test_an_index_follows_every_change(server):
     scenario(server, story)
 
 
-def test_an_index_name_means_one_function(server):
+def test_index_name_cannot_be_reused_for_another_function(server):
     async def story(informer, heard, clock):
         informer.add_index("node", by_node)
         informer.add_index("node", by_node)
@@ -327,7 +327,7 @@ def test_lists_can_be_of_one_namespace(server):
     scenario(server, story)
 
 
-def test_a_cache_keeps_no_managers_of_listed_or_watched_objects_if_asked(server):
+def test_cache_can_strip_managed_fields(server):
     def managed(name):
         made = pod(name)
         made["metadata"]["managedFields"] = [{"manager": "someone"}]
@@ -346,7 +346,7 @@ def test_a_cache_keeps_no_managers_of_listed_or_watched_objects_if_asked(server)
     asyncio.run(main())
 
 
-def test_a_handler_with_a_trait_hears_only_of_objects_that_have_or_had_it(server):
+def test_filtered_handler_sees_only_objects_that_match_or_matched(server):
     def node_of(obj):
         return obj["spec"]["nodeName"]
 
@@ -362,7 +362,7 @@ def test_a_handler_with_a_trait_hears_only_of_objects_that_have_or_had_it(server
     scenario(server, story)
 
 
-def test_a_first_list_that_breaks_off_is_completed_and_corrected_by_the_next(monkeypatch):
+def test_interrupted_initial_list_is_corrected_by_the_next(monkeypatch):
     monkeypatch.setattr("kajitori.client.informer.PAGE", 2)
 
     async def main():

@@ -26,7 +26,7 @@ def record(server, story, busy=lambda: False):
     return list(server.objects.values())
 
 
-def test_an_event_says_what_happened_to_what(server):
+def test_event_has_object_reason_and_message(server):
     async def story(recorder, clock):
         recorder.event(POD, "Normal", "Pulled", "Image present", field_path="spec.containers{web}")
         await recorder.flush()
@@ -69,7 +69,7 @@ def test_events_of_cluster_scoped_objects_are_in_default(server):
     assert "namespace" not in event["involvedObject"]
 
 
-def test_a_repeat_counts_up(server):
+def test_repeated_event_increments_the_count(server):
     async def story(recorder, clock):
         for _ in range(3):
             recorder.event(POD, "Warning", "BackOff", "restarting failed container")
@@ -81,7 +81,7 @@ def test_a_repeat_counts_up(server):
     assert server.calls == ["create", "patch", "patch"]
 
 
-def test_what_says_an_action_has_the_newer_form(server):
+def test_event_with_an_action_uses_the_events_api(server):
     async def story(recorder, clock):
         for _ in range(2):
             recorder.event(POD, "Warning", "FailedScheduling", "0/1 nodes", action="Scheduling", related=NODE)
@@ -95,7 +95,7 @@ def test_what_says_an_action_has_the_newer_form(server):
     assert "count" not in event and event["firstTimestamp"] is None
 
 
-def test_what_says_an_action_is_written_twice_and_then_when_its_series_has_ended(server):
+def test_event_series_is_written_at_its_start_and_its_end(server):
     """This is how upstream's scheduler does it; the message stays the first."""
 
     async def story(recorder, clock):
@@ -115,7 +115,7 @@ def test_what_says_an_action_is_written_twice_and_then_when_its_series_has_ended
     assert server.calls == ["create", "patch", "patch", "create"]
 
 
-def test_a_series_that_goes_on_is_refreshed_before_it_is_forgotten(server):
+def test_ongoing_series_is_refreshed_before_it_expires(server):
     async def story(recorder, clock):
         for _ in range(65):
             recorder.event(POD, "Warning", "FailedScheduling", "0/1 nodes", action="Scheduling")
@@ -184,7 +184,7 @@ def test_different_events_at_one_moment_are_all_kept(server):
     assert [e["reason"] for e in record(server, story)] == ["Scheduled", "Pulled", "Created", "Started"]
 
 
-def test_a_series_goes_on_after_its_object_expired(server):
+def test_series_continues_after_its_event_expired(server):
     async def story(recorder, clock):
         recorder.event(POD, "Warning", "BackOff", "again")
         await recorder.flush()
@@ -195,7 +195,7 @@ def test_a_series_goes_on_after_its_object_expired(server):
     assert event["count"] == 2
 
 
-def test_passing_trouble_is_waited_out(server):
+def test_transient_errors_are_retried(server):
     async def story(recorder, clock):
         server.fail = [Disconnected("reset"), ServiceUnavailable("starting")]
         recorder.event(POD, "Normal", "Pulled", "x")
@@ -204,7 +204,7 @@ def test_passing_trouble_is_waited_out(server):
     assert len(record(server, story)) == 1
 
 
-def test_a_refusal_is_final(server):
+def test_rejected_event_is_not_retried(server):
     async def story(recorder, clock):
         server.fail = [Forbidden("namespace web is being terminated")]
         recorder.event(POD, "Normal", "Killing", "x")
@@ -214,7 +214,7 @@ def test_a_refusal_is_final(server):
     assert [e["reason"] for e in record(server, story)] == ["Killed"]
 
 
-def test_a_try_whose_answer_got_lost_is_not_doubled(server):
+def test_lost_response_does_not_duplicate_an_event(server):
     async def story(recorder, clock):
         create = server.create
 
@@ -252,7 +252,7 @@ def occurrence(message="m", at_s=0.0, reason="R", name="a"):
     return Occurrence({"kind": "Pod", "name": name, "uid": "u"}, "Normal", reason, message, at_s)
 
 
-def test_many_that_differ_in_words_only_are_combined():
+def test_events_that_differ_only_in_message_are_aggregated():
     correlator = Correlator()
     series = [correlator.take(occurrence(f"attempt {n}")) for n in range(15)]
     assert len({id(s) for s in series}) == 10
@@ -278,7 +278,7 @@ def test_the_containers_of_a_pod_share_its_limit_and_warnings_have_their_own():
 
 
 @pytest.mark.parametrize(("pause_s", "expected"), [(0.0, int(BURST)), (300.0, 100)])
-def test_a_chatterer_is_silenced(pause_s, expected):
+def test_spam_filter_drops_excess_events(pause_s, expected):
     correlator = Correlator()
     said = [correlator.take(occurrence(reason=f"R{n}", at_s=n * pause_s)) for n in range(100)]
     assert sum(s is not None for s in said) == expected

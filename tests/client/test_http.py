@@ -103,7 +103,7 @@ def test_update_of_a_status_is_a_put():
     assert (server.requests[0].method, server.requests[0].target) == ("PUT", "/api/v1/namespaces/web/pods/a/status")
 
 
-def test_apply_says_who_and_whether_to_force():
+def test_apply_sends_field_manager_and_force():
     call = lambda c: c.patch(  # noqa: E731
         DEPLOYMENT, "web", {"spec": {}}, "web", patch_type=PatchType.APPLY, field_manager="tests", force=True
     )
@@ -131,7 +131,7 @@ def test_a_status_becomes_its_exception():
         ask(replying(answer(refusal.status(), "409 Conflict")), lambda c: c.update(DEPLOYMENT, POD_A))
 
 
-def test_a_refusal_that_is_no_status_says_what_came():
+def test_non_status_error_includes_the_body():
     text = b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 9\r\n\r\nno leader"
     with pytest.raises(ServiceUnavailable, match="no leader"):
         ask(replying(text), lambda c: c.get(POD, "a", "web"))
@@ -142,7 +142,7 @@ def test_a_custom_not_found_without_a_body():
         ask(replying(b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"), lambda c: c.get(POD, "a", "web"))
 
 
-def test_something_that_is_no_http_is_a_disconnection():
+def test_non_http_response_is_a_disconnection():
     with pytest.raises(Disconnected, match="not an HTTP response"):
         ask(replying(b"SSH-2.0-OpenSSH_9.2\r\n"), lambda c: c.get(POD, "a", "web"))
 
@@ -183,7 +183,7 @@ def test_connections_are_bounded():
     asyncio.run(main())
 
 
-def test_a_kept_connection_that_died_is_replaced_for_a_read():
+def test_dead_keep_alive_connection_is_replaced_for_a_read():
     async def main():
         async with serving(replying(answer(POD_A))) as (server, client):
             await client.get(POD, "a", "web")
@@ -194,7 +194,7 @@ def test_a_kept_connection_that_died_is_replaced_for_a_read():
     asyncio.run(main())
 
 
-def test_a_silent_server_is_given_up_on():
+def test_unresponsive_server_times_out():
     async def main():
         async def silent(request, writer):
             await asyncio.get_running_loop().create_future()
@@ -210,7 +210,7 @@ def test_a_silent_server_is_given_up_on():
     asyncio.run(main())
 
 
-def test_an_answer_that_breaks_off_is_a_disconnection():
+def test_truncated_response_is_a_disconnection():
     async def cut(request, writer):
         writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n{")
         writer.close()
@@ -233,7 +233,7 @@ def watching(*pieces: bytes):
     return ask(handle, collect)
 
 
-def test_a_watch_yields_events_however_they_are_cut():
+def test_watch_yields_events_regardless_of_chunk_boundaries():
     whole = event("ADDED", POD_A) + event("DELETED", POD_A) + event("BOOKMARK", {"metadata": {"resourceVersion": "9"}})
     server, events = watching(whole[:10], whole[10:150], whole[150:])
     assert [e.type for e in events] == [WatchEventType.ADDED, WatchEventType.DELETED, WatchEventType.BOOKMARK]
@@ -271,7 +271,7 @@ def test_leaving_a_watch_closes_its_connection():
     asyncio.run(main())
 
 
-def test_a_slow_reader_holds_the_server_back():
+def test_slow_reader_applies_backpressure():
     async def main():
         sent = 0
 
@@ -298,7 +298,7 @@ def test_a_slow_reader_holds_the_server_back():
     asyncio.run(main())
 
 
-def test_requests_and_watches_are_made_for_whom_the_kubeconfig_names():
+def test_requests_and_watches_use_the_kubeconfigs_impersonation():
     who = Impersonation("jané", "7", ("dev", "a, b"), (("example.com/scope", ("x",)),))
 
     async def handle(request, writer):
@@ -376,11 +376,11 @@ def test_tls_refuses_a_server_of_another_authority(tmp_path: Path, make_authorit
         tls_call(make_authority(), tmp_path, certificate_authority=make_authority().certificate)
 
 
-def test_tls_can_be_told_not_to_verify(tmp_path: Path, make_authority):
+def test_tls_verification_can_be_disabled(tmp_path: Path, make_authority):
     assert tls_call(make_authority(), tmp_path, insecure_skip_tls_verify=True) in (None, {})
 
 
-def test_a_request_is_repeated_once_when_its_server_went_away_if_that_does_no_harm():
+def test_idempotent_request_is_retried_once_after_a_disconnect():
     async def story():
         async def hang_up(request: Request, writer: asyncio.StreamWriter) -> None:
             writer.close()

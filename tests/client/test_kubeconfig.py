@@ -67,7 +67,7 @@ def inline(tmp_path: Path) -> Path:
         ClusterAccess(server="https://a", token_file="/run/token", insecure_skip_tls_verify=True, tls_server_name="b"),
     ],
 )
-def test_what_was_written_is_read(tmp_path: Path, access: ClusterAccess):
+def test_kubeconfig_round_trips(tmp_path: Path, access: ClusterAccess):
     path = tmp_path / "deep" / "kubeconfig"
     write_kubeconfig(path, access)
     assert read_kubeconfig(path) == access
@@ -118,7 +118,7 @@ def test_secrets_do_not_show_in_logs():
         (INLINE.replace('{token: "0123", tokenFile: elsewhere}', "{exec: {command: aws}}"), "credential plugin"),
     ],
 )
-def test_what_cannot_be_used_says_why(tmp_path: Path, text: str, message: str):
+def test_invalid_kubeconfig_reports_the_reason(tmp_path: Path, text: str, message: str):
     path = tmp_path / "config"
     path.write_text(text)
     with pytest.raises(KubeconfigError, match=message):
@@ -126,18 +126,18 @@ def test_what_cannot_be_used_says_why(tmp_path: Path, text: str, message: str):
 
 
 @pytest.mark.parametrize("word", ["true", "True", "yes", "on", "y"])
-def test_a_flag_is_written_in_any_way_that_yaml_knows(inline: Path, word: str):
+def test_booleans_accept_every_yaml_spelling(inline: Path, word: str):
     inline.write_text(INLINE.replace("skip-tls-verify: true", f"skip-tls-verify: {word}"))
     assert read_kubeconfig(inline, "there").insecure_skip_tls_verify
 
 
-def test_a_flag_in_quotes_is_refused(inline: Path):
+def test_quoted_boolean_is_rejected(inline: Path):
     inline.write_text(INLINE.replace("skip-tls-verify: true", 'skip-tls-verify: "true"'))
     with pytest.raises(KubeconfigError, match="must be true or false"):
         read_kubeconfig(inline, "there")
 
 
-def test_null_says_nothing(inline: Path):
+def test_null_means_unset(inline: Path):
     text = INLINE.replace("namespace: web", "namespace: null")
     text = text.replace("{tokenFile: token}", "{token: null, exec: null}")
     inline.write_text(text)
@@ -161,7 +161,7 @@ def test_null_says_nothing(inline: Path):
     ],
     ids=["byte-order mark", "UTF-16", "Windows", "second document", "unknown field", "repeated key"],
 )
-def test_files_are_read_as_people_save_them(inline: Path, saved: bytes):
+def test_files_in_common_encodings_are_read(inline: Path, saved: bytes):
     expected = read_kubeconfig(inline)
     inline.write_bytes(saved)
     assert read_kubeconfig(inline) == expected

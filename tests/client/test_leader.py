@@ -75,7 +75,7 @@ def test_the_second_stands_by(server):
     play(server, story)
 
 
-def test_a_lease_given_back_is_taken_at_once(server):
+def test_released_lease_is_acquired_immediately(server):
     async def story(candidate, clock):
         one = candidate("one")
         await clock.settle()
@@ -106,7 +106,7 @@ def test_a_holder_that_died_is_replaced_after_the_lease_ran_out(server):
     play(server, story)
 
 
-def test_who_cannot_renew_stops_before_another_starts(server):
+def test_leader_that_cannot_renew_stops_before_another_starts(server):
     async def story(candidate, clock):
         one = candidate("one")
         await clock.advance(10)
@@ -132,7 +132,7 @@ class CutOff:
     create = update = get
 
 
-def test_a_server_that_hangs_costs_the_lead_too(server):
+def test_hung_api_server_causes_loss_of_leadership(server):
     async def story(candidate, clock):
         one = candidate("one")
         await clock.advance(10)
@@ -162,7 +162,7 @@ def test_a_short_outage_changes_nothing(server):
     play(server, story)
 
 
-def test_work_that_ends_gives_the_lease_back(server):
+def test_finished_work_releases_the_lease(server):
     async def story(candidate, clock):
         one = candidate("one")
         await clock.settle()
@@ -184,6 +184,6 @@ def test_of_two_that_start_together_one_leads(server):
 
 
 @pytest.mark.parametrize("timing", [(10, 10.0, 2.0), (15, 2.0, 2.0), (15, 10.0, 0.0)])
-def test_timing_that_would_allow_two_is_refused(timing):
+def test_timing_that_allows_two_leaders_is_rejected(timing):
     with pytest.raises(ValueError, match="duration > renew > retry"):
         LeaseTiming(*timing)

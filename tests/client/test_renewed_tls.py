@@ -33,7 +33,7 @@ class Server:
             writer.close()
 
 
-def test_new_certificates_count_from_the_next_connection(tmp_path: Path, make_authority) -> None:
+def test_renewed_certificates_apply_to_the_next_connection(tmp_path: Path, make_authority) -> None:
     kubeconfig, authority = tmp_path / "kubeconfig", make_authority()
     certificate, key = authority.issue("server", ("127.0.0.1",))
     (tmp_path / "server.pem").write_bytes(certificate + key)

@@ -264,7 +264,7 @@ REFUSALS: tuple[Callable[[], StatusError], ...] = (
 
 @pytest.mark.parametrize("refusal", REFUSALS, ids=["conflict", "forbidden"])
 @pytest.mark.parametrize("loop", LOOPS, ids=lambda loop: loop.name)
-def test_a_write_that_is_refused_is_tried_ever_less_often(loops: Any, loop: Any, refusal: Any) -> None:
+def test_rejected_write_is_retried_with_backoff(loops: Any, loop: Any, refusal: Any) -> None:
     tries: Counter[tuple[str, str, str]] = Counter()
 
     def refuse(verb: str, resource: Any, obj: Any) -> None:
@@ -288,7 +288,7 @@ def test_a_write_that_is_refused_is_tried_ever_less_often(loops: Any, loop: Any,
     assert max(tries.values()) <= TRIES_MAX, tries.most_common(3)
 
 
-def test_discovery_that_fails_is_read_ever_less_often(loops: Any) -> None:
+def test_failed_discovery_is_retried_with_backoff(loops: Any) -> None:
     reads = 0
 
     async def raw(*_: Any, **__: Any) -> Any:

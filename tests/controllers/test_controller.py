@@ -47,7 +47,7 @@ def counting(outcome: Callable[[], float | None] = lambda: None) -> tuple[list[C
 CONFIG = {"metadata": {"name": "c", "namespace": "default"}}
 
 
-def test_events_wake_the_key_and_what_cannot_matter_does_not(loops: Any) -> None:
+def test_only_relevant_events_enqueue_the_key(loops: Any) -> None:
     made, make = counting()
 
     async def scenario() -> None:
@@ -65,7 +65,7 @@ def test_events_wake_the_key_and_what_cannot_matter_does_not(loops: Any) -> None
     loops.run([make], scenario)
 
 
-def test_a_returned_delay_is_kept(loops: Any) -> None:
+def test_returned_delay_requeues_the_key(loops: Any) -> None:
     made, make = counting(lambda: 60.0)
 
     async def scenario() -> None:
@@ -139,7 +139,7 @@ def test_batches_double_until_one_fails() -> None:
     assert asyncio.run(in_growing_batches(0, act)) == (0, None)
 
 
-def test_loops_wait_for_leadership_while_caches_are_warm(loops: Any) -> None:
+def test_controllers_wait_for_leadership_with_warm_caches(loops: Any) -> None:
     made, make = counting()
     won = asyncio.Event()
 
@@ -162,7 +162,7 @@ def test_loops_wait_for_leadership_while_caches_are_warm(loops: Any) -> None:
     asyncio.run(main())
 
 
-def test_who_leads_again_looks_at_everything_again(loops: Any) -> None:
+def test_regained_leadership_reconciles_everything(loops: Any) -> None:
     made, make = counting()
     lost = asyncio.Event()
 
@@ -194,7 +194,7 @@ def test_who_leads_again_looks_at_everything_again(loops: Any) -> None:
     asyncio.run(main())
 
 
-def test_a_manager_that_stops_has_time_to_give_the_lease_back(loops: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_stopping_manager_releases_the_lease(loops: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     given_back: list[bool] = []
 
     async def lead(work: Callable[[], Awaitable[None]]) -> None:

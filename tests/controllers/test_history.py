@@ -19,20 +19,20 @@ def revision(name: str, number: int, template: dict[str, Any] = TEMPLATE) -> dic
 OTHER = {**TEMPLATE, "spec": {"containers": [{"name": "c", "image": "db:2"}]}}
 
 
-def test_the_revision_that_restores_the_template() -> None:
+def test_revision_patch_restores_the_template() -> None:
     past = [revision("a", 1), revision("b", 2, OTHER)]
     assert find_current(make_owner(), past) is past[0]
     assert find_current(make_owner(OTHER), past) is past[1]
     assert find_current(make_owner({**TEMPLATE, "spec": {"containers": []}}), past) is None
 
 
-def test_of_equal_revisions_the_one_that_the_pods_are_labelled_with() -> None:
+def test_among_equal_revisions_the_one_in_the_pods_label_wins() -> None:
     past = [revision("a", 1), revision("b", 2)]
     assert find_current(make_owner(), past) is past[1]
     assert find_current(make_owner(updateRevision="a"), past) is past[0]
 
 
-def test_fields_that_a_newer_version_fills_in_or_another_server_writes_empty_restart_nobody() -> None:
+def test_new_defaults_and_empty_fields_do_not_restart_pods() -> None:
     stored = copy.deepcopy(TEMPLATE)
     stored["metadata"]["creationTimestamp"] = None
     stored["spec"]["containers"][0]["resources"] = {}

@@ -37,7 +37,7 @@ async def kinds_of(client, clock) -> Kinds:
     return kinds
 
 
-def test_both_forms_of_discovery_tell_the_same() -> None:
+def test_legacy_and_aggregated_discovery_agree() -> None:
     async def read() -> tuple[Kinds, Kinds]:
         async with ControlPlane() as plane:
             return await kinds_of(plane.client, plane.clock), await kinds_of(Plain(plane.client), plane.clock)
@@ -62,7 +62,7 @@ async def silent_group(method, path, body=b"", headers=None):
     return 200, {}, orjson.dumps({"kind": "APIGroupDiscoveryList", "items": items})
 
 
-def test_a_group_whose_server_is_silent_counts_as_failed_and_keeps_its_kinds(loops) -> None:
+def test_unresponsive_group_counts_as_failed_and_keeps_its_kinds(loops) -> None:
     loops.api.raw = silent_group
     kinds = asyncio.run(kinds_of(loops.api, loops.clock))
     assert kinds.failed == {"example.com/v1": "stale GroupVersion discovery: example.com/v1"}

@@ -57,7 +57,7 @@ def test_a_service_gets_the_addresses_of_all_machines(loops: Any) -> None:
     loops.run([LoadBalancerController], scenario)
 
 
-def test_addresses_of_somebody_else_are_left_alone(loops: Any) -> None:
+def test_addresses_set_by_another_controller_are_left_alone(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(NODE, node("node-1", FIRST))
         put_service(loops, "classed", loadBalancerClass="example.com/lb")
@@ -119,7 +119,7 @@ def test_every_server_keeps_the_port_of_its_api_server(loops: Any) -> None:
     loops.run([LoadBalancerController], scenario, settings=settings)
 
 
-def test_a_port_that_the_ingress_opened_is_its_own_until_it_closes_it(loops: Any) -> None:
+def test_ingress_port_is_reserved_until_it_is_closed(loops: Any) -> None:
     async def scenario() -> None:
         first = node("node-1", FIRST)
         first["metadata"]["annotations"]["kajitori.io/serves-ingress"] = "true"
@@ -210,7 +210,7 @@ CLOUD = "service.beta.kubernetes.io/"
         ({}, {f"{CLOUD}azure-allowed-ip-ranges": "10.0.0.0/8"}, [], "UnsupportedAnnotation"),
     ],
 )
-def test_a_wish_is_honored_or_reported(
+def test_requested_ip_is_honored_or_reported(
     loops: Any, spec: dict[str, str], annotations: dict[str, str], addresses: list[str], event: str
 ) -> None:
     async def scenario() -> None:

@@ -21,7 +21,7 @@ def workload(**spec: Any) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("late_s", [3, 60])
-def test_no_pod_is_made_twice_when_the_server_hangs_up_after_it_made_one(loops: Any, late_s: float) -> None:
+def test_lost_create_response_does_not_duplicate_a_pod(loops: Any, late_s: float) -> None:
     create, lost = loops.api.create, []
 
     async def hangs_up(resource: Any, obj: Any, namespace: Any = None, **more: Any) -> Any:

@@ -13,7 +13,7 @@ from kajitori.controllers.names import ALIASES, IN_API_SERVER, Choice, UnknownCo
 from kajitori.controllers.settings import Settings
 
 
-def test_every_loop_has_a_name_that_can_be_chosen() -> None:
+def test_every_controller_has_a_selectable_name() -> None:
     with_signing = "certificatesigningrequest-approving-controller"
     assert set(LOOPS) | set(IN_API_SERVER) | {with_signing} == set(ALIASES)
     assert chosen(Choice()) == CONTROLLERS
@@ -32,12 +32,12 @@ def test_every_loop_has_a_name_that_can_be_chosen() -> None:
         (["job", "-job", "*"], True, True),
     ],
 )
-def test_loops_are_chosen_by_upstreams_words(words: list[str], job: bool, cronjob: bool) -> None:
+def test_controllers_are_selected_by_upstreams_names(words: list[str], job: bool, cronjob: bool) -> None:
     choice = Choice(words)
     assert (choice.runs("job-controller"), choice.runs("cronjob-controller")) == (job, cronjob)
 
 
-def test_a_name_that_nobody_knows_is_refused() -> None:
+def test_unknown_controller_name_is_rejected() -> None:
     with pytest.raises(UnknownController, match=r'^"jobs" is not in the list of known controllers$'):
         Choice(["*", "-jobs"])
     assert chosen(Choice(["persistentvolume-expander"])) == (DiscoveryController,)
@@ -68,7 +68,7 @@ class Broken(Steady):
         await super().run()
 
 
-def test_a_loop_that_fails_is_started_again_ever_later_and_the_others_go_on(loops: Any) -> None:
+def test_failing_controller_restarts_with_backoff_and_others_continue(loops: Any) -> None:
     found: dict[str, Steady] = {}
 
     async def scenario() -> None:
@@ -99,7 +99,7 @@ class Reader(Steady):
         return (own(SECRET),)
 
 
-def test_a_kind_that_is_not_served_holds_up_only_those_who_need_it(loops: Any) -> None:
+def test_unserved_kind_blocks_only_controllers_that_need_it(loops: Any) -> None:
     def refuse(verb: str, resource: Any, _: Any) -> None:
         if resource is SECRET and verb == "list":
             raise NotFound("the server could not find the requested resource")

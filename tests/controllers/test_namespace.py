@@ -20,7 +20,7 @@ def make(name: str, **meta: Any) -> dict[str, Any]:
     return {"metadata": {"name": name, "namespace": "team", **meta}}
 
 
-def test_conditions_say_what_is_left_and_what_holds_it() -> None:
+def test_conditions_list_remaining_content_and_finalizers() -> None:
     left = Leftovers()
     left.add(POD, [make("a", finalizers=["x/y"]), make("b")])
     remaining, finalizers = conditions_of(left)[3:]
@@ -55,7 +55,7 @@ def test_pods_go_first_then_the_rest_then_the_namespace(loops: Any) -> None:
     loops.run(LOOPS, scenario)
 
 
-def test_a_namespace_in_which_nobody_put_anything_goes_at_once(loops: Any) -> None:
+def test_empty_namespace_is_deleted_immediately(loops: Any) -> None:
     loops.api.kinds = [SERVICE_ACCOUNT, CONFIG_MAP]
 
     async def scenario() -> None:

@@ -63,7 +63,7 @@ def make_budget(**spec: Any) -> dict[str, Any]:
         ),
     ],
 )
-def test_how_many_may_be_disrupted(loops: Any, spec: dict[str, Any], ready: int, expected: dict[str, int]) -> None:
+def test_allowed_disruptions(loops: Any, spec: dict[str, Any], ready: int, expected: dict[str, int]) -> None:
     async def scenario() -> None:
         reference = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "d", "uid": "d", "controller": True}
         loops.api.put(
@@ -102,7 +102,7 @@ def put_replica_set(loops: Any, replicas: int) -> None:
     loops.api.put(REPLICA_SET, {"metadata": meta, "spec": {"replicas": replicas}})
 
 
-def test_a_bare_pod_with_the_same_labels_forbids_nothing(loops: Any) -> None:
+def test_bare_pod_with_matching_labels_blocks_no_eviction(loops: Any) -> None:
     async def scenario() -> None:
         put_replica_set(loops, 3)
         for name in "abc":
@@ -131,7 +131,7 @@ def test_pods_whose_controller_is_gone_may_not_be_disrupted(loops: Any) -> None:
     loops.run([DisruptionController], scenario)
 
 
-def test_a_pod_that_was_marked_and_stayed_is_marked_no_longer(loops: Any) -> None:
+def test_stale_disruption_target_condition_is_reset(loops: Any) -> None:
     def marked(name: str, reason: str) -> dict[str, Any]:
         pod = make_pod(name)
         condition = {"type": "DisruptionTarget", "status": "True", "reason": reason, "lastTransitionTime": loops.now()}

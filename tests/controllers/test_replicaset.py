@@ -65,7 +65,7 @@ def make_pod(name: str, **fields: Any) -> dict[str, Any]:
     ],
     ids=["unassigned", "pending", "not ready", "cheap", "young", "restarted", "new", "equal in log scale: by uid"],
 )
-def test_deletion_prefers(first: dict[str, Any], then: dict[str, Any]) -> None:
+def test_deletion_order(first: dict[str, Any], then: dict[str, Any]) -> None:
     assert deletion_order([then, first], [], NOW_S) == [first, then]
 
 
@@ -76,7 +76,7 @@ def test_deletion_prefers_the_node_with_more_pods_of_the_application() -> None:
     assert deletion_order([alone, together], [alone, together, other], NOW_S)[0] == alone
 
 
-def test_plan_creates_what_is_missing_and_deletes_what_is_too_much() -> None:
+def test_plan_creates_missing_pods_and_deletes_excess_ones() -> None:
     pods = [make_pod("a"), make_pod("b", ready=False), make_pod("c")]
     assert plan(make_set(5), pods, pods, NOW_S).create == 2
     assert plan(make_set(2), pods, pods, NOW_S).delete == [pods[1]]
@@ -177,7 +177,7 @@ def test_a_new_orphan_beyond_the_wanted_number_is_adopted_then_deleted(loops: An
     loops.run([ReplicaSetController], scenario)
 
 
-def test_a_quota_is_asked_once_per_round_and_shown_as_a_condition(loops: Any) -> None:
+def test_quota_rejection_is_tried_once_per_sync_and_shown_as_a_condition(loops: Any) -> None:
     def refuse(verb: str, resource: Any, obj: Any) -> None:
         if verb == "create" and resource.plural == "pods":
             raise Forbidden("exceeded quota: compute")
@@ -306,7 +306,7 @@ def test_a_late_watch_neither_slows_nor_repeats_creations(loops: Any, late_s: fl
     loops.run([ReplicaSetController], scenario)
 
 
-def test_a_large_set_is_emptied_in_slices(loops: Any) -> None:
+def test_large_set_is_scaled_down_in_batches(loops: Any) -> None:
     began_s = []
     delete = loops.api.delete
 

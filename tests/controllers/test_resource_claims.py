@@ -26,7 +26,7 @@ def claim_names(loops: Any) -> list[str]:
     return [claim["metadata"]["name"] for claim in loops.api.all(RESOURCE_CLAIM)]
 
 
-def test_a_pod_gets_a_claim_of_its_own_and_gives_it_back_when_it_ends(loops: Any) -> None:
+def test_pod_gets_a_claim_from_its_template_and_releases_it_when_finished(loops: Any) -> None:
     async def scenario() -> None:
         pod = loops.api.put(POD, make_pod())
         await loops.settle()
@@ -48,7 +48,7 @@ def test_a_pod_gets_a_claim_of_its_own_and_gives_it_back_when_it_ends(loops: Any
     loops.run(LOOPS, scenario)
 
 
-def test_a_claim_that_somebody_deletes_is_made_anew(loops: Any) -> None:
+def test_deleted_claim_is_recreated(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(RESOURCE_CLAIM_TEMPLATE, TEMPLATE)
         loops.api.put(POD, make_pod())
@@ -87,7 +87,7 @@ def test_devices_are_free_when_the_last_pod_that_uses_them_is_gone(loops: Any) -
 
 
 @pytest.mark.parametrize(("pod", "claim"), [("train", "card"), ("p" * 60, "c" * 40)])
-def test_something_of_both_names_stays_in_a_long_one(pod: str, claim: str) -> None:
+def test_long_generated_name_keeps_parts_of_both_names(pod: str, claim: str) -> None:
     owner = make(pod, spec={})
     owner["metadata"]["uid"] = "u"
     base = make_claim(owner, claim, TEMPLATE)["metadata"]["generateName"]
@@ -113,7 +113,7 @@ def test_a_pod_that_no_scheduler_placed_has_its_claim_reserved_for_it(loops: Any
     loops.run(LOOPS, scenario)
 
 
-def test_devices_asked_for_as_resources_are_free_when_the_pod_ends(loops: Any) -> None:
+def test_extended_resource_devices_are_released_when_the_pod_ends(loops: Any) -> None:
     async def scenario() -> None:
         status = {"phase": "Running", "extendedResourceClaimStatus": {"resourceClaimName": "made"}}
         pod = loops.api.put(POD, make("p", spec={"nodeName": "n"}, status=status))

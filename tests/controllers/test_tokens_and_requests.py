@@ -38,7 +38,7 @@ def make_request(*conditions: str, signed: bool = False, **spec: Any) -> dict[st
         (make_request("Approved"), 24),
     ],
 )
-def test_a_signing_request_is_forgotten_when_nothing_is_left_to_do(request_: dict[str, Any], hours: float) -> None:
+def test_finished_signing_request_expires(request_: dict[str, Any], hours: float) -> None:
     assert forgotten_at_s(request_) == NOW_S + hours * HOUR_S
 
 
@@ -62,7 +62,7 @@ def make_token(expires_s: float | None = None, **fields: str) -> dict[str, Any]:
     return {"metadata": meta, "type": "bootstrap.kubernetes.io/token", "data": data}
 
 
-def test_a_signature_is_a_json_web_signature_without_its_content() -> None:
+def test_signature_is_a_detached_jws() -> None:
     secret = "0123456789abcdef" * 2
     head, content, _ = signature("hello", "abcdef", secret).split(".")
     assert json.loads(base64.urlsafe_b64decode(head + "==")) == {"alg": "HS256", "kid": "abcdef"}
@@ -72,7 +72,7 @@ def test_a_signature_is_a_json_web_signature_without_its_content() -> None:
     assert jwt.PyJWS().decode(whole, secret, algorithms=["HS256"]) == b"hello"
 
 
-def test_the_clusters_address_is_signed_by_every_token_that_holds(loops: Any) -> None:
+def test_cluster_info_is_signed_by_every_valid_token(loops: Any) -> None:
     def keys() -> list[str]:
         return sorted(loops.api.one(CONFIG_MAP, "cluster-info", "kube-public")["data"])
 

@@ -244,7 +244,7 @@ def test_a_cronjob_starts_jobs() -> None:
     run(scenario)
 
 
-def test_a_namespace_begins_furnished_and_ends_empty() -> None:
+def test_namespace_gets_default_content_and_is_emptied_on_deletion() -> None:
     async def scenario(cluster: Cluster) -> None:
         await cluster.create(NAMESPACE, "team")
         await cluster.settle()
@@ -267,7 +267,7 @@ def test_a_namespace_begins_furnished_and_ends_empty() -> None:
     run(scenario)
 
 
-def test_a_node_gets_its_network() -> None:
+def test_node_gets_its_pod_cidr() -> None:
     async def scenario(cluster: Cluster) -> None:
         assert (await cluster.client.get(NODE, "node-1"))["spec"]["podCIDR"] == "10.244.0.0/24"
 

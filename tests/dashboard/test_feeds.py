@@ -106,7 +106,7 @@ def test_a_followed_log_resumes_after_an_error_or_an_early_end_without_repeating
     assert [line[3] for line in resumed["lines"]] == ["a", "b", "c", "d"]
 
 
-def test_the_past_of_the_metrics_is_bounded():
+def test_metrics_history_is_bounded():
     containers = [{"usage": {"cpu": "250000000n", "memory": "1Ki"}}] * 2
     cluster = Scripted([{"items": [{"containers": containers}]}])
 

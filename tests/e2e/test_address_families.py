@@ -92,7 +92,7 @@ def test_nodes_and_pods_have_an_address_of_each_family(first: tuple[Machine, str
         assert versions([entry["ip"] for entry in status[field]]) == FAMILIES[ranges]
 
 
-def test_a_service_and_its_pod_answer_everybody_at_each_address(first: tuple[Machine, str]) -> None:
+def test_service_and_pod_are_reachable_at_each_address(first: tuple[Machine, str]) -> None:
     machine, ranges = first
     addresses = found(machine, "service", "web")["spec"]["clusterIPs"]
     assert versions(addresses) == FAMILIES[ranges]
@@ -118,7 +118,7 @@ def test_an_ingress_answers_in_each_family(first: tuple[Machine, str]) -> None:
         eventually(lambda address=address: "hello" in page(machine, address), f"an answer from {address}", 20)
 
 
-def test_a_neighbour_gets_past_a_policy_by_no_address(first: tuple[Machine, str]) -> None:
+def test_network_policy_cannot_be_bypassed_through_any_address(first: tuple[Machine, str]) -> None:
     machine, _ = first
     shown = machine.kubectl("exec", "web", "--", "ip", "-6", "address", "show", "dev", "eth0", "scope", "link")
     own = shown.split("inet6 ")[1].partition("/")[0]

@@ -106,7 +106,7 @@ def test_debug_puts_a_container_beside(space: Space) -> None:
     eventually(lambda: "sleep 1000" in space.kubectl("logs", "two", "-c", "look"), "the target's process", 10)
 
 
-def test_logs_of_several_containers_and_parts_of_them(space: Space) -> None:
+def test_logs_of_several_containers_with_filters(space: Space) -> None:
     logs = space.kubectl("logs", "two", "--all-containers", "--prefix", "--tail=1")
     assert "[pod/two/a] a3" in logs
     assert space.kubectl("logs", "two", "-c", "a", "--tail=2").split() == ["a2", "a3"]
@@ -120,7 +120,7 @@ def test_logs_of_several_containers_and_parts_of_them(space: Space) -> None:
     assert "container nobody is not valid for pod two" in space.fails("logs", "two", "-c", "nobody")
 
 
-def test_copy_to_and_fro(space: Space, tmp_path: Path) -> None:
+def test_copy_in_both_directions(space: Space, tmp_path: Path) -> None:
     folder = tmp_path / "folder"
     folder.mkdir()
     (folder / "file").write_text("copied\n" * 10000)

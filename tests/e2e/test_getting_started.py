@@ -16,7 +16,7 @@ BLOCK = re.compile(
 """The link to a file, if there is one above the block; the block's language; and its text."""
 
 
-def test_the_first_application_changes_and_comes_back(cluster: Cluster, tmp_path: Path) -> None:
+def test_first_application_rolls_out_and_back(cluster: Cluster, tmp_path: Path) -> None:
     script = ["set -e", f"cd {tmp_path}"]
     for file, language, text in BLOCK.findall(PAGES):
         if file:

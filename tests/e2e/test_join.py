@@ -46,7 +46,7 @@ def test_a_machine_joins_and_comes_back_after_a_power_failure(machines: Laborato
     assert nodes(machines)["a2"] == "Ready"
 
 
-def test_the_name_of_a_living_machine_is_refused_and_nothing_is_left(machines: Laboratory) -> None:
+def test_name_of_a_live_machine_is_rejected_without_leftovers(machines: Laboratory) -> None:
     line = machines["a1"].run("kajitori", "token").stdout.split()[1:]
     refused = machines["a3"].run("kajitori", *line, "--name", "a2", check=False)
     assert (refused.returncode, "another machine is already running as the node a2" in refused.stderr) == (1, True)
@@ -77,7 +77,7 @@ def test_a_node_joins_again_while_it_still_counts_as_alive(machines: Laboratory)
     assert "waiting up to" not in machines["a2"].run(*line, "--detach", "--wait").stderr
 
 
-def test_a_node_removed_on_a_server_stops_and_needs_a_new_line(machines: Laboratory) -> None:
+def test_removed_node_stops_and_needs_a_new_join_command(machines: Laboratory) -> None:
     machines["a1"].kajitori("node", "remove", "a2")
     assert nodes(machines) == {"node-1": "Ready"}
 

@@ -18,7 +18,7 @@ def web_pod(notes: Cluster) -> str:
     return next(iter(eventually(lambda: notes.ready_pods("app=web"), "a ready web pod")))
 
 
-def test_describe_names_the_important(notes: Cluster, web_pod: str) -> None:
+def test_describe_shows_the_key_fields(notes: Cluster, web_pod: str) -> None:
     pod = notes.kubectl("describe", "pod", "-n", "notes", web_pod)
     for expected in ("Status:           Running", "Ready:          True", "QoS Class:", "Liveness:", "Mounts:"):
         assert expected in pod

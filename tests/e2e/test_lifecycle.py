@@ -95,7 +95,7 @@ class TestLast:
         assert traces(alone.data_dir) == NOTHING
         assert not alone.data_dir.exists()
 
-    def test_a_start_without_prospect_is_given_up_and_stopped(self, alone: Cluster, tmp_path: Path) -> None:
+    def test_start_with_a_broken_containerd_fails_and_is_cleaned_up(self, alone: Cluster, tmp_path: Path) -> None:
         """containerd prints its version, but does not start."""
         real = shutil.which("containerd")
         fake = tmp_path / "bin" / "containerd"
@@ -130,7 +130,7 @@ class TestLast:
         assert traces(alone.data_dir) == NOTHING
         alone.down("--purge")
 
-    def test_ports_that_others_have_are_named(self, alone: Cluster) -> None:
+    def test_ports_in_use_are_reported(self, alone: Cluster) -> None:
         with socket.socket() as web:
             web.bind(("0.0.0.0", 80))
             web.listen()

@@ -43,7 +43,7 @@ def test_large_streams_and_packets_pass_both_ways(web: Web) -> None:
             assert any(line.startswith(f"{size + 8} bytes from") for line in heard), (here, there, heard)
 
 
-def test_services_policies_and_names_hold_everywhere(web: Web) -> None:
+def test_services_policies_and_dns_work_on_every_machine(web: Web) -> None:
     everyone = web.service("web", {"app": "web"})
     near = web.service("near", {"app": "web"}, internalTrafficPolicy="Local")
     far = web.service("far", {"on": "b1"})
@@ -92,7 +92,7 @@ def test_a_gateway_answers_on_every_machine(web: Web) -> None:
     assert {web.machines[name].address for name in NODES} <= set(listed)
 
 
-def test_pods_reach_each_other_again_after_somebody_removed_the_way(web: Web) -> None:
+def test_pod_connectivity_is_restored_after_routes_are_removed(web: Web) -> None:
     targets = [f"{address}:8080" for address in web.pods.values()]
     for command in (
         ("ip", "link", "delete", "kajitori-vxlan"),

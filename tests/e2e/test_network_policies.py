@@ -44,7 +44,7 @@ def is_let_in(space: Space, host: str, port: int) -> bool:
     return done.returncode == 0
 
 
-def test_labels_decide_who_is_let_in_also_through_a_service(space: Space) -> None:
+def test_labels_decide_ingress_access_also_through_a_service(space: Space) -> None:
     ip = space.get("pod", "web")["status"]["podIP"]
     assert not is_let_in(space, ip, 8080)
     assert not is_let_in(space, "web", 80)

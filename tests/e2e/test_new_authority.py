@@ -8,7 +8,7 @@ from tests.support.cluster.three_machines import NODES, Web
 pytestmark = [pytest.mark.e2e, pytest.mark.machines]
 
 
-def test_machines_follow_and_containers_and_the_api_server_go_on(web: Web) -> None:
+def test_ca_rotation_keeps_containers_and_the_api_server_running(web: Web) -> None:
     server = web.first
     before = _parts(web)
     server.run("cp", "/var/lib/kajitori/kubeconfig", "/run/copy")

@@ -47,7 +47,7 @@ def containers(pods: dict[str, dict[str, Any]]) -> dict[str, str]:
     return {name: pod["status"]["containerStatuses"][0]["containerID"] for name, pod in pods.items()}
 
 
-def test_nodes_come_and_go(free_host: None, tmp_path: Path) -> None:
+def test_nodes_are_added_and_removed(free_host: None, tmp_path: Path) -> None:
     cluster = Cluster(tmp_path / "data")
     cluster.up()
     try:

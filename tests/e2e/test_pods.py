@@ -230,7 +230,7 @@ class TestEnvironment:
 
 
 class TestVolumes:
-    def test_shared_and_in_memory_and_of_the_host(self, space: Space) -> None:
+    def test_shared_memory_and_host_path_volumes(self, space: Space) -> None:
         shared = [mount("shared", "/s"), mount("memory", "/m"), mount("host", "/h", readOnly=True)]
         writer = container("echo hello > /s/f; exec sleep 1000", "writer", volumeMounts=shared)
         volumes = [
@@ -358,7 +358,7 @@ class TestSecurityAndLimits:
         assert "runAsUser breaks non-root policy" in message
         space.delete("pod/not-root", "--wait=false")
 
-    def test_limits_are_the_kernels_and_too_much_memory_kills(self, space: Space) -> None:
+    def test_limits_are_enforced_and_excess_memory_is_oom_killed(self, space: Space) -> None:
         limits = {"limits": {"memory": "64Mi", "cpu": "200m"}, "requests": {"cpu": "100m"}}
         read = "cd /sys/fs/cgroup; cat memory/memory.limit_in_bytes cpu/cpu.cfs_quota_us cpu/cpu.shares"
         greedy = "node -e 'const a = []; for (;;) a.push(Buffer.alloc(1e7, 1))'"
@@ -372,7 +372,7 @@ class TestSecurityAndLimits:
         assert (ended["reason"], ended["exitCode"]) == ("OOMKilled", 137)
         assert "OOMKilled" in space.kubectl("get", "pod", "greedy")
 
-    def test_the_mounted_token_opens_the_api(self, space: Space) -> None:
+    def test_mounted_token_authenticates_to_the_api(self, space: Space) -> None:
         code = (
             "const fs = require('fs'), d = '/var/run/secrets/kubernetes.io/serviceaccount/';"
             "const headers = {Authorization: 'Bearer ' + fs.readFileSync(d + 'token')};"

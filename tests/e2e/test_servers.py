@@ -81,7 +81,7 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Laboratory]:
             found[name].kajitori("down", "--purge", "--force", check=False)
 
 
-def test_no_write_is_lost_or_done_twice_when_a_server_is_lost(servers: Laboratory) -> None:
+def test_no_write_is_lost_or_duplicated_when_a_server_fails(servers: Laboratory) -> None:
     writers = [Writer(servers[name]) for name in ("a2", "a3")]
     try:
         go_on(writers)
@@ -100,7 +100,7 @@ def test_no_write_is_lost_or_done_twice_when_a_server_is_lost(servers: Laborator
     assert not lost
 
 
-def test_writes_go_on_while_the_authorities_are_replaced(servers: Laboratory) -> None:
+def test_writes_continue_during_ca_rotation(servers: Laboratory) -> None:
     """The command ends half way, because nobody reads what it says any more, and another server goes on with it."""
     rotate = "kajitori certificates rotate-authority"
     keys = "/var/lib/kajitori/pki/etcd/ca.crt", "/var/lib/kajitori/etcd/trusted.crt"

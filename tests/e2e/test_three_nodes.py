@@ -73,7 +73,7 @@ def network_lost(device: str) -> Iterator[None]:
         subprocess.run(("nft", "delete", "table", "netdev", "silence"), check=True)
 
 
-def test_silent_nodes_are_given_up_and_taken_back(three: Cluster) -> None:
+def test_unresponsive_nodes_become_not_ready_and_recover(three: Cluster) -> None:
     def nodes_ready() -> list[str]:
         return [condition(node, "Ready")["status"] for node in three.get("nodes")["items"]]
 

@@ -33,7 +33,7 @@ def test_a_job_runs_to_completion_and_is_removed_afterwards(space: Space) -> Non
     eventually(lambda: not space.all("pods", "job-name=sum"), "the pods gone with their job", 20)
 
 
-def test_a_job_that_fails_too_often_is_given_up(space: Space) -> None:
+def test_job_fails_at_its_backoff_limit(space: Space) -> None:
     space.apply(job("bad", "exit 3", backoffLimit=0), job("worse", "exit 3", restart="OnFailure", backoffLimit=1))
     for name in ("bad", "worse"):
         failed = space.until("job", name, "condition=Failed", within_s=60)
@@ -155,7 +155,7 @@ def test_the_autoscaler_follows_the_load(space: Space) -> None:
     space.delete("hpa/busy", "deployment/busy", "--wait=false")
 
 
-def test_a_namespace_goes_with_everything_in_it(notes: Cluster) -> None:
+def test_namespace_is_deleted_with_its_content(notes: Cluster) -> None:
     with namespace(notes, "doomed") as doomed:
         labels = {"app": "doomed"}
         claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}

@@ -56,7 +56,7 @@ def asked(server: ApiProcess, tls: ssl.SSLContext, path: str = "/livez") -> ssl.
     return connection
 
 
-def test_idle_connections_cost_little_and_disturb_nobody(tmp_path: Path) -> None:
+def test_idle_connections_are_cheap_and_delay_no_requests(tmp_path: Path) -> None:
     async def main() -> None:
         server = ApiProcess(tmp_path)
         with many_files():
@@ -86,7 +86,7 @@ def test_idle_connections_cost_little_and_disturb_nobody(tmp_path: Path) -> None
     asyncio.run(main())
 
 
-def test_a_server_that_is_asked_to_end_loses_nothing_and_breaks_nothing_off(tmp_path: Path) -> None:
+def test_graceful_shutdown_loses_no_write_and_aborts_no_request(tmp_path: Path) -> None:
     async def main() -> None:
         server = ApiProcess(tmp_path)
         server.start()

@@ -59,7 +59,7 @@ def test_commands_without_a_cluster_say_that_there_is_none(plane: ControlPlane, 
     assert f"there is no cluster in {plane.data_dir}" in plane.refusal(*command)
 
 
-def test_a_stopped_cluster_is_told_from_none(plane: ControlPlane) -> None:
+def test_stopped_cluster_is_distinguished_from_a_missing_one(plane: ControlPlane) -> None:
     plane.start()
     plane.down()
     plane.down()
@@ -80,14 +80,14 @@ def test_the_store_cannot_be_exchanged(plane: ControlPlane) -> None:
     assert "keeps its objects in sqlite" in plane.refusal(*plane.options, "--store=memory")
 
 
-def test_a_store_that_does_not_answer_ends_the_start(plane: ControlPlane) -> None:
+def test_unresponsive_datastore_fails_the_start(plane: ControlPlane) -> None:
     refusal = plane.refusal(*plane.options, "--detach", "--wait", f"--store=etcd://127.0.0.1:{free_port()}")
     assert "apiserver exited 5 times before it was ready" in refusal
     assert "etcd 127.0.0.1" in refusal
     assert not plane.status()["running"]
 
 
-def test_a_killed_supervisor_takes_its_parts_along_and_up_works_at_once(plane: ControlPlane) -> None:
+def test_killed_supervisor_ends_its_components_and_up_works_immediately(plane: ControlPlane) -> None:
     plane.start()
     plane.kubectl("create", "configmap", "kept", "--from-literal=a=b")
     parts = [part["pid"] for part in plane.status()["parts"]]
@@ -131,7 +131,7 @@ def test_the_supervisor_ends_its_parts_and_they_are_replaced_when_killed(plane: 
     eventually(lambda: not any(map(runs, [supervisor, *parts])), "every process has ended", 15)
 
 
-def test_folders_of_others_are_left_alone(plane: ControlPlane) -> None:
+def test_foreign_directories_are_left_alone(plane: ControlPlane) -> None:
     plane.data_dir.mkdir()
     (plane.data_dir / "thesis.txt").write_text("mine")
     assert "thesis.txt" in plane.refusal(*plane.options)
@@ -179,7 +179,7 @@ def test_programs_that_are_missing_or_too_old_are_named_with_their_package(plane
     assert not plane.data_dir.exists()
 
 
-def test_the_loops_and_the_scheduler_run_alone_on_any_server(plane: ControlPlane) -> None:
+def test_controllers_and_scheduler_run_standalone_against_any_server(plane: ControlPlane) -> None:
     """They need only a kubeconfig, and run in a folder without a cluster."""
     plane.start("--disable=controllers,scheduler")
     plane.kubectl("create", "deployment", "web", "--image=web:1")

@@ -119,7 +119,7 @@ def test_two_servers_do_not_overwrite_each_other(two: TwoServers):
     asyncio.run(main())
 
 
-def test_two_servers_give_out_no_address_and_no_port_twice(two: TwoServers):
+def test_two_servers_never_allocate_an_address_or_port_twice(two: TwoServers):
     def service(name: str, **spec: Any) -> dict[str, Any]:
         metadata = {"name": name, "namespace": "default"}
         ports = [{"port": 80, "protocol": "TCP", **spec.pop("port", {})}]
@@ -185,7 +185,7 @@ def test_two_servers_admit_no_more_than_a_quota_together(two: TwoServers):
     asyncio.run(main())
 
 
-def test_members_that_are_killed_cost_nothing(two: TwoServers):
+def test_killed_members_cause_no_errors(two: TwoServers):
     rng = random.Random(5)
 
     async def main() -> None:
@@ -244,7 +244,7 @@ def test_members_that_are_killed_cost_nothing(two: TwoServers):
     asyncio.run(main())
 
 
-def test_without_a_majority_there_is_a_refusal_and_then_a_recovery(two: TwoServers):
+def test_quorum_loss_rejects_requests_until_recovery(two: TwoServers):
     async def status(client: HttpClient, method: str, path: str, body: bytes = b"") -> int:
         return (await client.raw(method, path, body, {"Content-Type": "application/json"}))[0]
 

@@ -50,7 +50,7 @@ def etcd(tmp_path: Path) -> Iterator[EtcdCluster]:
     etcd.kill()
 
 
-def test_a_server_that_has_its_certificate_works(etcd: EtcdCluster, tmp_path: Path):
+def test_server_with_a_valid_client_certificate_connects(etcd: EtcdCluster, tmp_path: Path):
     server = ApiProcess(tmp_path / "data", etcd.url)
     files = (f"--etcd-cafile={tmp_path}/ca.pem", f"--etcd-certfile={tmp_path}/client.pem")
     server.start(*files, f"--etcd-keyfile={tmp_path}/client.key")
@@ -76,7 +76,7 @@ def test_a_server_that_has_its_certificate_works(etcd: EtcdCluster, tmp_path: Pa
         (("--etcd-cafile=nowhere.pem",), "nowhere.pem: No such file or directory"),
     ],
 )
-def test_a_server_that_has_not_says_what_it_needs(
+def test_server_without_a_client_certificate_reports_what_it_needs(
     etcd: EtcdCluster, tmp_path: Path, options: tuple[str, ...], told: str
 ):
     server = ApiProcess(tmp_path / "data", etcd.url)

@@ -8,12 +8,12 @@ from hypothesis import strategies as st
 from kajitori.kit.backoff import Backoff
 
 
-def test_it_doubles_up_to_its_limit():
+def test_delay_doubles_up_to_its_limit():
     backoff = Backoff(initial_s=1, max_s=10)
     assert [backoff.delay_s(n) for n in range(1, 7)] == [1, 2, 4, 8, 10, 10]
 
 
-def test_no_failure_is_like_the_first():
+def test_zero_failures_give_the_initial_delay():
     assert Backoff(initial_s=1).delay_s(0) == 1
 
 

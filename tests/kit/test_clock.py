@@ -143,7 +143,7 @@ def test_the_systems_clock_moves_by_itself():
     asyncio.run(main())
 
 
-def test_step_that_somebody_else_cancels_does_not_end_the_caller():
+def test_externally_cancelled_step_does_not_cancel_the_caller():
     async def story() -> None:
         step = asyncio.ensure_future(asyncio.sleep(100))
         asyncio.get_running_loop().call_soon(step.cancel)

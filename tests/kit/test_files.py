@@ -8,7 +8,7 @@ import pytest
 from kajitori.kit.files import replace_file
 
 
-def test_the_content_and_the_mode_are_as_asked_and_no_draft_stays(tmp_path: Path) -> None:
+def test_file_has_the_given_content_and_mode_and_no_temporary_file_remains(tmp_path: Path) -> None:
     path = tmp_path / "new" / "file"
     replace_file(path, b"old", 0o644)
     replace_file(path, b"secret", durable=True)
@@ -17,7 +17,7 @@ def test_the_content_and_the_mode_are_as_asked_and_no_draft_stays(tmp_path: Path
     assert list(path.parent.iterdir()) == [path]
 
 
-def test_a_failure_leaves_the_old_content_and_no_draft(tmp_path: Path) -> None:
+def test_failure_keeps_the_old_content_and_no_temporary_file(tmp_path: Path) -> None:
     path = tmp_path / "file"
     replace_file(path, b"old")
     with pytest.raises(TypeError):

@@ -30,7 +30,7 @@ async def settle() -> None:
         await asyncio.sleep(0)
 
 
-def test_those_who_ask_together_share_a_request() -> None:
+def test_concurrent_callers_share_a_request() -> None:
     async def test(server: Server, latest: Latest[int]) -> None:
         asking = [asyncio.ensure_future(latest.get()) for _ in range(10)]
         await settle()
@@ -41,7 +41,7 @@ def test_those_who_ask_together_share_a_request() -> None:
     run(test)
 
 
-def test_who_comes_later_gets_a_newer_answer() -> None:
+def test_later_caller_gets_a_newer_response() -> None:
     async def test(server: Server, latest: Latest[int]) -> None:
         first = asyncio.ensure_future(latest.get())
         await settle()
@@ -57,7 +57,7 @@ def test_who_comes_later_gets_a_newer_answer() -> None:
     run(test)
 
 
-def test_a_request_without_an_answer_holds_up_nobody() -> None:
+def test_hung_request_blocks_no_later_caller() -> None:
     async def test(server: Server, latest: Latest[int]) -> None:
         stuck = asyncio.ensure_future(latest.get())
         await settle()
@@ -71,7 +71,7 @@ def test_a_request_without_an_answer_holds_up_nobody() -> None:
     run(test, patience_s=0.0)
 
 
-def test_all_learn_of_a_failure_and_the_next_request_is_a_new_one() -> None:
+def test_failure_reaches_all_callers_and_the_next_call_retries() -> None:
     async def test(server: Server, latest: Latest[int]) -> None:
         asking = [asyncio.ensure_future(latest.get()) for _ in range(2)]
         await settle()

@@ -62,7 +62,7 @@ assert not top.exists()
 
 
 @pytest.mark.skipif(not can_mount(), reason="needs a mount namespace of its own")
-def test_nothing_is_deleted_above_what_is_still_mounted(tmp_path):
+def test_nothing_is_deleted_above_a_remaining_mount(tmp_path):
     precious = tmp_path / "precious"
     precious.mkdir()
     (precious / "data").touch()
@@ -72,7 +72,7 @@ def test_nothing_is_deleted_above_what_is_still_mounted(tmp_path):
     assert (precious / "data").exists()
 
 
-def test_what_is_no_mount():
+def test_plain_path_is_not_a_mount_point():
     assert is_mount(Path("/proc"))
     assert not is_mount(Path("/proc/self"))
     assert not is_mount(Path("/none"))

@@ -9,7 +9,7 @@ def test_digits_are_a_number(text: str, number: int) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "-1", "+1", "1.0", "x", "1_0", " 1", "\u0663", "\u00b2", "0x1"])
-def test_anything_else_is_none(text: str) -> None:
+def test_non_digits_are_rejected(text: str) -> None:
     assert unsigned(text) is None
     with pytest.raises(ValueError) as refused:
         parse_unsigned(text)
@@ -17,12 +17,12 @@ def test_anything_else_is_none(text: str) -> None:
 
 
 @pytest.mark.parametrize("text", [str(UINT64_MAX + 1), "9" * 30, "9" * 5_000])
-def test_what_is_too_large_is_none(text: str) -> None:
+def test_too_large_number_is_rejected(text: str) -> None:
     assert unsigned(text) is None
     with pytest.raises(ValueError) as refused:
         parse_unsigned(text)
     assert str(refused.value) == f'strconv.ParseUint: parsing "{text}": value out of range'
 
 
-def test_the_most_may_be_less() -> None:
+def test_maximum_can_be_lowered() -> None:
     assert unsigned("9", 9) == 9 and unsigned("10", 9) is None

@@ -3,7 +3,7 @@ import pytest
 from kajitori.kit.randomness import BLOCK_BYTES, BlockRandom
 
 
-def test_nothing_is_given_out_twice():
+def test_random_bytes_are_never_reused():
     rng = BlockRandom()
     assert len({rng.getrandbits(128) for _ in range(BLOCK_BYTES)}) == BLOCK_BYTES
 
@@ -19,14 +19,14 @@ def test_more_than_a_block():
     assert len(BlockRandom().randbytes(3 * BLOCK_BYTES + 1)) == 3 * BLOCK_BYTES + 1
 
 
-def test_what_is_built_on_it():
+def test_derived_methods_work():
     rng = BlockRandom()
     assert all(0 <= rng.random() < 1 for _ in range(1000))
     assert {rng.choice("abc") for _ in range(200)} == set("abc")
     assert len(set(rng.sample(range(100), 50))) == 50
 
 
-def test_it_has_no_state():
+def test_seed_and_state_are_unsupported():
     rng = BlockRandom()
     rng.seed(1)
     first = rng.getrandbits(128)

@@ -18,7 +18,7 @@ def test_a_histogram_counts_by_upper_bounds() -> None:
     assert list(histogram.family.read()) == [({"a": "1"}, Distribution((0.5, 1.0), [1, 1, 1], 10.25))]
 
 
-def test_the_oldest_series_goes_when_there_are_too_many() -> None:
+def test_oldest_series_is_evicted_at_the_limit() -> None:
     counter = Counter("x_total", "", "a")
     for number in range(series.SERIES_MAX + 1):
         counter.add(str(number))

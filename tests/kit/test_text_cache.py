@@ -1,7 +1,7 @@
 from kajitori.kit.text_cache import text_cache
 
 
-def test_short_texts_are_worked_on_once_and_long_ones_each_time() -> None:
+def test_only_short_texts_are_cached() -> None:
     asked: list[str] = []
 
     @text_cache(entries_max=2, length_max=3)
@@ -13,7 +13,7 @@ def test_short_texts_are_worked_on_once_and_long_ones_each_time() -> None:
     assert asked == ["abc", "abcd", "abcd"]
 
 
-def test_the_text_used_longest_ago_is_forgotten() -> None:
+def test_least_recently_used_text_is_evicted() -> None:
     asked: list[str] = []
 
     @text_cache(entries_max=2, length_max=3)

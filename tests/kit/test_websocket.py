@@ -42,7 +42,7 @@ def test_messages_are_unmasked_and_fragments_joined():
     assert socket.replies == b"\x8a\x01p"
 
 
-def test_a_goodbye_is_returned():
+def test_close_frame_is_echoed():
     socket = WebSocket()
     assert list(socket.receive(masked(8, b"\x03\xe8bye") + masked(2, b"late"))) == []
     assert socket.closed and socket.replies == b"\x88\x02\x03\xe8"
@@ -63,7 +63,7 @@ def test_a_goodbye_is_returned():
         (masked(2, bytes(MESSAGE_BYTES_MAX), final=False) + masked(0, b"x"), TOO_BIG),
     ],
 )
-def test_what_breaks_the_protocol_is_refused_with_a_code(wire, code):
+def test_protocol_violation_is_rejected_with_a_close_code(wire, code):
     with pytest.raises(WebSocketError) as caught:
         list(WebSocket().receive(wire))
     assert caught.value.code == code
@@ -76,7 +76,7 @@ def test_lengths_are_written_in_the_shortest_form(size):
 
 
 @given(st.lists(st.binary(max_size=200)))
-def test_whatever_arrives_is_messages_or_an_error(pieces):
+def test_any_input_yields_messages_or_an_error(pieces):
     socket = WebSocket()
     try:
         for piece in pieces:

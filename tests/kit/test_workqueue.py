@@ -29,7 +29,7 @@ def test_keys_come_in_the_order_they_were_added():
     with_queue(story)
 
 
-def test_a_waiting_key_is_held_once():
+def test_queued_key_is_deduplicated():
     async def story(queue, clock):
         queue.add("a")
         queue.add("a")
@@ -38,7 +38,7 @@ def test_a_waiting_key_is_held_once():
     with_queue(story)
 
 
-def test_a_key_added_while_worked_on_comes_again_when_done():
+def test_key_added_during_processing_is_requeued_when_done():
     async def story(queue, clock):
         queue.add("a")
         await queue.get()
@@ -93,7 +93,7 @@ def test_of_two_delays_the_earlier_wins():
     with_queue(story)
 
 
-def test_a_delay_of_nothing_is_now():
+def test_zero_delay_adds_immediately():
     async def story(queue, clock):
         queue.add_after("a", 0)
         assert len(queue) == 1
@@ -101,7 +101,7 @@ def test_a_delay_of_nothing_is_now():
     with_queue(story)
 
 
-def test_failures_wait_longer_each_time_until_forgotten():
+def test_failures_back_off_until_forgotten():
     async def story(queue, clock):
         waits = []
         for _ in range(5):
@@ -131,7 +131,7 @@ def test_closing_lets_no_timer_fire():
 
 
 @given(st.lists(st.tuples(st.sampled_from(["add", "get", "done"]), st.integers(0, 3)), max_size=60))
-def test_no_key_is_worked_on_twice_at_once_and_none_is_lost(steps):
+def test_no_key_is_processed_concurrently_or_lost(steps):
     async def story(queue, clock):
         working: list[int] = []
         owed: set[int] = set()
@@ -157,7 +157,7 @@ def test_no_key_is_worked_on_twice_at_once_and_none_is_lost(steps):
     with_queue(story)
 
 
-def test_a_key_goes_to_who_still_waits_when_others_are_cancelled():
+def test_key_goes_to_a_remaining_waiter_when_others_are_cancelled():
     async def story(queue, clock):
         workers = [asyncio.ensure_future(queue.get()) for _ in range(3)]
         await clock.settle()

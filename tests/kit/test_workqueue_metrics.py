@@ -8,7 +8,7 @@ from kajitori.kit.exposition import exposition
 from kajitori.kit.workqueue import WorkQueue
 
 
-def test_a_queue_tells_how_many_keys_wait_and_for_how_long():
+def test_queue_reports_depth_and_wait_time():
     async def scenario():
         clock = VirtualClock()
         queue = WorkQueue(clock)

@@ -30,7 +30,7 @@ def test_behaves_like_a_sorted_list(keys, rng, start, end):
 
 
 @pytest.mark.parametrize("descending", [True, False])
-def test_keys_that_come_in_order(descending):
+def test_keys_inserted_in_order(descending):
     keys = [f"{number:04d}" for number in range(100)]
     order = KeyOrder()
     for key in sorted(keys, reverse=descending):

@@ -48,7 +48,7 @@ async def tell(outbox: Outbox, size: int) -> None:
     assert crowd.told == size
 
 
-def test_a_crowd_is_told_a_few_a_turn_and_the_next_one_after_it() -> None:
+def test_large_fan_out_is_spread_over_loop_iterations() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
         first, second = Crowd(TOLD_A_TURN + 1), Crowd(TOLD_A_TURN)
         outbox.add(first)
@@ -60,7 +60,7 @@ def test_a_crowd_is_told_a_few_a_turn_and_the_next_one_after_it() -> None:
     run(test)
 
 
-def test_who_comes_during_a_round_is_told_in_the_next() -> None:
+def test_watcher_added_during_a_round_is_served_in_the_next() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
         crowd, late = Crowd(TOLD_A_TURN + 1), Crowd(1)
         outbox.add(crowd)
@@ -75,7 +75,7 @@ def test_who_comes_during_a_round_is_told_in_the_next() -> None:
     run(test)
 
 
-def test_a_round_soon_after_one_over_many_rests_while_one_line_waits_so_often_at_most() -> None:
+def test_round_after_a_large_round_pauses_a_bounded_number_of_times() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
         await tell_many(outbox)
         crowd = Crowd((RESTS_MAX + 3) * TOLD_A_TURN)
@@ -93,7 +93,7 @@ def test_a_round_soon_after_one_over_many_rests_while_one_line_waits_so_often_at
     run(test)
 
 
-def test_such_a_round_goes_on_at_once_when_more_lines_wait() -> None:
+def test_paused_round_resumes_when_more_events_are_pending() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
         await tell_many(outbox)
         crowd = Crowd(5 * TOLD_A_TURN, lone=False)
@@ -111,7 +111,7 @@ def test_such_a_round_goes_on_at_once_when_more_lines_wait() -> None:
     run(test)
 
 
-def test_where_little_changes_a_crowd_is_told_without_rest() -> None:
+def test_infrequent_changes_are_delivered_without_pauses() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
         await tell_many(outbox)
         await clock.advance(BUSY_S)
@@ -124,7 +124,7 @@ def test_where_little_changes_a_crowd_is_told_without_rest() -> None:
     run(test)
 
 
-def test_a_round_that_was_not_over_many_makes_the_next_no_slower() -> None:
+def test_small_round_does_not_delay_the_next() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
         for _ in range(3):
             await tell(outbox, MANY)
@@ -132,7 +132,7 @@ def test_a_round_that_was_not_over_many_makes_the_next_no_slower() -> None:
     run(test)
 
 
-def test_a_few_wait_for_nothing() -> None:
+def test_few_watchers_are_served_without_delay() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
         for _ in range(5):
             few = Crowd(TOLD_A_TURN - 1)

@@ -240,7 +240,7 @@ async def write_a_little(world):
 WRITTEN = [("ADDED", "a"), ("MODIFIED", "a"), ("ADDED", "b"), ("DELETED", "b")]
 
 
-def test_sqlite_tells_after_a_restart_what_was_before_it(tmp_path):
+def test_sqlite_serves_history_from_before_a_restart(tmp_path):
     async def main():
         storage = await SqliteStorage.open(tmp_path / "state.db")
         async with served(storage) as world:
@@ -266,7 +266,7 @@ def restarted(scenario):
     asyncio.run(main())
 
 
-def test_the_past_is_read_once_for_all_who_ask_for_it():
+def test_history_is_loaded_once_for_all_watchers():
     async def scenario(world, storage, before):
         asked, history = [], storage.history
 
@@ -281,7 +281,7 @@ def test_the_past_is_read_once_for_all_who_ask_for_it():
     restarted(scenario)
 
 
-def test_what_the_store_has_compacted_is_listed_again():
+def test_compacted_revision_forces_a_relist():
     async def scenario(world, storage, before):
         await storage.compact(storage.known_revision())
         with pytest.raises(Expired, match="too old resource version"):
@@ -290,7 +290,7 @@ def test_what_the_store_has_compacted_is_listed_again():
     restarted(scenario)
 
 
-def test_more_than_is_kept_is_listed_again_and_not_read_twice(monkeypatch):
+def test_history_beyond_the_cache_limit_forces_a_relist_and_is_not_read_twice(monkeypatch):
     async def scenario(world, storage, before):
         monkeypatch.setattr(kind_cache, "HISTORY_EVENTS", 3)
         with pytest.raises(Expired):
@@ -302,7 +302,7 @@ def test_more_than_is_kept_is_listed_again_and_not_read_twice(monkeypatch):
     restarted(scenario)
 
 
-def test_a_store_that_cannot_tell_makes_watchers_list_again(monkeypatch):
+def test_unavailable_history_forces_a_relist(monkeypatch):
     async def scenario(world, storage, before):
         async def ill(*asked):
             raise Unavailable("gone")
@@ -324,7 +324,7 @@ def test_a_store_that_cannot_tell_makes_watchers_list_again(monkeypatch):
     restarted(scenario)
 
 
-def test_what_has_been_let_go_of_is_not_fetched_again():
+def test_expired_history_is_not_fetched_again():
     async def scenario(world, storage, before):
         assert await told(world, before, 4) == WRITTEN
         await world.clock.advance(kind_cache.HISTORY_S + 1)

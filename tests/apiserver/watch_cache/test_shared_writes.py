@@ -47,7 +47,7 @@ def test_subscribers_see_what_is_stored(tmp_path: Path, monkeypatch: pytest.Monk
     within(tmp_path, scenario)
 
 
-def test_a_write_from_elsewhere_is_decoded(tmp_path: Path) -> None:
+def test_write_from_another_server_is_decoded(tmp_path: Path) -> None:
     """Another server's write may come between this server's attempt and the store's refusal of it."""
 
     async def scenario(world: World) -> None:
@@ -65,7 +65,7 @@ def test_a_write_from_elsewhere_is_decoded(tmp_path: Path) -> None:
     within(tmp_path, scenario)
 
 
-def test_writes_do_not_pile_up_while_the_watch_of_the_store_stands_still(
+def test_pending_writes_are_bounded_while_the_datastore_watch_stalls(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("kajitori.apiserver.watch_cache.cache.UNDER_WAY_MAX", 2)

@@ -82,7 +82,7 @@ def test_events_after_a_revision_in_order(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_watch_that_begins_while_news_is_on_its_way_hears_it_once(in_cluster):
+def test_watch_started_during_delivery_gets_the_event_once(in_cluster):
     async def scenario(plane):
         since = await now(plane)
         for name in ("a", "b"):
@@ -98,7 +98,7 @@ def test_a_watch_that_begins_while_news_is_on_its_way_hears_it_once(in_cluster):
 
 
 @pytest.mark.parametrize("version", ["0", ""])
-def test_without_a_revision_what_exists_comes_first(in_cluster, version):
+def test_watch_without_a_revision_starts_with_existing_objects(in_cluster, version):
     async def scenario(plane):
         await plane.client.create(CONFIG_MAP, config_map("a"))
         await plane.settle()
@@ -140,7 +140,7 @@ def test_objects_enter_and_leave_a_label_selection(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_kubelet_sees_its_pods_come_and_go(in_cluster):
+def test_node_name_watch_sees_pods_added_and_deleted(in_cluster):
     async def scenario(plane):
         peer = await watch(plane, "/api/v1/pods", resourceVersion=await now(plane), fieldSelector="spec.nodeName=n1")
         for name, node in (("p", "n1"), ("q", "n2")):
@@ -168,7 +168,7 @@ def test_one_object_by_name(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_history_that_does_not_reach_back_is_gone(in_cluster, monkeypatch):
+def test_revision_before_the_history_returns_410(in_cluster, monkeypatch):
     monkeypatch.setattr(kinds, "HISTORY_EVENTS", 3)
 
     async def scenario(plane):
@@ -187,7 +187,7 @@ def test_a_history_that_does_not_reach_back_is_gone(in_cluster, monkeypatch):
     in_cluster(scenario)
 
 
-def test_a_history_of_large_objects_is_short(in_cluster, monkeypatch):
+def test_history_is_bounded_by_bytes(in_cluster, monkeypatch):
     monkeypatch.setattr(kinds, "HISTORY_BYTES", 50_000)
 
     async def scenario(plane):
@@ -219,7 +219,7 @@ def test_a_watch_from_a_revision_that_comes_a_moment_later_waits_for_it(in_clust
     in_cluster(scenario)
 
 
-def test_a_watch_from_a_revision_that_does_not_come_is_told_to_list_again(in_cluster):
+def test_watch_from_an_unreachable_future_revision_must_relist(in_cluster):
     async def scenario(plane):
         newest = await now(plane)
         opening = asyncio.create_task(watch(plane, MAPS, resourceVersion="999999"))
@@ -235,7 +235,7 @@ def test_a_watch_from_a_revision_that_does_not_come_is_told_to_list_again(in_clu
     in_cluster(scenario)
 
 
-def test_a_list_at_a_revision_that_does_not_come_is_refused(in_cluster):
+def test_list_at_an_unreachable_future_revision_is_rejected(in_cluster):
     async def scenario(plane):
         newest = await now(plane)
         reading = asyncio.create_task(plane.client.list(CONFIG_MAP, "default", resource_version="999999"))
@@ -248,7 +248,7 @@ def test_a_list_at_a_revision_that_does_not_come_is_refused(in_cluster):
     in_cluster(scenario)
 
 
-def test_an_informer_gets_over_a_store_that_was_replaced():
+def test_informer_recovers_from_a_replaced_datastore():
     """The API server restarts with an empty store, whose revisions are lower than those that the informer knows."""
 
     async def scenario():
@@ -286,7 +286,7 @@ class Door:
         return getattr(self.plane.client, name)
 
 
-def test_bookmarks_come_every_minute_to_those_who_asked(in_cluster):
+def test_bookmarks_are_sent_every_minute_on_request(in_cluster):
     async def scenario(plane):
         since = await now(plane)
         peer = await watch(plane, MAPS, resourceVersion=since, allowWatchBookmarks="true")
@@ -300,7 +300,7 @@ def test_bookmarks_come_every_minute_to_those_who_asked(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_last_bookmark_comes_before_the_end(in_cluster):
+def test_final_bookmark_precedes_the_timeout(in_cluster):
     async def scenario(plane):
         since = await now(plane)
         asked, short, plain = [
@@ -324,7 +324,7 @@ def test_a_last_bookmark_comes_before_the_end(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_watch_takes_no_heed_of_continue_and_refuses_an_unknown_part_of_rows(in_cluster):
+def test_watch_ignores_continue_and_rejects_an_invalid_include_object(in_cluster):
     async def scenario(plane):
         peer = await watch(plane, MAPS, resourceVersion=await now(plane), **{"continue": "x"})
         assert not peer.ended
@@ -374,7 +374,7 @@ def test_a_slow_watcher_waits_and_then_catches_up(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_watcher_too_far_behind_is_told_so_and_ended(in_cluster, monkeypatch):
+def test_watcher_too_far_behind_gets_410_and_is_closed(in_cluster, monkeypatch):
     monkeypatch.setattr(broadcast, "LINES_MAX", 3)
 
     async def scenario(plane):
@@ -391,7 +391,7 @@ def test_a_watcher_too_far_behind_is_told_so_and_ended(in_cluster, monkeypatch):
     in_cluster(scenario)
 
 
-def test_what_exists_is_sent_as_fast_as_it_is_read(in_cluster):
+def test_initial_events_respect_backpressure(in_cluster):
     async def scenario(plane):
         for index in range(4):
             await plane.client.create(CONFIG_MAP, config_map(f"c{index}"))
@@ -425,7 +425,7 @@ def test_rows_of_a_table_can_be_watched(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_cache_that_lost_the_stores_watch_tells_the_differences(in_cluster):
+def test_cache_resync_after_a_lost_datastore_watch_emits_the_differences(in_cluster):
     async def scenario(plane):
         seen = []
         await plane.client.create(CONFIG_MAP, config_map("a"))
@@ -459,7 +459,7 @@ def test_an_in_process_watch_gives_private_objects(in_cluster):
     in_cluster(scenario)
 
 
-def test_subscribers_begin_with_what_exists_and_see_every_change(in_cluster):
+def test_subscribers_get_existing_objects_and_then_every_change(in_cluster):
     async def scenario(plane):
         await plane.client.create(CONFIG_MAP, config_map("a"))
         await plane.settle()
@@ -478,7 +478,7 @@ def test_subscribers_begin_with_what_exists_and_see_every_change(in_cluster):
     in_cluster(scenario)
 
 
-def test_a_part_that_fails_on_a_change_does_not_stop_the_others(in_cluster, caplog):
+def test_failing_subscriber_does_not_stop_the_others(in_cluster, caplog):
     async def scenario(plane):
         seen = []
 
@@ -496,7 +496,7 @@ def test_a_part_that_fails_on_a_change_does_not_stop_the_others(in_cluster, capl
     in_cluster(scenario)
 
 
-def test_a_watch_whose_peer_has_gone_keeps_nothing_of_it(in_cluster):
+def test_disconnected_watch_releases_its_peer(in_cluster):
     """Otherwise connections and their buffers would stay until the next garbage collection."""
 
     async def scenario(plane):

@@ -18,7 +18,7 @@ def values_of(totals):
     return {family.name: value for family in totals.families() for _, value in family.read()}
 
 
-def test_work_is_added_up_and_the_state_of_the_cluster_is_not():
+def test_request_metrics_are_summed_and_cluster_state_metrics_are_not():
     totals = Totals()
     totals.update(1, worker(10))
     totals.update(2, worker(3, started=90))

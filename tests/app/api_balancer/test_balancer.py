@@ -72,7 +72,7 @@ async def running(cluster: Cluster, own: str, known: Sequence[str], alias: str =
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-def test_the_own_server_comes_first_then_the_nearest_answer(clock: VirtualClock, cluster: Cluster) -> None:
+def test_local_server_is_preferred_then_the_fastest(clock: VirtualClock, cluster: Cluster) -> None:
     async def story() -> None:
         cluster.delays_s = {OWN: 0.5, A: 0.2, B: 0.1}
         async with running(cluster, OWN, (A, B)) as switch:
@@ -86,9 +86,7 @@ def test_the_own_server_comes_first_then_the_nearest_answer(clock: VirtualClock,
 
 
 @pytest.mark.parametrize("state", ["ill", "frozen"])
-def test_a_server_that_does_not_serve_is_left_within_three_seconds(
-    clock: VirtualClock, cluster: Cluster, state: str
-) -> None:
+def test_unhealthy_server_is_abandoned_within_three_seconds(clock: VirtualClock, cluster: Cluster, state: str) -> None:
     async def story() -> None:
         async with running(cluster, "", (A,)) as switch:
             await clock.advance(1.05)
@@ -105,7 +103,7 @@ def test_a_server_that_does_not_serve_is_left_within_three_seconds(
             assert await switch.choose() == B
 
 
-def test_a_lost_connection_has_its_server_asked_at_once(clock: VirtualClock, cluster: Cluster) -> None:
+def test_lost_connection_triggers_an_immediate_health_check(clock: VirtualClock, cluster: Cluster) -> None:
     async def story() -> None:
         async with running(cluster, "", (A, B)) as switch:
             await clock.advance(0.5)
@@ -116,7 +114,7 @@ def test_a_lost_connection_has_its_server_asked_at_once(clock: VirtualClock, clu
             assert await switch.choose() == ({A, B} - {first}).pop()
 
 
-def test_without_any_other_server_a_silent_one_keeps_its_connections(clock: VirtualClock, cluster: Cluster) -> None:
+def test_only_server_keeps_its_connections_while_unresponsive(clock: VirtualClock, cluster: Cluster) -> None:
     async def story() -> None:
         async with running(cluster, "", (A, B)) as switch:
             await clock.advance(0.5)
@@ -142,7 +140,7 @@ def test_a_new_connection_waits_for_the_first_server(clock: VirtualClock, cluste
             assert waiting.result() == A
 
 
-def test_the_own_server_is_taken_again_for_new_connections(clock: VirtualClock, cluster: Cluster) -> None:
+def test_recovered_local_server_gets_new_connections(clock: VirtualClock, cluster: Cluster) -> None:
     async def story() -> None:
         cluster.names = (A, B)
         cluster.ill = {OWN}
@@ -167,14 +165,14 @@ def test_servers_are_learned_from_their_leases_and_remembered(clock: VirtualCloc
     asyncio.run(story())
 
 
-def test_servers_that_stopped_are_remembered_last_and_not_for_ever() -> None:
+def test_stopped_servers_are_listed_last_and_expire() -> None:
     assert remembered((B,), (A, B)) == (B, A)
     assert remembered((), (A, B)) == (A, B)
     many = tuple(f"192.0.2.{number}:6443" for number in range(1, 40))
     assert remembered((A,), many) == many[:REMEMBERED_MAX]
 
 
-def test_a_server_that_comes_gets_its_share_of_machines() -> None:
+def test_new_server_gets_its_share_of_machines() -> None:
     rng = random.Random(7)
     machines = [rebalanced((A, B)[number % 2], "", (A, B, C), (A, B), rng) for number in range(3000)]
     assert [round(machines.count(server), -2) for server in (A, B, C)] == [1000, 1000, 1000]
@@ -183,7 +181,7 @@ def test_a_server_that_comes_gets_its_share_of_machines() -> None:
 
 
 @pytest.mark.parametrize("stalls_s", [2.2, 3.0, 5.0])
-def test_a_slow_store_that_all_share_changes_nothing(clock: VirtualClock, cluster: Cluster, stalls_s: float) -> None:
+def test_slow_shared_datastore_causes_no_failover(clock: VirtualClock, cluster: Cluster, stalls_s: float) -> None:
     async def is_ready(server: str) -> bool:
         """The store stalls at the beginning of every seven seconds, and servers wait two seconds for it."""
         left_s = max(stalls_s - clock.monotonic() % 7, 0.01)
@@ -201,7 +199,7 @@ def test_a_slow_store_that_all_share_changes_nothing(clock: VirtualClock, cluste
     asyncio.run(story())
 
 
-def test_a_server_that_keeps_failing_is_left_even_for_a_slow_one(clock: VirtualClock, cluster: Cluster) -> None:
+def test_failing_server_is_abandoned_even_for_a_slow_one(clock: VirtualClock, cluster: Cluster) -> None:
     async def story() -> None:
         cluster.delays_s = {B: 1.5}
         async with running(cluster, "", (A, B)) as switch:

@@ -63,7 +63,7 @@ def test_bytes_go_both_ways_even_when_a_reader_is_slow() -> None:
     asyncio.run(story())
 
 
-def test_clients_of_a_server_that_is_left_are_told_and_come_again() -> None:
+def test_failover_closes_client_connections_so_that_they_reconnect() -> None:
     async def story() -> None:
         async with relaying() as world, relaying() as other:
             reader, writer = await world.open()
@@ -80,7 +80,7 @@ def test_clients_of_a_server_that_is_left_are_told_and_come_again() -> None:
     asyncio.run(story())
 
 
-def test_the_last_bytes_of_a_server_that_hangs_up_arrive() -> None:
+def test_final_bytes_of_a_closing_server_are_delivered() -> None:
     async def say(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(b"x" * 1_000_000)
         writer.close()
@@ -94,7 +94,7 @@ def test_the_last_bytes_of_a_server_that_hangs_up_arrive() -> None:
     asyncio.run(story())
 
 
-def test_a_connection_waits_for_a_server_and_then_ends() -> None:
+def test_connection_without_a_server_times_out() -> None:
     async def story() -> None:
         clock = VirtualClock()
         async with relaying(clock=clock) as world:

@@ -33,7 +33,7 @@ class OneNode:
         return self.watchers.clear
 
 
-def test_the_supervisor_is_told_until_this_machine_has_said_that_it_follows(
+def test_supervisor_is_signalled_until_the_machine_reports_the_new_bundle(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Also if it has the wanted authorities already: it may have led an attempt that was interrupted."""

@@ -26,7 +26,7 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.testing.cluster import ControlPlane
 
 
-def test_a_rotation_goes_on_where_it_was_interrupted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_interrupted_rotation_resumes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     clock = VirtualClock()
     pki_files.ensure(tmp_path, (), clock.now())
 
@@ -56,7 +56,7 @@ def test_a_rotation_goes_on_where_it_was_interrupted(tmp_path: Path, monkeypatch
     assert not list(tmp_path.glob("*-next.*"))
 
 
-def test_it_waits_for_nodes_of_other_machines_and_names_them(tmp_path: Path) -> None:
+def test_rotation_waits_for_remote_nodes_and_names_them(tmp_path: Path) -> None:
     clock, told = VirtualClock(), []
     for name in ("ca.crt", "etcd/ca.crt"):
         (tmp_path / name).parent.mkdir(exist_ok=True)
@@ -87,7 +87,7 @@ def test_it_waits_for_nodes_of_other_machines_and_names_them(tmp_path: Path) -> 
     assert of_server != wanted
 
 
-def test_servers_follow_one_after_the_other_with_the_authority_of_etcd(tmp_path: Path) -> None:
+def test_servers_rotate_the_etcd_ca_one_at_a_time(tmp_path: Path) -> None:
     """Their members of etcd start again. A server of an older version follows only with the other authorities."""
     clock, told = VirtualClock(), []
     for name in ("ca.crt", "etcd/ca.crt"):
@@ -122,7 +122,7 @@ def test_servers_follow_one_after_the_other_with_the_authority_of_etcd(tmp_path:
     assert told[1:] == ["waiting for a3", "waiting for a3, which has an older version of Kajitori: upgrade it"]
 
 
-def test_only_a_server_of_a_running_cluster_can_do_it(tmp_path: Path) -> None:
+def test_rotation_requires_a_server_of_a_running_cluster(tmp_path: Path) -> None:
     layout = Layout(tmp_path)
     write_record(layout, ClusterRecord(joined_as="worker", control_plane=False))
     with pytest.raises(CommandError, match="run this on a server"):
@@ -132,7 +132,7 @@ def test_only_a_server_of_a_running_cluster_can_do_it(tmp_path: Path) -> None:
         rotate_ca(tmp_path, ())
 
 
-def test_a_supervisor_of_an_older_version_is_not_ended_by_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_rotation_does_not_terminate_an_older_supervisor(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """It runs until `kajitori restart`, and does not know the signal."""
     write_record(Layout(tmp_path), ClusterRecord())
     old = subprocess.Popen(["sleep", "60"])

@@ -59,7 +59,7 @@ def test_a_server_has_the_same_keys_after_each_step(tmp_path: Path) -> None:
     assert (second / "ca.key").stat().st_mode & 0o077 == 0
 
 
-def test_a_server_that_was_interrupted_has_not_followed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_interrupted_transfer_writes_the_ca_bundle_last(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Others look at its `ca.crt` alone, so that all other files must be there first."""
     first = _server(tmp_path / "first")
     second = _server(tmp_path / "second", first)
@@ -78,7 +78,7 @@ def test_a_server_that_was_interrupted_has_not_followed(tmp_path: Path, monkeypa
     assert {name for name, content in _shared(first).items() if content != _shared(second)[name]} == {"ca.crt"}
 
 
-def test_a_server_that_followed_earlier_may_lead_later(tmp_path: Path) -> None:
+def test_former_follower_can_lead_a_later_rotation(tmp_path: Path) -> None:
     """Its node still names the authorities that another server wanted then."""
     layout = Layout(_server(tmp_path / "pki").parent)
     record = ClusterRecord(store="etcd")
@@ -101,7 +101,7 @@ def test_a_server_that_followed_earlier_may_lead_later(tmp_path: Path) -> None:
     asyncio.run(main())
 
 
-def test_another_server_goes_on_with_a_rotation_that_was_interrupted(tmp_path: Path) -> None:
+def test_another_server_resumes_an_interrupted_rotation(tmp_path: Path) -> None:
     """The Secret can be opened by servers with the old key of etcd's authority and by those with the new one."""
     first = _server(tmp_path / "first")
     second, third = _server(tmp_path / "second", first), _server(tmp_path / "third", first)
@@ -122,7 +122,7 @@ def test_another_server_goes_on_with_a_rotation_that_was_interrupted(tmp_path: P
     assert (first / "etcd/ca.crt").read_bytes().count(b"BEGIN") == 1
 
 
-def test_what_another_cluster_sealed_is_refused(tmp_path: Path) -> None:
+def test_keys_sealed_by_another_cluster_are_rejected(tmp_path: Path) -> None:
     ours, theirs = _server(tmp_path / "ours"), _server(tmp_path / "theirs")
     before = _shared(ours)
     with pytest.raises(CommandError, match="not from a server of this cluster"):

@@ -108,7 +108,7 @@ def test_every_certificate_is_valid_at_every_moment_of_two_years(world: _World) 
     assert 4 <= renewals <= 8
 
 
-def test_another_node_that_lists_its_second_address_does_not_keep_a_node_from_serving(world: _World) -> None:
+def test_another_node_claiming_the_second_address_does_not_block_renewal(world: _World) -> None:
     greedy = {"addresses": [{"type": "InternalIP", "address": "2001:db8::7"}]}
 
     async def story(server: Secured, node: LocalClient) -> None:
@@ -123,7 +123,7 @@ def test_another_node_that_lists_its_second_address_does_not_keep_a_node_from_se
     world.visit(NOW_S, story)
 
 
-def test_nothing_is_asked_for_while_all_is_valid(world: _World) -> None:
+def test_valid_certificates_are_not_renewed(world: _World) -> None:
     before = world.files()
 
     async def story(server: Secured, node: LocalClient) -> None:
@@ -133,7 +133,7 @@ def test_nothing_is_asked_for_while_all_is_valid(world: _World) -> None:
     assert world.files() == before
 
 
-def test_a_machine_follows_each_step_to_another_authority(world: _World) -> None:
+def test_machine_follows_each_step_of_a_ca_rotation(world: _World) -> None:
     rotation = Rotation(world.pki, "ca")
     for step in (lambda: rotation.begin(NOW_S), lambda: rotation.switch(NOW_S), rotation.finish):
         step()
@@ -151,9 +151,7 @@ def test_a_machine_follows_each_step_to_another_authority(world: _World) -> None
     assert all(" since " in signer for signer in signers)
 
 
-def test_a_certificate_of_a_server_that_has_not_followed_yet_is_not_kept(
-    world: _World, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_certificate_from_a_server_with_the_old_ca_is_discarded(world: _World, monkeypatch: pytest.MonkeyPatch) -> None:
     """All servers sign, and the first one wins. The old authority is about to be trusted no longer."""
     old, late = read_pair(world.pki / "ca"), [True, True]
     assert old is not None
@@ -178,7 +176,7 @@ def test_a_certificate_of_a_server_that_has_not_followed_yet_is_not_kept(
     assert all(" since " in signer for signer in signers)
 
 
-def test_a_machine_tries_again_until_the_wanted_authorities_are_there(world: _World) -> None:
+def test_machine_retries_until_it_has_the_wanted_cas(world: _World) -> None:
     """It renews what is due all the same: the server that wants others may never come back."""
 
     async def story(server: Secured, node: LocalClient) -> None:
@@ -191,6 +189,6 @@ def test_a_machine_tries_again_until_the_wanted_authorities_are_there(world: _Wo
     assert world.files()["worker.crt"] != before["worker.crt"]
 
 
-def test_a_machine_that_slept_past_the_end_is_told_how_to_come_back(world: _World) -> None:
+def test_expired_certificate_error_explains_how_to_rejoin(world: _World) -> None:
     with pytest.raises(CommandError, match=r"expired on 2028-01-15.*kajitori down.*kajitori token"):
         asyncio.run(renew_node(world.layout, RECORD, VirtualClock(NOW_S + 400 * DAY_S)))

@@ -48,7 +48,7 @@ def test_every_certificate_is_valid_at_every_moment_of_two_years(tmp_path: Path,
     assert {file.name for file in kept} == {"ca.crt", "front-proxy-ca.crt"}
 
 
-def test_no_part_starts_again_for_a_renewed_certificate(tmp_path: Path) -> None:
+def test_renewal_restarts_no_component(tmp_path: Path) -> None:
     for store in ("sqlite", ETCD):
         layout, record = Layout(tmp_path / store), ClusterRecord(nodes=1, store=store)
         prepare(layout, record, NOW_S)
@@ -58,9 +58,7 @@ def test_no_part_starts_again_for_a_renewed_certificate(tmp_path: Path) -> None:
         assert (layout.pki / "apiserver.crt").read_bytes() != before
 
 
-def test_a_machine_whose_address_changes_while_it_runs_is_known_by_the_new_one(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_address_change_renews_the_certificate(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     layout = Layout(tmp_path)
     record = ClusterRecord(joined_as="second", machine_ip="192.0.2.7", store=ETCD)
     prepare(layout, record, NOW_S)
@@ -74,7 +72,7 @@ def test_a_machine_whose_address_changes_while_it_runs_is_known_by_the_new_one(
     assert renew(layout, moved, NOW_S).restart == ()
 
 
-def test_a_machine_that_moved_starts_its_parts_again_though_its_first_renewal_failed(
+def test_moved_machine_restarts_its_components_even_if_the_first_renewal_failed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its servers are often out of reach at first."""
@@ -95,7 +93,7 @@ def test_a_machine_that_moved_starts_its_parts_again_though_its_first_renewal_fa
     assert require_record(layout).machine_ip == "127.0.0.1"
 
 
-def test_parts_take_up_new_files_of_a_renewal_that_failed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_components_reload_new_files_after_a_failed_renewal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The next one finds these files as they are, and says what is wrong."""
     layout, record = Layout(tmp_path), ClusterRecord(nodes=1, store=ETCD)
     prepare(layout, record, NOW_S)
@@ -112,9 +110,7 @@ def test_parts_take_up_new_files_of_a_renewal_that_failed(tmp_path: Path, monkey
         renew(layout, record, NOW_S)
 
 
-def test_a_server_that_could_not_ask_the_others_looks_again_soon(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_server_retries_soon_if_the_others_were_unreachable(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Another one may wait for it to follow a change of the authorities."""
     monkeypatch.setattr(ca_transfer, "_asked", lambda *_: None)
     layout, record = Layout(tmp_path), ClusterRecord(nodes=1, store=ETCD)
@@ -122,7 +118,7 @@ def test_a_server_that_could_not_ask_the_others_looks_again_soon(
     assert renew(layout, record, NOW_S).due_s == NOW_S
 
 
-def test_a_certificate_that_ends_or_that_nothing_renews_is_a_fault(tmp_path: Path) -> None:
+def test_expiring_or_unrenewable_certificate_is_reported(tmp_path: Path) -> None:
     layout, given = Layout(tmp_path / "cluster"), tmp_path / "given.crt"
     prepare(layout, ClusterRecord(), NOW_S)
     given.write_bytes((layout.pki / "apiserver.crt").read_bytes())

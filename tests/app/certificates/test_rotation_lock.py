@@ -11,7 +11,7 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.testing.cluster import ControlPlane
 
 
-def test_the_second_server_is_told_who_the_first_is() -> None:
+def test_second_server_gets_the_lock_holders_name() -> None:
     clock, done = VirtualClock(), []
 
     async def main() -> None:
@@ -36,7 +36,7 @@ def test_the_second_server_is_told_who_the_first_is() -> None:
     assert done == ["a1"]
 
 
-def test_a_command_that_was_killed_makes_room_after_a_while() -> None:
+def test_lock_of_a_killed_command_expires() -> None:
     clock, done = VirtualClock(), []
 
     async def main() -> None:

@@ -50,7 +50,7 @@ async def written(store: Path, *keys: str) -> SqliteStorage:
     return storage
 
 
-def test_a_running_cluster_is_saved_whole_and_goes_on(layout: Layout, tmp_path: Path) -> None:
+def test_backup_of_a_running_cluster_is_complete_and_needs_no_downtime(layout: Layout, tmp_path: Path) -> None:
     archive, new = tmp_path / "backup.tar.gz", Layout(tmp_path / "new")
 
     async def save() -> None:
@@ -76,7 +76,7 @@ def test_a_running_cluster_is_saved_whole_and_goes_on(layout: Layout, tmp_path: 
     assert sorted(path.name for path in tmp_path.iterdir()) == ["backup.tar.gz", "new", "old"], "no drafts"
 
 
-def test_nothing_is_overwritten(layout: Layout, tmp_path: Path) -> None:
+def test_existing_backup_is_not_overwritten(layout: Layout, tmp_path: Path) -> None:
     archive = tmp_path / "backup.tar.gz"
     asyncio.run(written(layout.store))
     back_up(layout.root, archive)
@@ -86,7 +86,7 @@ def test_nothing_is_overwritten(layout: Layout, tmp_path: Path) -> None:
         restore(tmp_path, archive)
 
 
-def test_what_only_memory_has_cannot_be_saved(layout: Layout, tmp_path: Path) -> None:
+def test_in_memory_datastore_cannot_be_backed_up(layout: Layout, tmp_path: Path) -> None:
     write_record(layout, ClusterRecord(store="memory"))
     with pytest.raises(CommandError, match="in memory"):
         back_up(layout.root, tmp_path / "backup.tar.gz")
@@ -101,14 +101,14 @@ def archive_with(path: Path, name: str) -> Path:
 
 
 @pytest.mark.parametrize("name", ["../outside", "/etc/outside", "pki/../../outside", "notes.txt", "pki/ca.key"])
-def test_other_archives_leave_nothing_behind(tmp_path: Path, name: str) -> None:
+def test_foreign_archive_is_rejected_and_leaves_no_files(tmp_path: Path, name: str) -> None:
     archive = archive_with(tmp_path / "other.tar.gz", name)
     with pytest.raises(CommandError, match=r"is not a backup|is incomplete"):
         restore(tmp_path / "new", archive)
     assert list(tmp_path.iterdir()) == [archive]
 
 
-def test_half_an_archive_is_none(layout: Layout, tmp_path: Path) -> None:
+def test_truncated_archive_is_rejected(layout: Layout, tmp_path: Path) -> None:
     archive = tmp_path / "backup.tar.gz"
     asyncio.run(written(layout.store))
     back_up(layout.root, archive)
@@ -262,7 +262,7 @@ def test_a_rejected_restore_changes_nothing(layout: Layout, archive: Path) -> No
         restore(layout.root, archive)
 
 
-def test_volumes_are_saved_on_request_and_replace_their_successors(layout: Layout, tmp_path: Path) -> None:
+def test_volumes_are_saved_on_request_and_overwrite_newer_data(layout: Layout, tmp_path: Path) -> None:
     async def create_store() -> None:
         await (await written(layout.store, "/a")).close()
 

@@ -29,7 +29,7 @@ def shown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Captur
     return show
 
 
-def test_each_certificate_is_shown_with_what_renews_it(shown) -> None:
+def test_each_certificate_is_listed_with_its_renewer(shown) -> None:
     code, text = shown(0)
     rows = {line.split()[0]: line for line in text.splitlines()}
     assert code == 0
@@ -52,7 +52,7 @@ def test_a_stopped_cluster_renews_its_certificates_when_it_starts(shown) -> None
     assert "by the next `kajitori up`" in text
 
 
-def test_an_authority_that_ends_soon_is_a_fault_even_while_stopped(shown) -> None:
+def test_expiring_ca_is_reported_even_while_stopped(shown) -> None:
     code, text = shown(3640, running=False)
     assert code == 1
     assert "(expires soon)" in text

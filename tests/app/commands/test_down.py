@@ -34,7 +34,7 @@ def layout(tmp_path: Path) -> Layout:
     return layout
 
 
-def test_down_may_be_repeated(layout: Layout) -> None:
+def test_down_is_idempotent(layout: Layout) -> None:
     down(layout.root, purge=False)
     down(layout.root, purge=False)
     assert layout.kubeconfig.exists()
@@ -45,21 +45,21 @@ def test_purge_removes_the_folder(layout: Layout) -> None:
     assert not layout.root.exists()
 
 
-def test_purge_keeps_what_others_put_there(layout: Layout, capsys: pytest.CaptureFixture[str]) -> None:
+def test_purge_keeps_foreign_files(layout: Layout, capsys: pytest.CaptureFixture[str]) -> None:
     (layout.root / "notes.txt").write_text("mine")
     assert kajitori("down", "--purge", "--data-dir", layout.root) == 0
     assert [path.name for path in layout.root.iterdir()] == ["notes.txt"]
     assert "notes.txt" in capsys.readouterr().err
 
 
-def test_purge_keeps_copies_whose_names_begin_like_its_own(layout: Layout) -> None:
+def test_purge_keeps_copies_with_similar_names(layout: Layout) -> None:
     names = {"volumes.bak", "volumes.2026", "restore", "before-restore.tar.gz", "store.db.bak", "cluster.tar.gz"}
     for name in (*names, "before-restore.20261226-010203-ab12"):
         (layout.root / name).touch()
     assert set(data_dir.remove(layout)) == names
 
 
-def test_a_folder_of_others_is_refused_by_up_and_down(tmp_path: Path) -> None:
+def test_foreign_directory_is_rejected_by_up_and_down(tmp_path: Path) -> None:
     (tmp_path / "logs").mkdir()
     with pytest.raises(CommandError, match="no cluster in"):
         down(tmp_path, purge=True)
@@ -68,7 +68,7 @@ def test_a_folder_of_others_is_refused_by_up_and_down(tmp_path: Path) -> None:
     assert (tmp_path / "logs").exists()
 
 
-def test_what_an_early_failure_left_is_purged(layout: Layout) -> None:
+def test_leftovers_of_an_early_failure_are_purged(layout: Layout) -> None:
     """`up` failed after it had created its certificates, and the record is gone."""
     layout.record.unlink()
     assert is_ours(layout)
@@ -76,21 +76,21 @@ def test_what_an_early_failure_left_is_purged(layout: Layout) -> None:
     assert not layout.root.exists()
 
 
-def test_a_broken_record_does_not_keep_purge_from_its_work(layout: Layout, capsys: pytest.CaptureFixture[str]) -> None:
+def test_purge_works_with_a_corrupt_record(layout: Layout, capsys: pytest.CaptureFixture[str]) -> None:
     layout.record.write_text("{")
     down(layout.root, purge=True)
     assert not layout.root.exists()
     assert str(layout.record) in capsys.readouterr().err
 
 
-def test_a_record_of_another_version_does(layout: Layout) -> None:
+def test_purge_rejects_a_record_of_a_newer_format(layout: Layout) -> None:
     layout.record.write_text(json.dumps({"format": 99}))
     with pytest.raises(CommandError, match="format 99"):
         down(layout.root, purge=True)
     assert layout.kubeconfig.exists()
 
 
-def test_parts_without_a_supervisor_are_ended(layout: Layout) -> None:
+def test_orphaned_components_are_stopped(layout: Layout) -> None:
     """Their command lines contain the package and the data directory, like those of real parts."""
     program = "import signal; signal.pause()"
     orphan = subprocess.Popen([sys.executable, "-c", program, "kajitori", str(layout.root)])
@@ -116,7 +116,7 @@ def test_a_path_that_overlayfs_cannot_take_is_refused(tmp_path: Path, name: str)
         refuse_unmountable(Layout(tmp_path / name))
 
 
-def test_a_file_where_a_folder_should_be_is_named(tmp_path: Path) -> None:
+def test_file_in_place_of_the_data_directory_is_reported(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(CommandError, match=r"file.*choose another directory"):
         data_dir.make(Layout(tmp_path / "file" / "data"), with_runtime=False)
@@ -124,7 +124,7 @@ def test_a_file_where_a_folder_should_be_is_named(tmp_path: Path) -> None:
         data_dir.entries(Layout(tmp_path / "file"))
 
 
-def test_a_disk_without_room_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_disk_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     class Usage:
         free = 1 << 20
 
@@ -142,7 +142,7 @@ def test_a_data_directory_that_is_a_mount_is_emptied_and_kept(layout: Layout, mo
     assert list(layout.root.iterdir()) == []
 
 
-def test_what_resists_a_purge_does_not_keep_the_keys(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failed_purge_still_deletes_the_keys(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
     pod = layout.root / "nodes" / "node-1" / "kubelet"
     pod.mkdir(parents=True)
     (pod / "file").write_text("behind a mount, and so perhaps somebody's own")
@@ -154,9 +154,7 @@ def test_what_resists_a_purge_does_not_keep_the_keys(layout: Layout, monkeypatch
     assert not any(path.exists() for path in (layout.pki, layout.kubeconfig, layout.identity("proxy")))
 
 
-def test_a_node_that_resists_leaves_the_record_alone_to_try_again_with(
-    layout: Layout, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_failed_node_cleanup_keeps_the_record_for_a_retry(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Layout, "node_folders", lambda layout: ["node-1"])
     monkeypatch.setattr("kajitori.app.commands.down._stop_nodes", lambda *_, purge: "the bridge is busy")
     monkeypatch.setattr("os.geteuid", lambda: 0)
@@ -168,7 +166,7 @@ def test_a_node_that_resists_leaves_the_record_alone_to_try_again_with(
     assert not layout.root.exists()
 
 
-def test_a_data_directory_that_others_can_read_is_closed(tmp_path: Path) -> None:
+def test_world_readable_data_directory_is_made_private(tmp_path: Path) -> None:
     layout = Layout(tmp_path / "data")
     for folder in (layout.root, layout.volumes):
         folder.mkdir()
@@ -178,7 +176,7 @@ def test_a_data_directory_that_others_can_read_is_closed(tmp_path: Path) -> None
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root may give files away")
-def test_a_data_directory_of_another_user_becomes_one_s_own(tmp_path: Path) -> None:
+def test_data_directory_of_another_user_is_taken_over(tmp_path: Path) -> None:
     layout = Layout(tmp_path / "data")
     layout.root.mkdir()
     os.chown(layout.root, 1000, 1000)

@@ -22,13 +22,13 @@ def lan(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(f"kajitori.app.{module}.outside_addresses", lambda: ("192.0.2.7",))
 
 
-def test_the_certificate_names_the_machine_s_addresses_and_what_was_asked_for() -> None:
+def test_certificate_has_the_machines_addresses_and_the_requested_names() -> None:
     names = alternative_names(ClusterRecord(tls_san=("k8s.example.org",)))
     assert {"192.0.2.7", "10.89.0.1", "k8s.example.org"} <= set(names)
     assert "192.0.2.7" not in alternative_names(ClusterRecord(nodes=0)), "only this machine reaches it then"
 
 
-def test_the_kubeconfig_for_others_names_this_machine(tmp_path: Path) -> None:
+def test_external_kubeconfig_names_this_machine(tmp_path: Path) -> None:
     layout, record = Layout(tmp_path), ClusterRecord(tls_san=("k8s.example.org",))
     write_record(layout, record)
     prepare(layout, record, NOW_S)
@@ -45,7 +45,7 @@ def test_the_kubeconfig_for_others_names_this_machine(tmp_path: Path) -> None:
         server("k8s.example.org")
 
 
-def test_a_machine_that_is_no_server_names_none(tmp_path: Path) -> None:
+def test_worker_has_no_server_to_name_in_a_kubeconfig(tmp_path: Path) -> None:
     write_record(Layout(tmp_path), ClusterRecord(joined_as="shop", machine_ip="192.0.2.7", control_plane=False))
     with pytest.raises(CommandError, match=r"the worker shop.*on a server"):
         kubeconfig_text(tmp_path, "")

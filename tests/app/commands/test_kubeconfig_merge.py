@@ -116,7 +116,7 @@ def test_the_first_existing_file_of_a_list_is_used_but_never_the_cluster_s_own(
     assert contexts(first) == []
 
 
-def test_a_symlink_stays_one(layout: Layout, existing: Path, tmp_path: Path) -> None:
+def test_symlink_is_preserved(layout: Layout, existing: Path, tmp_path: Path) -> None:
     real = existing.rename(tmp_path / "dotfiles-config")
     existing.symlink_to(real)
     merge_kubeconfig(layout.root, "dev", "")

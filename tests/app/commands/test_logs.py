@@ -46,7 +46,7 @@ def test_logs_are_merged_by_time(layout: Layout) -> None:
         ("", 0, []),
     ],
 )
-def test_the_end_of_one_log(layout: Layout, component: str, tail: int, lines: list[str]) -> None:
+def test_tail_of_one_log(layout: Layout, component: str, tail: int, lines: list[str]) -> None:
     assert list(logs(layout.root, component, tail=tail, follow=False)) == lines
 
 

@@ -16,14 +16,14 @@ def test_a_new_cluster_has_one_node_and_the_usual_ports() -> None:
     assert record_of(UpOptions(data_dir=DATA), ClusterRecord()) == ClusterRecord()
 
 
-def test_a_cluster_comes_back_as_it_was() -> None:
+def test_restart_keeps_the_saved_options() -> None:
     before = ClusterRecord(
         port=7443, nodes=2, vacant=(2,), store="memory", disable=("dns",), http_port=8080, simulated_nodes=5
     )
     assert record_of(UpOptions(data_dir=DATA), before) == before
 
 
-def test_what_is_given_wins() -> None:
+def test_given_options_override_saved_ones() -> None:
     before = ClusterRecord(port=7443, nodes=3, disable=("dns",))
     given = UpOptions(data_dir=DATA, given={"nodes": 1, "port": 6443, "disable": ()})
     assert record_of(given, before) == ClusterRecord(nodes=1)

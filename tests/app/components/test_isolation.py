@@ -20,7 +20,7 @@ def during(scenario: Callable[[Parts, VirtualClock, list[str]], Awaitable[None]]
 
 
 @pytest.mark.parametrize("failure", [TypeError("encrypted"), OSError(28, "No space left on device"), None])
-def test_a_part_that_fails_or_ends_is_started_again_later_each_time(failure: Exception | None) -> None:
+def test_failed_service_restarts_with_backoff(failure: Exception | None) -> None:
     async def scenario(parts: Parts, clock: VirtualClock, told: list[str]) -> None:
         starts: list[float] = []
 
@@ -43,7 +43,7 @@ def test_a_part_that_fails_or_ends_is_started_again_later_each_time(failure: Exc
     during(scenario)
 
 
-def test_a_part_that_recovered_is_healthy_and_its_next_failure_is_a_first_one() -> None:
+def test_recovered_service_is_healthy_and_resets_its_backoff() -> None:
     async def scenario(parts: Parts, clock: VirtualClock, told: list[str]) -> None:
         lives = iter([0.0, 0.0, 100.0, 0.0, 1000.0])
         starts: list[float] = []
@@ -64,7 +64,7 @@ def test_a_part_that_recovered_is_healthy_and_its_next_failure_is_a_first_one() 
     during(scenario)
 
 
-def test_a_node_waits_for_its_parts_but_not_for_one_that_goes_on_failing() -> None:
+def test_node_readiness_waits_for_services_except_one_that_keeps_failing() -> None:
     async def scenario(parts: Parts, clock: VirtualClock, told: list[str]) -> None:
         async def taken() -> None:
             raise AddressTaken("cluster DNS", "10.89.0.1", 53, "Address already in use")

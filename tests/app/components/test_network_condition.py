@@ -10,7 +10,7 @@ from kajitori.app.components.network_condition import PROBLEM, NetworkCondition
 from kajitori.testing.cluster import ControlPlane
 
 
-def test_the_condition_comes_with_a_problem_and_turns_when_it_is_over() -> None:
+def test_condition_is_set_on_a_problem_and_cleared_on_recovery() -> None:
     async def main() -> None:
         async with ControlPlane() as plane:
             await plane.add({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "one"}})
@@ -38,7 +38,7 @@ def test_the_condition_comes_with_a_problem_and_turns_when_it_is_over() -> None:
     asyncio.run(main())
 
 
-def test_a_node_that_joins_is_asked_for_only_while_something_fails(caplog: pytest.LogCaptureFixture) -> None:
+def test_missing_node_is_polled_only_while_something_fails(caplog: pytest.LogCaptureFixture) -> None:
     async def main() -> None:
         async with ControlPlane() as plane:
             failing: dict[str, str] = {}

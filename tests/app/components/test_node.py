@@ -45,7 +45,7 @@ def test_a_heartbeat_of_an_earlier_run_does_not_count() -> None:
     asyncio.run(scenario())
 
 
-def test_every_part_of_the_network_runs_alone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_every_network_service_runs_on_its_own(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A part that was not started by `Parts.keep` would end the kubelet when it fails."""
 
     async def scenario() -> None:

@@ -54,7 +54,7 @@ def test_a_member_listens_where_others_reach_it(layout: Layout) -> None:
     assert {"--initial-cluster-state=existing", "--client-cert-auth", "--peer-client-cert-auth"} <= set(words)
 
 
-def test_a_member_without_nodes_is_for_this_machine_alone(layout: Layout) -> None:
+def test_member_without_nodes_listens_only_locally(layout: Layout) -> None:
     permit_birth(layout, {"node-1": "https://127.0.0.1:2380"}, joins=False)
     assert "--listen-peer-urls=https://127.0.0.1:2380" in command(layout, ALONE)
 
@@ -70,14 +70,14 @@ def test_members_of_another_cluster_with_the_same_keys_stay_apart(layout: Layout
     assert token() != token()
 
 
-def test_a_member_whose_disk_is_lost_begins_no_empty_cluster(layout: Layout) -> None:
+def test_member_with_a_lost_disk_does_not_start_an_empty_cluster(layout: Layout) -> None:
     with pytest.raises(CommandError, match="store rejoin"):
         command(layout, ALONE)
     (layout.etcd.data / "member").mkdir(parents=True)
     assert command(layout, ALONE)
 
 
-def test_a_start_that_failed_early_is_repeated(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_start_that_failed_early_is_retried(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The record is there then, but the cluster never had data."""
 
     def full(*_: object) -> None:
@@ -95,7 +95,7 @@ def test_a_start_that_failed_early_is_repeated(tmp_path: Path, monkeypatch: pyte
     assert command(layout, require_record(layout))
 
 
-def test_no_server_goes_on_alone_beside_its_cluster(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_server_without_a_quorum_does_not_continue_alone(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
     faults = {"192.0.2.7:2379": "has no leader", "192.0.2.8:2379": ""}
 
     class Cluster:
@@ -124,7 +124,7 @@ def test_no_server_goes_on_alone_beside_its_cluster(layout: Layout, monkeypatch:
 
 
 @pytest.mark.parametrize("is_removed", [True, False])
-def test_a_member_may_stop_before_it_tells_that_it_was_removed(is_removed: bool) -> None:
+def test_member_removal_tolerates_a_lost_response(is_removed: bool) -> None:
     class Stopping:
         """The first request gets no answer, and the other members answer the next ones."""
 
@@ -146,7 +146,7 @@ def test_a_member_may_stop_before_it_tells_that_it_was_removed(is_removed: bool)
     assert calls.members == [2, 3]
 
 
-def test_a_machine_that_failed_while_it_joined_does_not_keep_others_out() -> None:
+def test_failed_join_does_not_block_other_joins() -> None:
     lost = Member(7, "", ("https://192.0.2.7:2380",), (), is_learner=True)
 
     class Cluster:
@@ -174,7 +174,7 @@ def test_a_machine_that_failed_while_it_joined_does_not_keep_others_out() -> Non
     asyncio.run(main())
 
 
-def test_a_member_that_never_started_is_forgotten(layout: Layout) -> None:
+def test_member_that_never_started_is_removed(layout: Layout) -> None:
     voter = Member(1, "node-1", ("https://192.0.2.1:2380",), ("192.0.2.1:2379",))
     unborn = Member(7, "", ("https://192.0.2.7:2380",), (), is_learner=True)
 
@@ -208,13 +208,13 @@ def test_a_member_that_never_started_is_forgotten(layout: Layout) -> None:
     asyncio.run(main())
 
 
-def test_the_own_member_is_asked_first(layout: Layout) -> None:
+def test_local_member_is_tried_first(layout: Layout) -> None:
     remember_members(layout, ("192.0.2.7:2379",))
     assert known_members(layout) == ("127.0.0.1:2379", "192.0.2.7:2379")
     assert Members(EtcdAddress.parse(store_url(layout))).secured
 
 
-def test_a_member_starts_again_only_when_an_authority_was_given_up(layout: Layout) -> None:
+def test_member_restarts_only_when_a_ca_is_removed(layout: Layout) -> None:
     """A new one is vouched for by the one before, so that the member's neighbours may use it."""
     rotation, now_s = Rotation(layout.pki, STORE_AUTHORITY), 1_800_000_000.0
     steps = (lambda: rotation.begin(now_s), lambda: rotation.switch(now_s), rotation.finish)
@@ -230,14 +230,14 @@ def test_a_member_starts_again_only_when_an_authority_was_given_up(layout: Layou
     vouching.verify_directly_issued_by(x509.load_pem_x509_certificate(layout.etcd.trusted.read_bytes()))
 
 
-def test_members_are_asked_again_later_while_certificates_are_replaced(layout: Layout) -> None:
+def test_members_are_retried_during_certificate_replacement(layout: Layout) -> None:
     """A key that does not belong to its certificate yet is no fault of the program."""
     key = layout.pki / "apiserver-etcd-client.key"
     key.write_bytes((layout.pki / "etcd" / "server.key").read_bytes())
     assert not asyncio.run(trust._others_are_well(layout, ALONE, SystemClock()))
 
 
-def test_a_restored_cluster_does_not_know_the_servers_of_the_one_that_was_saved() -> None:
+def test_restored_cluster_forgets_the_backups_servers() -> None:
     async def main() -> None:
         store = MemoryStorage()
         kept = [f"/registry/coordination.k8s.io/leases/{name}" for name in ("kube-node-lease/n", "kube-system/loops")]
@@ -258,7 +258,7 @@ def test_a_restored_cluster_does_not_know_the_servers_of_the_one_that_was_saved(
         (b"[]", (logging.ERROR, "[]")),
     ],
 )
-def test_records_keep_their_level(line: bytes, expected: tuple[int, str]) -> None:
+def test_etcd_log_records_keep_their_level(line: bytes, expected: tuple[int, str]) -> None:
     assert read_record(line) == expected
 
 
@@ -279,9 +279,7 @@ def test_an_etcd_joins_only_a_cluster_of_its_version_or_the_one_before(
 
 
 @pytest.mark.parametrize("is_restored", [False, True])
-def test_a_member_that_the_cluster_no_longer_has_does_not_start(
-    layout: Layout, monkeypatch: pytest.MonkeyPatch, is_restored: bool
-) -> None:
+def test_removed_member_does_not_start(layout: Layout, monkeypatch: pytest.MonkeyPatch, is_restored: bool) -> None:
     names = ["second", "node-1"]
 
     class Cluster:

@@ -45,14 +45,12 @@ def run(
     return len(starts)
 
 
-def test_it_starts_again_for_its_authorities_until_told_to_stop(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_etcd_restarts_for_ca_changes_until_stopped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert run(tmp_path, monkeypatch, WAITS, stops=True) == 1
     assert run(tmp_path, monkeypatch, WAITS, outdated=2, stops=True) == 3
 
 
-def test_an_end_of_its_own_is_a_fault_with_its_last_words(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unexpected_exit_is_an_error_with_the_last_log_lines(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with pytest.raises(CommandError, match="etcd exited: no space left"):
         run(tmp_path, monkeypatch, ENDS)
 
@@ -77,14 +75,14 @@ def test_an_end_of_its_own_is_a_fault_with_its_last_words(tmp_path: Path, monkey
         (("panic: something else", "goroutine 141 [running]:"), "etcd exited: panic: something else"),
     ],
 )
-def test_the_reason_of_an_end_counts_and_not_what_follows_it(
+def test_exit_error_uses_the_fatal_line_and_not_later_output(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, records: tuple[str, ...], remedy: str
 ) -> None:
     with pytest.raises(CommandError, match=remedy):
         run(tmp_path, monkeypatch, ("sh", "-c", "printf '%s\\n' \"$@\" >&2", "etcd", *records))
 
 
-def test_it_ends_when_the_machine_has_another_address(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_etcd_stops_when_the_machines_address_changes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(process, "_other_address", _at_once)
     with pytest.raises(CommandError, match="another address"):
         run(tmp_path, monkeypatch, WAITS)

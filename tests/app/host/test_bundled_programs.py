@@ -34,7 +34,7 @@ def test_the_bundled_programs_run_and_have_supported_versions() -> None:
         ("true", "prints no version", False),
     ],
 )
-def test_an_own_envoy_is_used_and_checked(
+def test_custom_envoy_is_used_and_checked(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, script: str, found: str, is_usable: bool
 ) -> None:
     monkeypatch.setenv("KAJITORI_ENVOY", path := program(tmp_path, script))
@@ -45,7 +45,7 @@ def test_an_own_envoy_is_used_and_checked(
 
 
 @pytest.mark.parametrize(("version", "is_usable"), [("1.35.0", True), ("1.34.3", False), ("1.38.0", False)])
-def test_an_own_kubectl_is_used_and_checked(
+def test_custom_kubectl_is_used_and_checked(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, version: str, is_usable: bool
 ) -> None:
     monkeypatch.setenv("KAJITORI_KUBECTL", path := program(tmp_path, f"echo Client Version: v{version}"))

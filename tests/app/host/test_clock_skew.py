@@ -15,7 +15,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import VirtualClock
 
 
-def test_only_servers_with_another_time_are_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_servers_with_clock_skew_are_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     layout, clock = Layout(tmp_path), VirtualClock()
     ahead_s = {"right:6443": 2, "ahead:6443": 7200, "behind:6443": -45}
 

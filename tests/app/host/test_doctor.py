@@ -54,7 +54,7 @@ def test_a_full_disk_is_fatal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
     assert str(tmp_path) in finding.found
 
 
-def test_a_program_that_does_not_run_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_program_that_does_not_run_is_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     (tmp_path / "runc").write_text("#!/bin/sh\nexit 3\n")
     (tmp_path / "runc").chmod(0o755)
@@ -71,7 +71,7 @@ def test_missing_python_packages_name_the_extra(monkeypatch: pytest.MonkeyPatch)
     assert "kajitori[node]" in finding.remedy
 
 
-def test_the_diagnosis_is_a_line_and_a_remedy_for_each(
+def test_each_diagnosis_has_one_line_and_a_fix(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(doctor.os, "geteuid", lambda: 1000)
@@ -84,13 +84,13 @@ def test_the_diagnosis_is_a_line_and_a_remedy_for_each(
     assert (found["healthy"], found["checks"][0]["name"], found["checks"][0]["fatal"]) == (False, "user", True)
 
 
-def test_an_old_kernel_is_told_and_keeps_nothing_from_running() -> None:
+def test_old_kernel_is_a_warning_only() -> None:
     old, new = kernel_checks.version("5.10.0-33-amd64"), kernel_checks.version("6.1.0-41-amd64")
     assert (old.found, bool(old.remedy), old.fatal) == ("5.10.0-33-amd64 is older than 5.13", True, False)
     assert not new.remedy
 
 
-def test_a_firewall_that_drops_is_told_with_its_chains(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_dropping_firewall_is_reported_with_its_chains(monkeypatch: pytest.MonkeyPatch) -> None:
     async def dropping() -> list[tuple[str, DroppingChain]]:
         return [("input", DroppingChain("ip", "filter", "INPUT"))]
 
@@ -103,6 +103,6 @@ def test_a_firewall_that_drops_is_told_with_its_chains(monkeypatch: pytest.Monke
 
 
 @pytest.mark.parametrize(("store", "named"), [("etcd", True), ("sqlite", False)])
-def test_etcd_is_wanted_where_the_cluster_runs_one(tmp_path: Path, store: str, named: bool) -> None:
+def test_etcd_is_required_only_if_the_cluster_embeds_it(tmp_path: Path, store: str, named: bool) -> None:
     write_record(Layout(tmp_path), ClusterRecord(store=store))
     assert bool(doctor._etcd(tmp_path)) is named

@@ -19,7 +19,7 @@ def replaced(monkeypatch: pytest.MonkeyPatch) -> list[tuple[Any, ...]]:
     return calls
 
 
-def test_it_asks_this_cluster(tmp_path: Path, replaced: list[tuple[Any, ...]]) -> None:
+def test_kubectl_targets_this_cluster(tmp_path: Path, replaced: list[tuple[Any, ...]]) -> None:
     Layout(tmp_path).kubeconfig.touch()
     kubectl.replace_with_kubectl(tmp_path, ["get", "pods"])
     ((_, arguments, environment),) = replaced
@@ -31,7 +31,7 @@ def test_it_asks_this_cluster(tmp_path: Path, replaced: list[tuple[Any, ...]]) -
     "arguments",
     [["--kubeconfig", "/other", "get", "pods"], ["get", "pods", "--kubeconfig=/other"], ["--help"], ["completion"]],
 )
-def test_without_a_cluster_it_does_what_needs_none(
+def test_offline_commands_work_without_a_cluster(
     tmp_path: Path, replaced: list[tuple[Any, ...]], arguments: list[str]
 ) -> None:
     kubectl.replace_with_kubectl(tmp_path, arguments)
@@ -39,7 +39,7 @@ def test_without_a_cluster_it_does_what_needs_none(
     assert replaced[0][2]["KUBECONFIG"] == "/mine"
 
 
-def test_without_a_cluster_it_asks_the_one_of_the_user_s_kubeconfig(
+def test_without_a_cluster_the_users_kubeconfig_is_used(
     tmp_path: Path, replaced: list[tuple[Any, ...]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "config").touch()
@@ -49,7 +49,7 @@ def test_without_a_cluster_it_asks_the_one_of_the_user_s_kubeconfig(
 
 
 @pytest.mark.parametrize("arguments", [["get", "pods"], ["exec", "web", "--", "tool", "--kubeconfig=/other"]])
-def test_what_would_ask_a_cluster_that_is_not_there_is_refused(
+def test_command_that_needs_a_cluster_is_rejected_without_one(
     tmp_path: Path, replaced: list[tuple[Any, ...]], arguments: list[str]
 ) -> None:
     with pytest.raises(CommandError, match="there is no cluster"):

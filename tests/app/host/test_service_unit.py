@@ -33,7 +33,7 @@ def _service(folder: Path, refused: str = "") -> tuple[Service, list[str]]:
     return Service(Layout(folder / "data"), folder / "units", systemctl, booted=folder), asked
 
 
-def test_a_service_starts_now_and_with_the_machine_until_it_is_removed(tmp_path: Path) -> None:
+def test_service_starts_now_and_at_boot_until_removed(tmp_path: Path) -> None:
     service, asked = _service(tmp_path)
     assert not service.installed
     service.start()
@@ -46,7 +46,7 @@ def test_a_service_starts_now_and_with_the_machine_until_it_is_removed(tmp_path:
     assert asked == [f"disable --now {service.name}", "daemon-reload"]
 
 
-def test_a_service_that_does_not_start_is_told_with_its_last_words(tmp_path: Path) -> None:
+def test_failed_service_start_is_reported_with_its_log(tmp_path: Path) -> None:
     service, _ = _service(tmp_path, refused="restart")
     log = Layout(tmp_path / "data").log("supervisor")
     log.parent.mkdir(parents=True)
@@ -77,12 +77,14 @@ def test_only_the_usual_data_directory_has_the_plain_name(tmp_path: Path) -> Non
     assert Service(Layout(tmp_path)).name != Service(Layout(tmp_path / "other")).name
 
 
-def test_without_systemd_the_remedy_is_told(tmp_path: Path) -> None:
+def test_missing_systemd_is_reported_with_the_fix(tmp_path: Path) -> None:
     with pytest.raises(CommandError, match="kajitori up --detach"):
         Service(Layout(tmp_path), booted=tmp_path / "absent").refuse_impossible()
 
 
-def test_systemd_learns_once_that_the_api_server_answers(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_systemd_is_notified_once_when_the_api_server_responds(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     import socket
 
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as said:

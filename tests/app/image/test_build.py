@@ -27,7 +27,7 @@ from kajitori.cli.interface import CommandError
         ("localhost:5000/notes", "localhost:5000/notes:latest"),
     ],
 )
-def test_names_are_what_containerd_calls_them(given: str, full: str) -> None:
+def test_image_names_are_normalized_as_in_containerd(given: str, full: str) -> None:
     assert canonical_name(given) == full
 
 
@@ -76,7 +76,7 @@ def test_an_archive_holds_the_files_and_the_configuration(tmp_path: Path, monkey
     assert (member.uid, member.mtime) == (0, 0)
 
 
-def test_an_image_is_whole_when_two_build_it_at_the_same_time(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_concurrent_builds_produce_a_complete_image(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     definition, add = _write(tmp_path, DEFINITION), tarfile.TarFile.add
 
@@ -104,7 +104,7 @@ def test_an_unchanged_definition_is_built_once(tmp_path: Path, monkeypatch: pyte
     assert build_image(definition, None) != first
 
 
-def test_images_that_were_not_used_for_longest_make_room(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_least_recently_used_images_are_evicted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     definition = _write(tmp_path, DEFINITION)
 
@@ -133,9 +133,7 @@ tar -cf "$last" --files-from /dev/null
 """
 
 
-def test_commands_run_in_the_tree_of_packages_as_they_are_written(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_commands_run_verbatim_in_the_package_tree(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name, script in (("mmdebstrap", MMDEBSTRAP), ("chroot", '#!/bin/sh\n[ "$1" = /tree ] && shift && exec "$@"\n')):
         (tmp_path / name).write_text(script)
         (tmp_path / name).chmod(0o755)
@@ -173,7 +171,7 @@ def test_commands_run_in_the_tree_of_packages_as_they_are_written(
         ('name = "a"\n[config]\nstop_signal = "STOPP"', "not a signal"),
     ],
 )
-def test_a_wrong_definition_says_what_is_wrong(tmp_path: Path, text: str, complaint: str) -> None:
+def test_invalid_definition_is_reported(tmp_path: Path, text: str, complaint: str) -> None:
     with pytest.raises(CommandError, match=complaint.replace("`", ".")):
         read_definition(_write(tmp_path, text))
 
@@ -183,7 +181,7 @@ def test_a_name_may_have_a_registry_folders_and_a_tag(tmp_path: Path, name: str)
     assert read_definition(_write(tmp_path, f'name = "{name}"')).name == name
 
 
-def test_ports_and_variables_are_read_as_people_write_them(tmp_path: Path) -> None:
+def test_ports_and_variables_accept_common_notations(tmp_path: Path) -> None:
     path = _write(tmp_path, "")
     path.write_bytes(
         'name = "web:1"\r\n[config]\r\nports = [8080, "8443/tcp", "53/udp"]\r\n'
@@ -208,7 +206,7 @@ def test_numbers_keep_their_text(tmp_path: Path) -> None:
         ('[config]\nentrypoint = ["node main.js"]', "make each argument an item"),
     ],
 )
-def test_every_build_warns_about_a_line_that_misses_its_purpose(
+def test_every_build_warns_about_an_ineffective_line(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], text: str, warning: str
 ) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
@@ -262,14 +260,14 @@ def test_a_package_that_fails_is_named_with_its_error(tmp_path: Path, monkeypatc
     assert str(failure.value).split("\n  ") == ["mmdebstrap could not install jre:", *printed.splitlines()]
 
 
-def test_a_definition_in_another_encoding_says_how_to_save_it(tmp_path: Path) -> None:
+def test_definition_in_another_encoding_is_rejected_with_the_fix(tmp_path: Path) -> None:
     path = _write(tmp_path, "")
     path.write_bytes(DEFINITION.encode("utf-16"))
     with pytest.raises(CommandError, match="save it as UTF-8"):
         read_definition(path)
 
 
-def test_packages_name_their_layer_whatever_their_order(tmp_path: Path) -> None:
+def test_package_layer_name_is_independent_of_the_order(tmp_path: Path) -> None:
     one = read_definition(_write(tmp_path, 'name = "a"\npackages = ["x", "y"]'))
     two = read_definition(_write(tmp_path, 'name = "b"\npackages = ["y", "x"]'))
     assert one.packages_digest == two.packages_digest
@@ -297,7 +295,7 @@ echo 'E: no such package' >&2; exit 100
         ([], "could not install nodejs: E: no such package"),
     ],
 )
-def test_a_build_that_fails_says_what_was_printed(
+def test_failed_build_shows_its_output(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, run: list[str], told: str
 ) -> None:
     """`chroot` is replaced, because it needs root."""

@@ -15,9 +15,9 @@ sha256:bbbb\t401B\t56 seconds\tcontainerd.io/distribution.source.docker.io=libra
 """
 
 
-def test_images_of_archives_are_told_from_pulled_ones() -> None:
+def test_loaded_images_are_distinguished_from_pulled_ones() -> None:
     assert loaded(IMAGES, CONTENT) == ["docker.io/library/notes-web:1"]
 
 
-def test_a_node_without_images_has_none_to_give() -> None:
+def test_node_without_images_serves_none() -> None:
     assert loaded("REF TYPE DIGEST\n", "DIGEST\n") == []

@@ -18,7 +18,7 @@ def node(name: str, address: str, machine: str = "m1") -> dict[str, object]:
     return {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "status": status}
 
 
-def test_only_nodes_of_this_machine_are_missed() -> None:
+def test_only_nodes_of_this_machine_count_as_departed() -> None:
     nodes = [
         node("node-1", "10.89.0.1"),
         node("node-2", "10.89.0.2"),
@@ -29,7 +29,7 @@ def test_only_nodes_of_this_machine_are_missed() -> None:
     assert departed(nodes, ClusterRecord(nodes=2), "m1") == []
 
 
-def test_a_node_with_an_address_of_each_family_is_missed_too() -> None:
+def test_dual_stack_node_is_detected_as_departed() -> None:
     record = ClusterRecord(nodes=1, node_network="10.89.0.0/24,fd00:10:89::/64")
     gone = node("node-2", "10.89.0.2")
     assert departed([gone], record, "m1") == []
@@ -49,7 +49,7 @@ def test_a_restored_cluster_forgets_nodes_of_the_machine_that_it_came_from() -> 
     assert departed([node("node-2", "10.89.0.2", "old")], ClusterRecord(nodes=1), "new") == ["node-2"]
 
 
-def test_a_departed_node_goes_with_its_pods() -> None:
+def test_departed_node_is_deleted_with_its_pods() -> None:
     async def story() -> None:
         async with ControlPlane() as plane:
             client = plane.client
@@ -73,7 +73,7 @@ def test_a_departed_node_goes_with_its_pods() -> None:
     asyncio.run(story())
 
 
-def test_a_lost_server_is_looked_for_no_longer() -> None:
+def test_lease_of_a_lost_server_is_removed() -> None:
     def lease(name: str, address: str) -> dict[str, object]:
         metadata = {"name": name, "namespace": "kube-system", "annotations": {SERVER: address}}
         return {"metadata": {**metadata, "labels": {IDENTITY_LABEL: IDENTITY}}, "spec": {"holderIdentity": name}}

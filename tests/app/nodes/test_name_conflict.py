@@ -44,20 +44,20 @@ def _lease(renewed_s: float) -> Object:
     return {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec}
 
 
-def test_a_clone_is_another_machine() -> None:
+def test_cloned_machine_has_another_identity() -> None:
     assert not name_conflict.is_elsewhere(_node("m", "board"), "192.0.2.7")
     assert not name_conflict.is_elsewhere({"metadata": {"name": "web-2"}}, "192.0.2.7")
     assert name_conflict.is_elsewhere(_node("m", "the clone's"), "192.0.2.7")
 
 
-def test_a_clone_on_a_board_without_an_id_has_another_address() -> None:
+def test_clone_without_a_board_id_is_distinguished_by_its_address() -> None:
     original = _node("m", "board")
     original["metadata"]["annotations"] = {MACHINE_IP: "192.0.2.7,2001:db8::7"}
     assert not name_conflict.is_elsewhere(original, "192.0.2.7")
     assert name_conflict.is_elsewhere(original, "192.0.2.8")
 
 
-def test_a_node_does_not_start_while_another_living_machine_is_it() -> None:
+def test_node_does_not_start_while_a_live_machine_has_its_name() -> None:
     async def main() -> None:
         clock = VirtualClock()
         async with ControlPlane(clock) as plane:
@@ -105,7 +105,7 @@ def _member(name: str, host: str) -> Member:
     return Member(1, name, (f"https://{host}:2380",), (f"{host}:2379",) if name else ())
 
 
-def test_a_leaving_server_takes_only_its_own_member_along() -> None:
+def test_leaving_server_removes_only_its_own_etcd_member() -> None:
     own_url = "https://192.0.2.7:2380"
     first, own, new = _member("node-1", "192.0.2.1"), _member("web-2", "192.0.2.7"), _member("web-2", "192.0.2.8")
     unborn = _member("", "192.0.2.7")
@@ -117,7 +117,7 @@ def test_a_leaving_server_takes_only_its_own_member_along() -> None:
     assert leaving_member((first, new), "web-2", "") is new
 
 
-def test_a_living_member_with_a_fault_is_not_replaced() -> None:
+def test_live_but_unhealthy_member_is_not_replaced() -> None:
     removed = list[Member]()
 
     class Cluster:
@@ -139,7 +139,7 @@ def test_a_living_member_with_a_fault_is_not_replaced() -> None:
     assert removed == [member]
 
 
-def test_a_copy_of_a_living_servers_disk_is_no_second_member(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cloned_server_disk_does_not_start_a_second_member(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     layout, record, here = Layout(tmp_path), ClusterRecord(store="etcd"), ["192.0.2.1"]
     alive = {"192.0.2.1": _member("node-1", "192.0.2.1"), "192.0.2.3": _member("other", "192.0.2.3")}
 

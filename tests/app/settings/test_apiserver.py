@@ -61,7 +61,7 @@ def test_both_commands_have_every_option_of_the_table(
     assert typed(monkeypatch, command, "--data-dir", str(tmp_path)) == ()
 
 
-def test_forms(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_flag_value_syntax(monkeypatch: pytest.MonkeyPatch) -> None:
     assert typed(monkeypatch, "up", "--allow-privileged") == ("--allow-privileged=true",)
     assert typed(monkeypatch, "up", "--audit-log-path", "-") == ("--audit-log-path=-",)
     many = ("--disable-admission-plugins", "A,B", "--disable-admission-plugins=C")
@@ -70,20 +70,20 @@ def test_forms(monkeypatch: pytest.MonkeyPatch) -> None:
     assert typed(monkeypatch, "up", *issuers) == issuers
 
 
-def test_what_is_given_replaces_what_was_remembered_and_nothing_forgets_it() -> None:
+def test_given_flags_replace_saved_ones_and_an_empty_value_resets() -> None:
     before = ("--event-ttl=2h", "--service-account-issuer=a", "--service-account-issuer=b")
     assert renewed(before, ()) == before
     assert renewed(before, ("--service-account-issuer=c",)) == ("--event-ttl=2h", "--service-account-issuer=c")
     assert renewed(before, ("--event-ttl=",)) == before[1:]
 
 
-def test_the_record_keeps_them(tmp_path: Path) -> None:
+def test_flags_are_saved_in_the_record(tmp_path: Path) -> None:
     record = ClusterRecord(apiserver=("--event-ttl=2h",))
     write_record(Layout(tmp_path), record)
     assert read_record(Layout(tmp_path)) == record
 
 
-def test_what_they_mean(tmp_path: Path) -> None:
+def test_flags_become_settings(tmp_path: Path) -> None:
     settings = read_settings(
         (
             "--event-ttl=2h30m",
@@ -109,7 +109,7 @@ def test_what_they_mean(tmp_path: Path) -> None:
     assert read_settings(()).allow_privileged is True
 
 
-def test_how_large_audit_events_and_lists_may_be(tmp_path: Path) -> None:
+def test_audit_size_limits(tmp_path: Path) -> None:
     policy = tmp_path / "policy.yaml"
     policy.write_text("{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}")
     usual = (f"--audit-policy-file={policy}", "--audit-log-path=-", "--audit-webhook-config-file=/w")
@@ -136,7 +136,7 @@ def test_how_large_audit_events_and_lists_may_be(tmp_path: Path) -> None:
     assert audit.batches == Batches(1, 2.0, 3)
 
 
-def test_whose_certificates_count_and_what_is_shown(tmp_path: Path) -> None:
+def test_client_ca_and_serving_certificate_flags(tmp_path: Path) -> None:
     usual = read_settings(())
     assert usual.authentication.trust == TrustSettings()
     layout = Layout(tmp_path)
@@ -202,7 +202,7 @@ def test_whose_certificates_count_and_what_is_shown(tmp_path: Path) -> None:
         (["--shutdown-delay-duration=soon"], "--shutdown-delay-duration soon: must be a duration"),
     ],
 )
-def test_a_mistake_is_one_line(arguments: list[str], line: str) -> None:
+def test_invalid_flag_gives_a_one_line_error(arguments: list[str], line: str) -> None:
     with pytest.raises(CommandError) as caught:
         read_settings(arguments)
     assert str(caught.value).startswith(line)
@@ -240,11 +240,11 @@ def test_node_ports_are_a_range(text: str, expected: range) -> None:
 
 
 @pytest.mark.parametrize("text", ["90-80", "0-5", "1-70000", "a-b"])
-def test_a_range_that_is_none_is_told(text: str) -> None:
+def test_invalid_port_range_is_rejected(text: str) -> None:
     with pytest.raises(CommandError, match="must be FIRST-LAST"):
         read_settings([f"--service-node-port-range={text}"])
 
 
-def test_how_long_pods_stay_on_lost_nodes() -> None:
+def test_default_toleration_seconds_flags() -> None:
     found = read_settings(["--default-unreachable-toleration-seconds=20"]).plugin_settings
     assert (found.not_ready_s, found.unreachable_s) == (300, 20)

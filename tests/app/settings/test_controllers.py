@@ -59,7 +59,7 @@ def test_a_cluster_remembers_its_options(tmp_path: Path) -> None:
     assert again.controllers == ("--node-eviction-rate=1", "--controllers=*,-job")
 
 
-def test_nothing_given_is_upstreams_defaults() -> None:
+def test_defaults_match_upstream() -> None:
     found = read_settings(())
     assert found.loops == Settings()
     assert found.choice.runs("job-controller")
@@ -106,13 +106,13 @@ def test_nodes_get_pod_networks_of_both_families() -> None:
         read_settings(("--cluster-cidr=fd00:8::/40",))
 
 
-def test_what_the_api_server_does_of_the_loops_can_be_left_to_others() -> None:
+def test_controllers_inside_the_api_server_can_be_disabled() -> None:
     found = server_loops(("--controllers=*,-csrsigning", "--cluster-signing-duration=24h"))
     assert found.others_do == {"certificate signing"}
     assert found.signing_s == 86400
 
 
-def test_an_authority_signs_for_all_or_each_for_its_own() -> None:
+def test_signing_ca_is_shared_or_per_signer() -> None:
     ca = Path("/ca.crt"), Path("/ca.key")
     every = server_loops(("--cluster-signing-cert-file=/ca.crt", "--cluster-signing-key-file=/ca.key")).authorities
     assert every == dict.fromkeys(SIGNERS.values(), ca)
@@ -153,13 +153,13 @@ def test_files_that_cannot_sign_are_refused_at_the_start(tmp_path: Path) -> None
         ("--tls-cert-file=/none", "needs --tls-private-key-file too"),
     ],
 )
-def test_a_mistake_names_the_option_and_the_remedy(option: str, message: str) -> None:
+def test_error_names_the_option_and_the_fix(option: str, message: str) -> None:
     with pytest.raises(CommandError) as error:
         read_settings((option,))
     assert message in str(error.value)
 
 
-def test_the_settings_in_force_are_told_under_upstreams_names() -> None:
+def test_configz_uses_upstreams_names() -> None:
     given = ("--cluster-cidr=10.1.0.0/16", "--node-monitor-grace-period=1m", "--controllers=*,-ttl")
     told = in_force(read_settings(given), {"job-controller": 7, "endpoint-slice-controller": 20})
     assert told["apiVersion"] == "kubecontrollermanager.config.k8s.io/v1alpha1"

@@ -40,7 +40,7 @@ def config() -> KubeletConfig:
     return KubeletConfig(node_name="n", node_ips=("192.0.2.1",), root_dir=Path("/k"), containerd=containerd)
 
 
-def test_what_the_file_says_holds_and_the_rest_stays(tmp_path: Path) -> None:
+def test_file_overrides_only_the_fields_that_it_sets(tmp_path: Path) -> None:
     text = """maxPods: 20
 podPidsLimit: 100
 seccompDefault: true
@@ -73,7 +73,7 @@ def test_images_that_need_no_credentials_are_named_in_full(tmp_path: Path) -> No
     assert found.images_unverified == ("docker.io/library/busybox", "registry.test/team/*")
 
 
-def test_the_file_of_kubeadm_is_taken_as_it_is(tmp_path: Path) -> None:
+def test_kubeadm_file_is_accepted_unchanged(tmp_path: Path) -> None:
     found = read_settings(written(tmp_path, HEAD + OF_KUBEADM))
     expected = replace(config(), static_pod_path=Path("/etc/kubernetes/manifests"), cgroup_driver="systemd")
     assert found.applied(config()) == expected
@@ -81,20 +81,20 @@ def test_the_file_of_kubeadm_is_taken_as_it_is(tmp_path: Path) -> None:
     assert read_settings("").applied(config()) == config()
 
 
-def test_unknown_fields_are_told_and_left_out(tmp_path: Path) -> None:
+def test_unknown_fields_are_reported_and_ignored(tmp_path: Path) -> None:
     found = read_settings(written(tmp_path, HEAD + "maxPod: 5\nmaxParallelImagePulls: 3\n"))
     assert found.without_effect == ("maxPod (unknown; did you mean maxPods?)",)
     assert found.fields == {"max_parallel_image_pulls": 3}
 
 
-def test_who_sets_how_often_a_status_is_looked_at_says_how_often_it_is_told(tmp_path: Path) -> None:
+def test_status_update_frequency_is_the_default_report_frequency(tmp_path: Path) -> None:
     found = read_settings(written(tmp_path, HEAD + "nodeStatusUpdateFrequency: 1m\n")).applied(config())
     assert (found.heartbeat_s, found.status_every_s, found.lease_s) == (60.0, 60.0, 40)
     both = "nodeStatusUpdateFrequency: 1m\nnodeStatusReportFrequency: 10m\n"
     assert read_settings(written(tmp_path, HEAD + both)).applied(config()).status_every_s == 600.0
 
 
-def test_defaults_are_kept_beside_own_marks_where_that_is_asked_for(tmp_path: Path) -> None:
+def test_default_eviction_thresholds_are_merged_on_request(tmp_path: Path) -> None:
     text = "mergeDefaultEvictionSettings: true\nevictionHard: {memory.available: 5%}\n"
     found = read_settings(written(tmp_path, HEAD + text)).applied(config())
     assert found.eviction_hard is not None
@@ -140,7 +140,7 @@ def test_defaults_are_kept_beside_own_marks_where_that_is_asked_for(tmp_path: Pa
         ("registerWithTaints: [{key: a}]", "registerWithTaints[0].effect: required"),
     ],
 )
-def test_a_mistake_is_one_line_with_the_file(tmp_path: Path, text: str, line: str) -> None:
+def test_error_is_one_line_and_names_the_file(tmp_path: Path, text: str, line: str) -> None:
     path = written(tmp_path, HEAD + text)
     with pytest.raises(CommandError) as caught:
         read_settings(path)

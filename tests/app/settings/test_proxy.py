@@ -18,7 +18,7 @@ from kajitori.network.kernel.sysctl import ConnectionTracking
 GIVEN = ("--nodeport-addresses=192.0.2.0/24,198.51.100.0/24", "--conntrack-tcp-timeout-close-wait=30m")
 
 
-def test_up_takes_them_and_the_cluster_remembers_them(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_up_accepts_and_saves_proxy_flags(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     class Recorded:
         def up(self, options: UpOptions) -> None:
             write_record(Layout(tmp_path), record_of(options, read_record(Layout(tmp_path)) or ClusterRecord()))
@@ -39,7 +39,7 @@ def test_up_takes_them_and_the_cluster_remembers_them(monkeypatch: pytest.Monkey
     assert up("--nodeport-addresses=").proxy == GIVEN[1:]
 
 
-def test_nothing_given_is_upstreams_defaults() -> None:
+def test_defaults_match_upstream() -> None:
     found = read_settings(())
     assert found.ranges("10.89.0.1") == ()
     assert found.tracking == ConnectionTracking(
@@ -55,7 +55,7 @@ def test_nothing_given_is_upstreams_defaults() -> None:
         ("--conntrack-udp-timeout=30", "must be a duration"),
     ],
 )
-def test_a_mistake_is_one_line(option: str, said: str) -> None:
+def test_invalid_flag_gives_a_one_line_error(option: str, said: str) -> None:
     with pytest.raises(CommandError, match=said) as raised:
         read_settings((option,))
     assert option.partition("=")[0] in str(raised.value)

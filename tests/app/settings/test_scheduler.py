@@ -38,7 +38,7 @@ def written(folder: Path, text: str) -> Path:
     return path
 
 
-def test_a_file_says_which_pods_and_which_plugins(tmp_path: Path) -> None:
+def test_file_configures_profiles_and_plugins(tmp_path: Path) -> None:
     found = read_configuration(written(tmp_path, HEAD + GREEN))
     assert found.name == "green"
     usual = read_configuration(None)
@@ -54,7 +54,7 @@ def test_a_file_says_which_pods_and_which_plugins(tmp_path: Path) -> None:
         (HEAD + "profiles: x", "profiles: must be a list"),
     ],
 )
-def test_a_mistake_is_one_line_with_the_file(tmp_path: Path, text: str, line: str) -> None:
+def test_error_is_one_line_and_names_the_file(tmp_path: Path, text: str, line: str) -> None:
     path = written(tmp_path, text)
     with pytest.raises(CommandError) as caught:
         read_configuration(path)
@@ -73,7 +73,7 @@ def test_the_lease_is_upstreams_unless_the_file_names_another(tmp_path: Path) ->
     assert leading_options(replace(asked, leader_elect=True), elected).leader_elect is True
 
 
-def test_the_file_says_where_the_server_is_unless_the_command_line_does(tmp_path: Path) -> None:
+def test_kubeconfig_flag_overrides_the_file(tmp_path: Path) -> None:
     file = written(tmp_path, HEAD + "clientConnection: {kubeconfig: /k.conf}")
     asked = ComponentOptions(data_dir=tmp_path, scheduler_config=file)
     assert reaching(asked).kubeconfig == Path("/k.conf")
@@ -104,13 +104,13 @@ def test_the_commands_take_the_file(tmp_path: Path, monkeypatch: pytest.MonkeyPa
         assert Path(found.given["scheduler_config"] if command == "up" else found.scheduler_config) == path
 
 
-def test_the_process_that_schedules_is_told(tmp_path: Path) -> None:
+def test_only_the_scheduling_process_gets_the_configuration(tmp_path: Path) -> None:
     parts = {part.name: part.arguments for part in parts_of(ClusterRecord(scheduler_config="/s.yaml"))}
     assert parts["controllers"] == ("controllers", "--scheduler-config", "/s.yaml")
     assert "--scheduler-config" not in parts["apiserver"]
 
 
-def test_a_cluster_remembers_it_until_it_is_told_to_forget() -> None:
+def test_configuration_is_saved_until_it_is_reset() -> None:
     before = ClusterRecord(scheduler_config="/s.yaml")
 
     def after(given: str | None) -> str:
@@ -167,7 +167,7 @@ def test_the_configuration_is_written_as_upstream_writes_it(tmp_path: Path) -> N
     assert not write_configuration(replace(options, scheduler=()))
 
 
-def test_what_a_file_leaves_out_is_upstreams(tmp_path: Path) -> None:
+def test_omitted_fields_have_upstreams_defaults(tmp_path: Path) -> None:
     text = """
 leaderElection: {leaseDuration: 90s}
 profiles:
@@ -211,7 +211,7 @@ def test_the_address_of_the_master_overrides_the_kubeconfig(tmp_path: Path, addr
     assert (found.server, found.token) == (expected, "t")
 
 
-def test_a_master_alone_is_asked_without_an_identity(tmp_path: Path) -> None:
+def test_master_without_a_kubeconfig_is_anonymous(tmp_path: Path) -> None:
     options = ComponentOptions(data_dir=tmp_path, master="127.0.0.1:8001")
     assert access_of(options, "scheduler") == ClusterAccess(server="http://127.0.0.1:8001")
     with pytest.raises(CommandError, match="--master ftp://x: is not the address of an API server"):

@@ -33,7 +33,7 @@ def again(before: ClusterRecord, *given: str) -> ClusterRecord:
     return record_of(UpOptions(data_dir=Path("/unused"), given={"apiserver": given}), before)
 
 
-def test_a_new_cluster_keeps_a_log_and_lets_strangers_see_its_health(layout: Layout) -> None:
+def test_new_cluster_has_an_audit_log_and_anonymous_health_checks(layout: Layout) -> None:
     record = secured(layout, ClusterRecord())
     found = settings(layout, record)
     assert found.audit is not None
@@ -56,7 +56,7 @@ def test_pods_of_a_new_cluster_are_confined_unless_its_nodes_have_settings(layou
     assert kubelet_settings_file(layout, forgotten) == ""
 
 
-def test_a_cluster_that_was_there_keeps_its_settings() -> None:
+def test_existing_cluster_keeps_its_settings() -> None:
     assert again(ClusterRecord(apiserver=("--event-ttl=2h",))).apiserver == ("--event-ttl=2h",)
     assert again(ClusterRecord()).administrators == MASTERS
 
@@ -78,7 +78,7 @@ def test_each_cluster_has_a_key_of_its_own_and_keeps_it(layout: Layout, tmp_path
 
 
 @pytest.mark.parametrize("store", ["memory", "etcd://10.0.0.1:2379"])
-def test_only_a_store_of_ones_own_is_encrypted(layout: Layout, store: str) -> None:
+def test_only_a_built_in_datastore_is_encrypted_by_default(layout: Layout, store: str) -> None:
     assert settings(layout, secured(layout, ClusterRecord(store=store))).encryption_file is None
 
 
@@ -110,7 +110,7 @@ def _keeps_few_logs(found: ServerSettings) -> bool:
         ("--oidc-issuer-url=https://issuer.example", _lets_all_strangers_in),
     ],
 )
-def test_what_a_user_says_goes_in_the_place_of_a_default(
+def test_user_settings_replace_secure_defaults(
     layout: Layout, given: str, holds: Callable[[ServerSettings], bool]
 ) -> None:
     more = ("--oidc-client-id=c",) if "oidc" in given else ()
@@ -121,7 +121,7 @@ def test_what_a_user_says_goes_in_the_place_of_a_default(
     assert given.endswith("=") or "maxbackup" in given or "path" in given or holds(settings(layout, first))
 
 
-def test_secrets_stay_readable_when_encryption_is_given_up(layout: Layout) -> None:
+def test_secrets_stay_readable_after_encryption_is_disabled(layout: Layout) -> None:
     record = secured(layout, ClusterRecord())
     after = still_readable(layout, record, again(record, "--encryption-provider-config="))
     assert OWN_KEY in after.apiserver
@@ -143,7 +143,7 @@ def test_secrets_stay_readable_when_encryption_is_given_up(layout: Layout) -> No
         (Attributes(User("system:node:n", ("system:nodes",)), "get", "", "v1", "secrets", namespace="a"), False),
     ],
 )
-def test_the_log_tells_of_changes_and_secrets_but_not_of_reading(
+def test_audit_log_records_writes_and_secrets_but_not_other_reads(
     layout: Layout, asked: Attributes, written: bool
 ) -> None:
     found = settings(layout, secured(layout, ClusterRecord()))

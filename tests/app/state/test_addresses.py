@@ -7,7 +7,7 @@ from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 
 
-def test_links_to_containers_lead_nowhere_else() -> None:
+def test_container_interface_addresses_are_excluded() -> None:
     links = [
         {"ifname": "eth0", "addr_info": [{"local": "192.0.2.7"}, {"local": "2001:db8::1", "temporary": True}]},
         {"ifname": "docker0", "addr_info": [{"local": "172.17.0.1"}]},

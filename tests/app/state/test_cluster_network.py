@@ -30,7 +30,7 @@ def test_all_parts_agree_on_the_ranges(tmp_path):
     refuse_wrong_network(CHOSEN, CHOSEN)
 
 
-def test_a_cluster_that_never_ran_may_still_choose(tmp_path):
+def test_cluster_that_never_ran_may_change_its_ranges(tmp_path):
     layout = Layout(tmp_path)
     write_record(layout, ClusterRecord())
     assert not has_run(layout)
@@ -38,7 +38,7 @@ def test_a_cluster_that_never_ran_may_still_choose(tmp_path):
     assert has_run(layout)
 
 
-def test_the_usual_ranges():
+def test_default_ranges():
     network = cluster_network(ClusterRecord())
     assert (network.pod_cidr, network.service_cidr, network.dns_ip) == ("10.244.0.0/16", "10.96.0.0/16", "10.96.0.10")
     assert IPv4Network(network.node_cidr)[1] == IPv4Network("10.89.0.0/24")[1]
@@ -64,7 +64,7 @@ def test_a_cluster_may_have_ipv6_alone():
     refuse_wrong_network(None, record)
 
 
-def test_a_machine_without_ipv6_is_told_so(tmp_path):
+def test_missing_ipv6_support_is_reported(tmp_path):
     refuse_missing_family(ClusterRecord(), tmp_path / "none")
     refuse_missing_family(services("fd00:9::/112"), tmp_path)
     with pytest.raises(CommandError, match="IPv6 is disabled"):

@@ -8,12 +8,12 @@ import pytest
 from kajitori.app.state.failure import about_file, last_words, one_line
 
 
-def test_a_group_is_its_errors() -> None:
+def test_exception_group_is_shown_as_its_errors() -> None:
     group = ExceptionGroup("a", [ValueError("one\ntwo"), ExceptionGroup("b", [KeyError("x"), ValueError("one\ntwo")])])
     assert one_line(group) == "ValueError: one two; KeyError: 'x'"
 
 
-def test_an_operating_system_error_is_its_file_and_its_words() -> None:
+def test_os_error_shows_its_file_and_message() -> None:
     assert (
         one_line(PermissionError(errno.EACCES, "Permission denied", "/x")) == "PermissionError: /x: Permission denied"
     )
@@ -27,13 +27,13 @@ def test_an_operating_system_error_is_its_file_and_its_words() -> None:
         ("", ""),
     ],
 )
-def test_last_words_are_the_last_that_say_something(tmp_path: Path, text: str, words: str) -> None:
+def test_log_tail_skips_uninformative_lines(tmp_path: Path, text: str, words: str) -> None:
     log = tmp_path / "log"
     log.write_text(text)
     assert last_words(log) == words
 
 
-def test_a_log_that_is_missing_says_nothing(tmp_path: Path) -> None:
+def test_missing_log_gives_an_empty_tail(tmp_path: Path) -> None:
     assert last_words(tmp_path / "none") == ""
 
 

@@ -69,7 +69,7 @@ def test_a_server_may_be_silent_or_gone(tmp_path: Path, caplog: pytest.LogCaptur
     assert not caplog.records
 
 
-def test_where_answers_take_long_a_server_gets_more_time(tmp_path: Path) -> None:
+def test_health_check_timeout_adapts_to_slow_responses(tmp_path: Path) -> None:
     async def story() -> None:
         clock = VirtualClock()
         replies: list[asyncio.Future[bytes]] = []

@@ -21,7 +21,7 @@ from kajitori.app.state.record import (
 from kajitori.cli.interface import CommandError
 
 
-def test_a_record_comes_back_as_it_was_written(tmp_path: Path) -> None:
+def test_record_round_trips(tmp_path: Path) -> None:
     record = ClusterRecord(nodes=3, disable=("dns",), http_port=8080)
     write_record(Layout(tmp_path), record)
     assert read_record(Layout(tmp_path)) == record
@@ -29,7 +29,7 @@ def test_a_record_comes_back_as_it_was_written(tmp_path: Path) -> None:
     assert ClusterRecord().node_address("node-3") == "10.89.0.3"
 
 
-def test_nodes_come_at_the_lowest_free_number_and_the_highest_go_first() -> None:
+def test_nodes_are_added_at_the_lowest_free_number_and_removed_from_the_highest() -> None:
     three = ClusterRecord(nodes=3)
     gap = three.without_node("node-2")
     assert (gap.node_names, gap.nodes) == (("node-1", "node-3"), 2)
@@ -39,13 +39,13 @@ def test_nodes_come_at_the_lowest_free_number_and_the_highest_go_first() -> None
     assert three.without_node("node-3") == ClusterRecord(nodes=2)
 
 
-def test_a_record_with_a_gap_comes_back(tmp_path: Path) -> None:
+def test_record_with_a_gap_round_trips(tmp_path: Path) -> None:
     record = ClusterRecord(nodes=3).without_node("node-2")
     write_record(Layout(tmp_path), record)
     assert read_record(Layout(tmp_path)) == record
 
 
-def test_no_cluster_is_told_apart_from_a_broken_one(tmp_path: Path) -> None:
+def test_missing_cluster_is_distinguished_from_a_corrupt_one(tmp_path: Path) -> None:
     layout = Layout(tmp_path)
     assert read_record(layout) is None
     with pytest.raises(CommandError, match="start one with `kajitori up`"):

@@ -39,7 +39,7 @@ program.main()
 """
 
 
-def test_it_loads_the_standard_library_alone() -> None:
+def test_supervisor_imports_only_the_standard_library() -> None:
     plain = subprocess.run([sys.executable, "-c", "import sys; print(*sys.modules)"], capture_output=True, text=True)
     found = subprocess.run([sys.executable, "-c", LOADED], capture_output=True, text=True, check=True)
     before = {name.partition(".")[0] for name in plain.stdout.split()}
@@ -47,7 +47,7 @@ def test_it_loads_the_standard_library_alone() -> None:
     assert others == {"kajitori"}
 
 
-def test_it_reports_when_all_parts_are_ready_and_ends_with_them(tmp_path: Path) -> None:
+def test_supervisor_reports_readiness_and_exits_with_its_components(tmp_path: Path) -> None:
     layout = Layout(tmp_path)
     layout.logs.mkdir()
     write_record(layout, ClusterRecord(nodes=0))
@@ -80,7 +80,7 @@ def test_a_slow_first_start_is_reported_and_continues(tmp_path: Path) -> None:
     assert program.returncode == 0
 
 
-def test_a_server_whose_etcd_cannot_start_says_so_at_once(tmp_path: Path) -> None:
+def test_etcd_start_failure_is_reported_immediately(tmp_path: Path) -> None:
     """The API server would wait for it."""
     layout = Layout(tmp_path)
     layout.logs.mkdir()

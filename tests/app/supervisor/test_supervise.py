@@ -117,7 +117,7 @@ signal.pause()
     asyncio.run(scenario())
 
 
-def test_a_part_with_new_certificates_starts_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_component_with_new_certificates_is_restarted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario() -> None:
         harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": READY})
         monkeypatch.setattr(renewal_schedule, "renewal_command", lambda layout: [sys.executable, "-c", RENEWS_B])
@@ -135,7 +135,7 @@ def test_a_part_with_new_certificates_starts_again(tmp_path: Path, monkeypatch: 
     asyncio.run(scenario())
 
 
-def test_parts_come_and_go_and_the_others_go_on(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_adding_and_removing_components_leaves_others_running(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario() -> None:
         harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": READY})
         running = asyncio.ensure_future(harness.supervisor.run())
@@ -165,7 +165,9 @@ def _run(harness: _Harness) -> None:
     asyncio.run(scenario())
 
 
-def test_it_gives_up_on_a_part_that_keeps_dying_and_says_why(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_crash_looping_component_fails_the_start_with_its_reason(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The reason is the last line that the part printed, without the ruler that ends a group's traceback."""
     failing = r"import sys; sys.exit('Traceback\n  | ValueError: no such thing\n  +-----')"
     harness = _Harness(tmp_path, monkeypatch, {"a": READY, "b": failing})
@@ -181,7 +183,7 @@ def test_it_gives_up_on_a_part_that_keeps_dying_and_says_why(tmp_path: Path, mon
 
 
 @pytest.mark.parametrize(("number", "name"), [(signal.SIGABRT, "SIGABRT"), (40, "signal 40")])
-def test_a_killed_part_that_said_nothing_is_described_by_its_signal(
+def test_killed_component_without_output_is_described_by_its_signal(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, number: int, name: str
 ) -> None:
     harness = _Harness(tmp_path, monkeypatch, {"a": f"import os; os.kill(os.getpid(), {number:d})"})
@@ -189,7 +191,7 @@ def test_a_killed_part_that_said_nothing_is_described_by_its_signal(
     assert f"killed by {name}" in harness.supervisor.failure
 
 
-def test_a_state_that_cannot_be_noted_ends_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failure_to_write_the_state_stops_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The cause may be a full disk; here a file is in the folder's place. The state is saved once that is repaired."""
 
     async def scenario() -> None:
@@ -217,7 +219,7 @@ async def _until(holds: Callable[[], bool]) -> None:
             await asyncio.sleep(0.01)
 
 
-def test_a_cluster_that_ran_before_goes_on_starting_when_the_time_is_over(
+def test_existing_cluster_keeps_starting_after_the_readiness_timeout(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     programs = {"b": "import signal; signal.pause()"}

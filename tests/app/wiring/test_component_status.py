@@ -23,13 +23,13 @@ def found(folder: Path, record: ClusterRecord) -> dict[str, str]:
     return asyncio.run(ask())
 
 
-def test_a_process_that_runs_is_well(tmp_path: Path, monkeypatch) -> None:
+def test_running_process_is_healthy(tmp_path: Path, monkeypatch) -> None:
     write_state(Layout(tmp_path), "controllers", PartState(os.getpid(), 0.0, 0))
     monkeypatch.setattr(components, "is_part", lambda pid, layout: pid == os.getpid())
     assert found(tmp_path, ClusterRecord()) == {"scheduler": "", "controller-manager": "", "etcd-0": ""}
 
 
-def test_what_does_not_run_is_asked_for_where_upstreams_is(tmp_path: Path, monkeypatch) -> None:
+def test_component_that_is_not_running_is_probed_at_upstreams_port(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr(components, "SCHEDULER_PORT", 1)
     monkeypatch.setattr(components, "CONTROLLERS_PORT", 1)
     refused = 'Get "https://127.0.0.1:1/healthz": dial tcp 127.0.0.1:1: connect: connection refused'

@@ -19,13 +19,13 @@ LEASE_OF_SCHEDULER = scheduler_lease("default-scheduler")
 @pytest.mark.parametrize(
     ("store", "expected"), [("sqlite", False), ("memory", False), ("etcd", True), ("etcd://10.0.0.1:2379", True)]
 )
-def test_a_store_that_others_share_has_equals(tmp_path: Path, store: str, expected: bool) -> None:
+def test_shared_datastore_enables_leader_election(tmp_path: Path, store: str, expected: bool) -> None:
     write_record(Layout(tmp_path), ClusterRecord(store=store))
     assert has_equals(ComponentOptions(data_dir=tmp_path)) is expected
     assert has_equals(ComponentOptions(data_dir=tmp_path, leader_elect=not expected)) is not expected
 
 
-def test_under_a_kubeconfig_there_may_be_equals(tmp_path: Path) -> None:
+def test_kubeconfig_enables_leader_election(tmp_path: Path) -> None:
     assert has_equals(ComponentOptions(data_dir=tmp_path, kubeconfig=tmp_path / "config"))
 
 
@@ -34,7 +34,7 @@ def test_schedulers_of_other_names_do_not_wait_for_the_default_one() -> None:
     assert scheduler_lease("green").name == "green"
 
 
-def test_one_of_two_acts_and_the_other_follows(tmp_path: Path) -> None:
+def test_one_of_two_leads_and_the_other_stands_by(tmp_path: Path) -> None:
     options = ComponentOptions(data_dir=tmp_path, leader_elect=True)
     acting: list[str] = []
 
@@ -88,7 +88,7 @@ def test_a_lost_lease_ends_the_process_with_a_reason(tmp_path: Path) -> None:
     asyncio.run(scenario())
 
 
-def test_a_part_of_several_stands_by_when_its_lease_is_lost(tmp_path: Path) -> None:
+def test_component_in_a_shared_process_stands_by_after_losing_its_lease(tmp_path: Path) -> None:
     """Upstream's scheduler then ends its own process, but never the control loops."""
     acting: list[str] = []
 
@@ -118,7 +118,7 @@ def test_a_part_of_several_stands_by_when_its_lease_is_lost(tmp_path: Path) -> N
     asyncio.run(scenario())
 
 
-def test_alone_nothing_is_written(tmp_path: Path) -> None:
+def test_single_instance_writes_no_lease(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with ControlPlane() as plane:
             acted = asyncio.Event()

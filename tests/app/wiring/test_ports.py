@@ -36,7 +36,7 @@ def test_a_control_plane_alone_claims_its_own_port_on_loopback() -> None:
     assert [(claim.address, claim.port) for claim in claims(ClusterRecord(nodes=0, port=7443))] == [("127.0.0.1", 7443)]
 
 
-def test_a_control_plane_alone_answers_other_machines_if_it_has_a_name_for_them() -> None:
+def test_control_plane_without_nodes_listens_externally_if_it_has_a_name() -> None:
     (claim,) = claims(ClusterRecord(nodes=0, tls_san=("cluster.example.com",)))
     assert claim.address == "0.0.0.0"
 
@@ -49,7 +49,7 @@ def test_disabled_parts_claim_nothing() -> None:
     assert ports(disable=("ingress",)) == {6443, 10250}
 
 
-def test_a_port_is_wanted_in_each_family_of_the_cluster() -> None:
+def test_port_is_claimed_in_each_ip_family() -> None:
     flag = "--service-cluster-ip-range=10.96.0.0/16,fd00:96::/108"
     addresses = {(claim.port, claim.address) for claim in claims(ClusterRecord(apiserver=(flag,)))}
     assert {(port, address) for port in (80, 443, 6443) for address in ("0.0.0.0", "::")} <= addresses

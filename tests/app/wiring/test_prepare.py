@@ -44,14 +44,14 @@ def test_nothing_changes_while_certificates_are_valid(layout: Layout) -> None:
 
 
 @pytest.mark.parametrize("name", ["ca.crt", "ca.key", "sa.key"])
-def test_a_broken_file_that_cannot_be_made_anew_is_named(layout: Layout, name: str) -> None:
+def test_corrupt_file_that_cannot_be_regenerated_is_reported(layout: Layout, name: str) -> None:
     (layout.pki / name).write_text("garbage")
     with pytest.raises(CommandError, match=name):
         prepare(layout, RECORD, NOW_S)
     assert (layout.pki / name).read_text() == "garbage"
 
 
-def test_a_broken_file_that_can_be_made_anew_is(layout: Layout) -> None:
+def test_corrupt_file_is_regenerated_if_possible(layout: Layout) -> None:
     (layout.pki / "apiserver.crt").write_text("garbage")
     prepare(layout, RECORD, NOW_S)
     assert _expiry_s(layout.pki / "apiserver.crt") > NOW_S
@@ -62,7 +62,7 @@ def test_an_expired_authority_is_named(layout: Layout) -> None:
         prepare(layout, RECORD, NOW_S + 11 * YEAR_S)
 
 
-def test_an_identity_that_was_somebody_else_is_issued_anew(layout: Layout) -> None:
+def test_certificate_with_an_outdated_subject_is_reissued(layout: Layout) -> None:
     """An older version gave its simulator every right."""
     authority = pki_files.ensure(layout.pki, ("localhost",), NOW_S).authority
     stem = layout.pki / "identities" / "simulator"
@@ -73,7 +73,7 @@ def test_an_identity_that_was_somebody_else_is_issued_anew(layout: Layout) -> No
     assert found.subject.rfc4514_string() == "CN=system:kajitori:simulator"
 
 
-def test_administrators_may_be_a_group_that_can_be_stopped(layout: Layout) -> None:
+def test_administrator_group_can_be_revocable(layout: Layout) -> None:
     def subject(name: str) -> str:
         pem = (layout.pki / "identities" / f"{name}.crt").read_bytes()
         return x509.load_pem_x509_certificate(pem).subject.rfc4514_string()

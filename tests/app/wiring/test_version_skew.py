@@ -27,7 +27,7 @@ def test_patch_releases_do_not_count() -> None:
     assert release_of("v1.36.2+kajitori0.1.0") == release_of("v1.36.9+kajitori0.1.7")
 
 
-def test_a_node_newer_than_a_server_is_told_to_wait_for_it() -> None:
+def test_node_newer_than_a_server_is_rejected() -> None:
     async def main() -> None:
         async with ControlPlane() as plane:
             for own in (VERSION, "v1.35.0+kajitori0.0.9"):

@@ -46,18 +46,18 @@ def half(current: int, pods: list[dict[str, Any]], **millicores: int) -> int:
     [([50, 50], 2), ([54, 54], 2), ([100, 100], 4), ([60, 60], 3), ([10, 10], 1), ([0, 0], 0)],
     ids=["at target", "within tolerance", "twice", "a little above", "below", "idle"],
 )
-def test_the_size_follows_utilization(millicores: list[int], expected: int) -> None:
+def test_replica_count_follows_utilization(millicores: list[int], expected: int) -> None:
     pods = [make_pod(f"p{n}") for n in range(len(millicores))]
     assert half(len(pods), pods, **{f"p{n}": used for n, used in enumerate(millicores)}) == expected
 
 
-def test_a_pod_that_burnt_cpu_before_it_was_ready_does_not_count() -> None:
+def test_cpu_used_before_readiness_is_ignored() -> None:
     fresh = make_pod("b", age_s=60, ready_s=2)
     assert half(2, [make_pod("a"), fresh], a=50, b=500) == 2
     assert half(2, [make_pod("a"), make_pod("b", age_s=60, ready_s=20)], a=50, b=500) == 11
 
 
-def test_pods_without_metrics_count_as_busy_before_shrinking_and_as_idle_before_growing() -> None:
+def test_missing_metrics_count_as_busy_for_scale_down_and_idle_for_scale_up() -> None:
     pods = [make_pod(name) for name in "abcd"]
     assert half(4, pods, a=10, b=10) == 4  # pods without metrics count as using all that they request
     assert half(4, pods, a=0, b=0) == 4
@@ -65,7 +65,7 @@ def test_pods_without_metrics_count_as_busy_before_shrinking_and_as_idle_before_
     assert half(4, pods, a=200, b=200) == 8
 
 
-def test_starting_pods_count_as_idle_before_growing() -> None:
+def test_starting_pods_count_as_idle_for_scale_up() -> None:
     pods = [make_pod("a"), make_pod("b"), make_pod("new", ready="False", age_s=10)]
     assert half(3, pods, a=100, b=100, new=900) == 4
     assert half(3, pods, a=20, b=20, new=900) == 1
@@ -96,7 +96,7 @@ def test_an_average_value_needs_no_requests_but_utilization_does() -> None:
         by_average(scene, {}, 50)
 
 
-def test_one_value_for_all_replicas() -> None:
+def test_value_target_applies_to_all_replicas() -> None:
     pods = [make_pod("a"), make_pod("b"), make_pod("c", ready="False")]
     scene = Scene(3, pods, NOW_S)
     assert by_value(scene, 30_000, 10_000).replicas == 6  # three times the number of ready pods
@@ -116,7 +116,7 @@ def test_tolerances_may_differ_by_direction() -> None:
     assert (size(26), size(52)) == (2, 3)
 
 
-def test_without_a_behavior_growth_is_to_four_or_double() -> None:
+def test_default_scale_up_is_limited_to_four_or_double() -> None:
     autoscaler = make_autoscaler(maxReplicas=30)
     first = limit(autoscaler, 1, 100, Memory(), NOW_S)
     assert (first.replicas, first.limited, first.is_limited) == (4, TOO_FAST_UP, True)
@@ -124,7 +124,7 @@ def test_without_a_behavior_growth_is_to_four_or_double() -> None:
     assert limit(make_autoscaler(maxReplicas=3), 2, 100, Memory(), NOW_S).limited == TOO_MANY
 
 
-def test_with_a_behavior_growth_is_by_its_policies() -> None:
+def test_behavior_policies_limit_scale_up() -> None:
     autoscaler, memory = make_autoscaler(maxReplicas=30, behavior={"scaleUp": {}, "scaleDown": {}}), Memory()
     assert limit(autoscaler, 1, 100, memory, NOW_S).replicas == 5
     memory.note_change(4, NOW_S)
@@ -133,7 +133,7 @@ def test_with_a_behavior_growth_is_by_its_policies() -> None:
 
 
 @pytest.mark.parametrize("behavior", [None, {"scaleDown": {"selectPolicy": "Max"}}])
-def test_nothing_shrinks_for_five_minutes_after_a_start_of_this_process(behavior: Any) -> None:
+def test_no_scale_down_for_five_minutes_after_a_controller_start(behavior: Any) -> None:
     autoscaler, memory = make_autoscaler(behavior=behavior), Memory()
     memory.begin(10, NOW_S)
     held = limit(autoscaler, 10, 1, memory, NOW_S)
@@ -142,14 +142,14 @@ def test_nothing_shrinks_for_five_minutes_after_a_start_of_this_process(behavior
     assert limit(autoscaler, 10, 1, memory, NOW_S + 301).replicas == 1
 
 
-def test_policies_of_the_user() -> None:
+def test_custom_scaling_policies() -> None:
     down = {"stabilizationWindowSeconds": 0, "policies": [{"type": "Pods", "value": 1, "periodSeconds": 60}]}
     assert limit(make_autoscaler(behavior={"scaleDown": down}), 6, 1, Memory(), NOW_S).replicas == 5
     frozen = make_autoscaler(behavior={"scaleDown": {"stabilizationWindowSeconds": 0, "selectPolicy": "Disabled"}})
     assert limit(frozen, 6, 1, Memory(), NOW_S).replicas == 6
 
 
-def test_load_makes_it_grow_and_calm_makes_it_shrink_later(loops: Any) -> None:
+def test_scales_up_under_load_and_down_after_stabilization(loops: Any) -> None:
     metrics = Adapters(loops)
 
     async def scenario() -> None:
@@ -263,7 +263,7 @@ GROUP = {
 }
 
 
-def test_without_an_adapter_the_condition_says_so(loops: Any) -> None:
+def test_missing_adapter_is_reported_in_a_condition(loops: Any) -> None:
     Adapters(loops)
     pods = {"metric": {"name": "rps"}, "target": {"type": "AverageValue", "averageValue": "10"}}
 
@@ -301,7 +301,7 @@ def test_a_target_is_found_by_group_and_kind_whatever_its_version(loops: Any) ->
         ({"apiVersion": "a/b/c"}, "unexpected GroupVersion string: a/b/c"),
     ],
 )
-def test_a_missing_target_is_told(loops: Any, target: dict[str, str], message: str) -> None:
+def test_missing_target_is_reported(loops: Any, target: dict[str, str], message: str) -> None:
     async def scenario() -> None:
         reference = {"kind": "Deployment", "name": "web", **target}
         loops.api.put(HORIZONTAL_POD_AUTOSCALER, make_autoscaler(scaleTargetRef=reference))
@@ -315,7 +315,7 @@ def test_a_missing_target_is_told(loops: Any, target: dict[str, str], message: s
     run(loops, scenario)
 
 
-def test_two_autoscalers_of_the_same_pods_do_nothing_and_say_so(loops: Any) -> None:
+def test_ambiguous_selector_disables_both_autoscalers(loops: Any) -> None:
     Adapters(loops)
 
     async def scenario() -> None:
@@ -338,7 +338,7 @@ def test_two_autoscalers_of_the_same_pods_do_nothing_and_say_so(loops: Any) -> N
     run(loops, scenario)
 
 
-def test_a_target_that_somebody_else_writes_is_resized_all_the_same(loops: Any) -> None:
+def test_target_is_scaled_despite_concurrent_writes(loops: Any) -> None:
     Adapters(loops)
     refusals = [Conflict("the object has been modified")] * 2
 

@@ -71,7 +71,7 @@ def sizes(loops: Any, behavior: Any, *loads: tuple[int, int], begin: int) -> lis
         "one more every two minutes",
     ],
 )
-def test_pace(loops: Any, behavior: Any, begin: int, loads: Any, expected: list[int]) -> None:
+def test_scaling_rate_limits(loops: Any, behavior: Any, begin: int, loads: Any, expected: list[int]) -> None:
     assert sizes(loops, behavior, *loads, begin=begin) == expected
 
 

@@ -43,7 +43,7 @@ def following(schedule: str, after: str, zone: str | None = None) -> str | None:
         ("@every 90m", "2026-03-02 10:05", "2026-03-02 11:35"),
     ],
 )
-def test_the_next_moment(schedule: str, after: str, expected: str | None) -> None:
+def test_next_scheduled_time(schedule: str, after: str, expected: str | None) -> None:
     assert following(schedule, after) == expected
 
 
@@ -71,7 +71,7 @@ def test_time_zones(after: str, expected: str) -> None:
         ("30 2 * * *", ["00:30", "01:30"]),
     ],
 )
-def test_a_rhythm_goes_on_while_the_clocks_go_back(schedule: str, expected: list[str]) -> None:
+def test_schedule_continues_when_daylight_saving_time_ends(schedule: str, expected: list[str]) -> None:
     """In Berlin on 25 October 2026, clocks go from 3:00 back to 2:00 at 01:00 UTC. The last case is the next day's."""
     moments, moment_s = [], at("2026-10-25 00:15")
     for _ in expected:
@@ -110,14 +110,14 @@ def decide(cronjob: dict[str, Any], now: str, active: int = 0) -> Any:
     return plan(cronjob, jobs, parse_cron(cronjob["spec"]["schedule"]), UTC_ZONE, at(now))
 
 
-def test_a_job_is_due_once_for_each_moment() -> None:
+def test_job_is_due_once_per_scheduled_time() -> None:
     assert decide(make_cronjob(), "2026-03-01 10:09:59").start_s is None
     todo = decide(make_cronjob(), "2026-03-01 10:10")
     assert (todo.start_s, todo.again_s) == (at("2026-03-01 10:10"), 600.1)
     assert decide(make_cronjob(last="2026-03-01 10:10:00"), "2026-03-01 10:15").start_s is None
 
 
-def test_after_a_pause_only_the_latest_moment_counts() -> None:
+def test_only_the_latest_missed_time_starts_a_job() -> None:
     assert decide(make_cronjob(), "2026-03-01 11:05").start_s == at("2026-03-01 11:00")
     found, missed = due(make_cronjob("* * * * *"), parse_cron("* * * * *"), UTC_ZONE, at("2027-03-01 10:00:30"))
     assert found == at("2027-03-01 10:00") and missed == 365 * 24 * 60
@@ -133,12 +133,12 @@ def test_after_a_pause_only_the_latest_moment_counts() -> None:
         ("0 9-17 * * *", "2026-03-02 12:00", "2026-03-02 17:10", "2026-03-02 17:00"),
     ],
 )
-def test_a_schedule_that_rests_has_nothing_due(schedule: str, last: str, now: str, expected: str | None) -> None:
+def test_suspended_schedule_has_nothing_due(schedule: str, last: str, now: str, expected: str | None) -> None:
     found = decide(make_cronjob(schedule, last=f"{last}:00"), now).start_s
     assert found == (at(expected) if expected else None)
 
 
-def test_what_is_later_than_the_deadline_is_not_started() -> None:
+def test_job_past_the_starting_deadline_is_skipped() -> None:
     assert decide(make_cronjob(startingDeadlineSeconds=60), "2026-03-01 10:10:30").start_s == at("2026-03-01 10:10")
     assert decide(make_cronjob(startingDeadlineSeconds=60), "2026-03-01 10:12").start_s is None
 
@@ -151,14 +151,14 @@ def test_concurrency_policies() -> None:
     assert replaced.start_s is not None and len(replaced.stop) == 2
 
 
-def test_the_job_of_a_moment_is_neither_replaced_nor_started_again() -> None:
+def test_job_of_a_scheduled_time_is_neither_replaced_nor_restarted() -> None:
     cronjob = make_cronjob(concurrencyPolicy="Replace")
     running = {"metadata": {"name": f"tick-{int(at('2026-03-01 10:10')) // 60}"}}
     todo = plan(cronjob, [running], parse_cron("*/10 * * * *"), UTC_ZONE, at("2026-03-01 10:11"))
     assert (todo.start_s, todo.stop) == (None, [])
 
 
-def test_a_missed_moment_is_told_in_utc() -> None:
+def test_missed_time_is_reported_in_utc() -> None:
     cronjob = make_cronjob("@every 10m", startingDeadlineSeconds=60, timeZone="Europe/Berlin")
     events = plan(cronjob, [], parse_cron("@every 10m"), zone_of("Europe/Berlin"), at("2026-03-01 10:15")).events
     assert events == [
@@ -183,7 +183,7 @@ def finish(loops: Any, name: str) -> None:
     loops.api.edit(JOB, name, lambda j: j.update(status=done))
 
 
-def test_a_day_passes(loops: Any) -> None:
+def test_schedule_runs_for_a_whole_day(loops: Any) -> None:
     async def scenario() -> None:
         cronjob = make_cronjob("0 */6 * * *")
         cronjob["metadata"]["creationTimestamp"] = loops.now()
@@ -208,7 +208,7 @@ def test_a_day_passes(loops: Any) -> None:
     assert any(e.startswith("SawCompletedJob: Saw completed job: tick-") for e in loops.api.events())
 
 
-def test_a_change_of_the_schedule_starts_nothing_but_the_next_change_does(loops: Any) -> None:
+def test_schedule_change_starts_no_job_until_its_next_time(loops: Any) -> None:
     async def scenario() -> None:
         cronjob = make_cronjob("0 23 * * *")
         cronjob["metadata"]["creationTimestamp"] = timestamp(loops.clock.now() - 3 * 3600)
@@ -225,7 +225,7 @@ def test_a_change_of_the_schedule_starts_nothing_but_the_next_change_does(loops:
     loops.run([CronJobController], scenario)
 
 
-def test_a_change_to_a_schedule_that_never_comes_is_told(loops: Any) -> None:
+def test_change_to_an_impossible_schedule_is_reported(loops: Any) -> None:
     async def scenario() -> None:
         cronjob = make_cronjob("0 23 * * *")
         cronjob["metadata"]["creationTimestamp"] = timestamp(loops.clock.now() - 600)
@@ -238,7 +238,7 @@ def test_a_change_to_a_schedule_that_never_comes_is_told(loops: Any) -> None:
     assert any(event.startswith("InvalidSchedule: ") for event in loops.api.events())
 
 
-def test_a_job_that_somebody_else_started_is_told(loops: Any) -> None:
+def test_unexpected_job_is_reported(loops: Any) -> None:
     async def scenario() -> None:
         created = loops.api.put(CRON_JOB, make_cronjob("0 0 1 1 *", last="2027-01-01 00:00:00"))
         manual = {"name": "by-hand", "namespace": "default", "ownerReferences": [owner_reference(created)]}
@@ -250,7 +250,7 @@ def test_a_job_that_somebody_else_started_is_told(loops: Any) -> None:
     assert "UnexpectedJob: Saw a job that the controller did not create or forgot: by-hand" in loops.api.events()
 
 
-def test_a_suspended_cronjob_sleeps_and_a_bad_time_zone_is_told(loops: Any) -> None:
+def test_suspended_cronjob_is_idle_and_a_bad_time_zone_is_reported(loops: Any) -> None:
     async def scenario() -> None:
         suspended = make_cronjob("* * * * *", suspend=True)
         suspended["metadata"]["creationTimestamp"] = loops.now()
@@ -265,7 +265,7 @@ def test_a_suspended_cronjob_sleeps_and_a_bad_time_zone_is_told(loops: Any) -> N
     assert 'UnknownTimeZone: invalid timeZone: "Moon/Base": unknown time zone Moon/Base' in loops.api.events()
 
 
-def test_a_schedule_that_never_comes_is_told() -> None:
+def test_impossible_schedule_is_reported() -> None:
     decision = decide(make_cronjob("59 23 31 2 *"), "2024-01-01T00:05:00")
     told = "invalid schedule: 59 23 31 2 * : time difference between two schedules is less than 1 second"
     assert decision.events == [("Warning", "InvalidSchedule", told)]

@@ -56,7 +56,7 @@ def pod(name: str, node: str, digest: str = "new", ready: bool = True, phase: st
         ({"hostNetwork": True}, make_node("n", ("node.kubernetes.io/network-unavailable", "NoSchedule")), (True, True)),
     ],
 )
-def test_where_a_daemon_may_start_and_stay(
+def test_nodes_where_a_daemon_pod_may_start_or_keep_running(
     template: dict[str, Any], node: dict[str, Any], expected: tuple[bool, bool]
 ) -> None:
     assert fit(make_set(pod=template)["spec"]["template"], node) == expected
@@ -78,7 +78,7 @@ def decide(daemonset: dict[str, Any], *pods: dict[str, Any]) -> tuple[list[str],
     return todo.create, [p["metadata"]["name"] for p in todo.delete]
 
 
-def test_every_node_without_a_pod_gets_one_and_doubles_go() -> None:
+def test_missing_pods_are_created_and_duplicates_deleted() -> None:
     assert decide(make_set(), pod("a", "n0"), pod("b", "n0")) == (["n1", "n2"], ["b"])
 
 
@@ -87,13 +87,13 @@ def test_an_ended_pod_is_deleted_before_it_is_replaced() -> None:
     assert decide(make_set(), *pods) == ([], ["a"])
 
 
-def test_what_ended_beyond_the_deletions_of_one_round_is_looked_at_in_the_next() -> None:
+def test_deletions_beyond_the_burst_limit_wait_for_the_next_sync() -> None:
     nodes = [make_node(f"n{i}") for i in range(300)]
     todo = plan(make_set(), nodes, [pod(f"p{i}", f"n{i}", phase="Failed") for i in range(300)], "new", 0.0)
     assert len(todo.delete) == 250 and todo.ended == todo.delete
 
 
-def test_an_update_keeps_to_max_unavailable_and_takes_the_broken_first() -> None:
+def test_update_respects_max_unavailable_and_replaces_unready_pods_first() -> None:
     assert decide(make_set(), pod("a", "n0", "old"), pod("b", "n1", "old"), pod("c", "n2", "old")) == ([], ["a"])
     broken = [pod("a", "n0", "old"), pod("b", "n1", "old", ready=False), pod("c", "n2", "old")]
     assert decide(make_set(), *broken) == ([], ["b"])
@@ -101,7 +101,7 @@ def test_an_update_keeps_to_max_unavailable_and_takes_the_broken_first() -> None
     assert decide(make_set(), *waiting) == ([], [])
 
 
-def test_a_surge_starts_the_new_beside_the_old_and_removes_the_old_when_the_new_serves() -> None:
+def test_surge_creates_the_new_pod_and_deletes_the_old_when_it_is_ready() -> None:
     surging = make_set(updateStrategy={"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}})
     old = [pod("a", "n0", "old"), pod("b", "n1", "old"), pod("c", "n2", "old")]
     assert decide(surging, *old) == (["n0"], [])
@@ -117,7 +117,7 @@ def leaving(made: dict[str, Any]) -> dict[str, Any]:
     return made
 
 
-def test_a_pod_on_its_way_out_is_replaced_when_it_has_ended_or_two_may_be_on_a_node() -> None:
+def test_terminating_pod_is_replaced_when_finished_or_if_surge_allows() -> None:
     others = [pod("b", "n1"), pod("c", "n2")]
     assert decide(make_set(), leaving(pod("a", "n0")), *others) == ([], [])
     # A finalizer keeps the ended pod, which must not keep the node from getting its next one.
@@ -125,12 +125,12 @@ def test_a_pod_on_its_way_out_is_replaced_when_it_has_ended_or_two_may_be_on_a_n
     assert decide(SURGING, leaving(pod("a", "n0")), *others) == (["n0"], [])
 
 
-def test_a_surge_gives_up_an_old_pod_that_does_not_serve() -> None:
+def test_surge_deletes_an_unready_old_pod() -> None:
     old = [pod("a", "n0", "old", ready=False), pod("b", "n1", "old"), pod("c", "n2", "old")]
     assert decide(SURGING, *old, pod("d", "n0", ready=False)) == ([], ["a"])
 
 
-def test_an_update_takes_pods_from_nodes_that_are_wanted_no_longer() -> None:
+def test_update_removes_pods_from_ineligible_nodes() -> None:
     nodes = [make_node("n0", ("dedicated", "NoSchedule")), make_node("n1")]
     todo = plan(make_set(), nodes, [pod("a", "n0", "old"), pod("b", "n1")], "new", 0.0)
     assert ([p["metadata"]["name"] for p in todo.delete], todo.create) == (["a"], [])
@@ -140,7 +140,7 @@ def test_an_update_takes_pods_from_nodes_that_are_wanted_no_longer() -> None:
     assert plan(SURGING, nodes, [old[0], pod("b", "n1")], "new", 0.0).delete == [old[0]]
 
 
-def test_a_resting_node_keeps_its_failed_pod_until_the_template_changes() -> None:
+def test_node_in_backoff_keeps_its_failed_pod_until_the_template_changes() -> None:
     failed, others = pod("a", "n0", phase="Failed", ready=False), [pod("b", "n1"), pod("c", "n2")]
     assert plan(make_set(), NODES, [failed, *others], "new", 0.0, {"n0"}).delete == []
     old = [pod("a", "n0", "old", phase="Failed", ready=False), pod("b", "n1", "old"), pod("c", "n2", "old")]
@@ -148,7 +148,7 @@ def test_a_resting_node_keeps_its_failed_pod_until_the_template_changes() -> Non
     assert len(plan(make_set(), NODES, [failed, *old[1:]], "new", 0.0, {"n0"}).delete) == 0
 
 
-def test_the_older_of_two_pods_speaks_for_its_node() -> None:
+def test_status_counts_the_older_of_two_pods_on_a_node() -> None:
     pods = [pod("a", "n0", "old"), pod("b", "n0", ready=False)]
     status = status_of(SURGING, NODES[:1], pods, "new", None, 0.0)
     assert (status["numberReady"], status["numberAvailable"], status.get("updatedNumberScheduled")) == (1, 1, None)
@@ -205,7 +205,7 @@ def test_daemons_follow_nodes_and_updates_roll(loops: Any) -> None:
     loops.run([DaemonSetController], scenario)
 
 
-def test_a_pod_that_keeps_failing_is_remade_ever_more_slowly(loops: Any) -> None:
+def test_failing_pod_is_recreated_with_backoff(loops: Any) -> None:
     async def fail_all() -> None:
         for p in loops.api.all(POD):
             if (p.get("status") or {}).get("phase") != "Failed" and "deletionTimestamp" not in p["metadata"]:

@@ -70,7 +70,7 @@ def sizes(resizes: list[scaling.Resize]) -> dict[str, int]:
         (4, 2, 9, (2, 4)),
     ],
 )
-def test_surge_rounds_up_unavailable_rounds_down_never_both_zero(
+def test_max_surge_rounds_up_and_max_unavailable_down_but_never_both_zero(
     replicas: int, surge: int | str, unavailable: int | str, expected: tuple[int, int]
 ) -> None:
     deployment = make_deployment(replicas, surge, unavailable)
@@ -99,7 +99,7 @@ def test_broken_old_pods_go_first() -> None:
     assert sizes(scaling.shrink_old(deployment, new, [broken, fine])) == {"s1": 1}
 
 
-def test_a_change_of_size_in_mid_rollout_is_shared_in_proportion() -> None:
+def test_scaling_during_a_rollout_is_proportional() -> None:
     deployment = make_deployment(15, 3, 2)
     old, new = make_set("s1", 8, desired=10, most=13), make_set("s2", 5, desired=10, most=13)
     assert sizes(scaling.share_out(deployment, new, [old])) == {"s1": 11, "s2": 7}
@@ -115,7 +115,7 @@ def test_a_change_of_size_in_mid_rollout_is_shared_in_proportion() -> None:
         ([{"observedGeneration": 1, "terminatingReplicas": 2}, {"observedGeneration": 1}], None),
     ],
 )
-def test_terminating_pods_are_told_unless_a_set_does_not_count_them(statuses: Any, expected: int | None) -> None:
+def test_terminating_replicas_are_reported_if_every_set_counts_them(statuses: Any, expected: int | None) -> None:
     old = [{"metadata": {"name": "rs"}, "spec": {"replicas": 1}, "status": status} for status in statuses]
     deployment = {"metadata": {"name": "web"}, "spec": {"replicas": 1}}
     assert counters(deployment, Rollout(None, old, 0.0)).get("terminatingReplicas") == expected
@@ -126,7 +126,7 @@ def test_scaling_to_zero_empties_every_set() -> None:
     assert sizes(scaling.share_out(make_deployment(0, 3, 2), new, [old])) == {"s1": 0, "s2": 0}
 
 
-def test_a_saturated_new_set_lets_the_old_go() -> None:
+def test_saturated_new_set_scales_old_sets_to_zero() -> None:
     old, new = make_set("s1", 2, desired=3), make_set("s2", 3, desired=3)
     assert sizes(scaling.share_out(make_deployment(3), new, [old])) == {"s1": 0}
 
@@ -139,7 +139,7 @@ def test_hash_is_safe_stable_and_differs_after_a_collision() -> None:
     assert safe_encode("0123456789") == "456789bcdf"
 
 
-def test_the_revision_history_of_a_set_remembers_what_it_was() -> None:
+def test_reused_replica_set_records_its_revision_history() -> None:
     used = make_set("s1", 0)
     used["metadata"]["annotations"] |= {revisions.REVISION: "1"}
     annotations = revisions.annotations_for(make_deployment(), used, 3)
@@ -197,7 +197,7 @@ def test_a_rollout_replaces_every_pod_and_is_complete(loops: Any) -> None:
     assert scaled[-1].endswith(" from 1 to 0")
 
 
-def test_never_fewer_available_nor_more_pods_than_allowed(loops: Any) -> None:
+def test_rollout_respects_max_unavailable_and_max_surge(loops: Any) -> None:
     seen: list[tuple[int, int]] = []
 
     async def scenario() -> None:
@@ -218,7 +218,7 @@ def test_never_fewer_available_nor_more_pods_than_allowed(loops: Any) -> None:
     assert max(live for _, live in seen) <= 8
 
 
-def test_a_round_tells_revision_progress_and_availability_in_one_write(loops: Any) -> None:
+def test_one_write_updates_revision_progress_and_availability(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(DEPLOYMENT, make_deployment(3))
         await loops.settle()
@@ -231,7 +231,7 @@ def test_a_round_tells_revision_progress_and_availability_in_one_write(loops: An
     loops.run(LOOPS, scenario)
 
 
-def test_a_bad_image_stops_the_rollout_and_undo_heals_it(loops: Any) -> None:
+def test_bad_image_stalls_the_rollout_and_undo_recovers(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(DEPLOYMENT, make_deployment(3))
         await loops.settle()
@@ -301,7 +301,7 @@ def test_old_revisions_beyond_the_limit_are_deleted(loops: Any) -> None:
     loops.run(LOOPS, scenario)
 
 
-def test_a_taken_name_is_dodged_by_counting_the_collision(loops: Any) -> None:
+def test_name_collision_increments_the_collision_count(loops: Any) -> None:
     async def scenario() -> None:
         deployment = make_deployment(1)
         taken = revisions.make_replica_set(deployment, 1, 1)

@@ -15,7 +15,7 @@ def replica_set(revision: str | None) -> dict:
 
 
 @pytest.mark.parametrize("text", [None, "", "x", "-3", "\u00b2", "9" * 5_000])
-def test_what_is_no_number_is_no_revision(text):
+def test_non_numeric_revision_is_ignored(text):
     assert next_revision([replica_set("3"), replica_set(text)]) == 4
     deployment = {"metadata": {"name": "d"}}
     assert annotations_for(deployment, replica_set(text), 4)[REVISION] == "4"

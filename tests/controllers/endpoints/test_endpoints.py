@@ -70,7 +70,7 @@ def test_a_slice_holds_at_most_a_hundred() -> None:
     assert [len(s["endpoints"]) for s in slices.plan([group(range(250))], [], DRESS, 200).create] == [200, 50]
 
 
-def test_endpoints_stay_where_they_are_and_newcomers_fill_gaps() -> None:
+def test_existing_endpoints_stay_in_place_and_new_ones_fill_gaps() -> None:
     full, partly = stored("a", [entry(n) for n in range(100)]), stored("b", [entry(n) for n in range(100, 150)])
     plan = slices.plan([group(range(160))], [full, partly], DRESS)
     assert (plan.create, plan.delete) == ([], [])
@@ -87,7 +87,7 @@ def test_endpoints_stay_where_they_are_and_newcomers_fill_gaps() -> None:
         ([300], 310, [10], []),
     ],
 )
-def test_as_few_slices_as_can_be_are_written(
+def test_minimal_number_of_slices_is_written(
     present: list[int], wanted: int, created: list[int], updated: list[int]
 ) -> None:
     ends = list(itertools.accumulate(present))
@@ -101,7 +101,7 @@ def test_as_few_slices_as_can_be_are_written(
     assert plan.delete == []
 
 
-def test_of_slices_that_change_anyway_the_fullest_takes_the_newcomers() -> None:
+def test_new_endpoints_go_to_the_fullest_slice_that_changes_anyway() -> None:
     old = [stored("a", [entry(n) for n in range(20)]), stored("b", [entry(n) for n in range(20, 100)])]
     unready = [entry(n) | {"conditions": {"ready": n % 10 > 0}} for n in range(115)]
     plan = slices.plan([slices.Group("IPv4", [{"port": 1}], unready)], old, DRESS)
@@ -109,7 +109,7 @@ def test_of_slices_that_change_anyway_the_fullest_takes_the_newcomers() -> None:
     assert (plan.create, plan.delete) == ([], [])
 
 
-def test_what_others_wrote_on_a_slice_and_the_order_of_ports_are_left_alone() -> None:
+def test_foreign_metadata_and_port_order_cause_no_update() -> None:
     one, two = {"name": "a", "port": 1}, {"name": "b", "port": 2}
     present = stored("a", [entry(0)]) | {"ports": [two, one]}
     present["metadata"]["annotations"] = {"mine": "1"}
@@ -119,7 +119,7 @@ def test_what_others_wrote_on_a_slice_and_the_order_of_ports_are_left_alone() ->
     assert changed["metadata"]["annotations"] == {"mine": "1"}
 
 
-def test_an_empty_slice_goes_while_others_remain() -> None:
+def test_empty_slice_is_deleted_if_others_remain() -> None:
     plan = slices.plan([group(range(1))], [stored("a", [entry(0)]), stored("b", [entry(1)])], DRESS)
     assert [s["metadata"]["name"] for s in plan.delete] == ["b"]
 
@@ -222,7 +222,7 @@ def test_a_headless_service_without_ports_lists_its_pods(loops: Any) -> None:
     loops.run([EndpointSliceController], scenario)
 
 
-def test_pods_of_a_deleted_node_serve_no_longer(loops: Any) -> None:
+def test_pods_of_a_deleted_node_are_removed_from_endpoints(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(NODE, {"metadata": {"name": "n1"}})
         loops.api.put(SERVICE, make_service())
@@ -256,7 +256,7 @@ def test_slices_of_an_earlier_service_of_that_name_are_not_used(loops: Any) -> N
     loops.run([EndpointSliceController], scenario)
 
 
-def test_a_service_that_is_held_back_from_deletion_still_follows_its_pods(loops: Any) -> None:
+def test_terminating_service_still_follows_its_pods(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(NODE, {"metadata": {"name": "n1"}})
         loops.api.put(SERVICE, make_service())
@@ -278,7 +278,7 @@ def test_a_changed_port_changes_the_slice_in_place() -> None:
     assert [(s["metadata"]["name"], s["ports"]) for s in plan.update] == [("a", [{"port": 2}])]
 
 
-def test_writes_say_which_change_they_answer(loops: Any) -> None:
+def test_writes_carry_the_last_change_trigger_time(loops: Any) -> None:
     def triggers() -> list[str]:
         found = [*loops.api.all(ENDPOINT_SLICE), *loops.api.all(ENDPOINTS)]
         return [o["metadata"]["annotations"].get("endpoints.kubernetes.io/last-change-trigger-time", "") for o in found]
@@ -298,7 +298,7 @@ def test_writes_say_which_change_they_answer(loops: Any) -> None:
     loops.run([EndpointSliceController, EndpointsController], scenario)
 
 
-def test_a_deleted_slice_is_made_again(loops: Any) -> None:
+def test_deleted_slice_is_recreated(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(SERVICE, make_service())
         await loops.settle()
@@ -328,7 +328,7 @@ def test_legacy_endpoints_follow_and_go_with_their_service(loops: Any) -> None:
     loops.run([EndpointsController], scenario)
 
 
-def test_hand_written_endpoints_are_mirrored(loops: Any) -> None:
+def test_manual_endpoints_are_mirrored(loops: Any) -> None:
     written = {
         "metadata": {"name": "web", "namespace": "default", "labels": {"db": "yes"}},
         "subsets": [{"addresses": [{"ip": "192.0.2.1"}], "ports": [{"port": 5432}]}],
@@ -358,7 +358,7 @@ def test_hand_written_endpoints_are_mirrored(loops: Any) -> None:
     loops.run([EndpointSliceController, EndpointsController, EndpointSliceMirroringController], scenario)
 
 
-def test_hand_written_addresses_are_one_slice_of_a_thousand(loops: Any) -> None:
+def test_mirroring_is_limited_to_one_slice_of_a_thousand_addresses(loops: Any) -> None:
     """Upstream mirrors this many. The event has the number of those left out; ready addresses are kept first."""
     addresses = [{"ip": f"10.0.{n // 250}.{n % 250}"} for n in range(1002)]
     subset = {"notReadyAddresses": addresses[:2], "addresses": addresses[2:], "ports": [{"port": 5432}]}
@@ -377,7 +377,7 @@ def test_hand_written_addresses_are_one_slice_of_a_thousand(loops: Any) -> None:
     loops.run([EndpointSliceMirroringController], scenario)
 
 
-def test_who_takes_the_selector_away_may_write_the_addresses(loops: Any) -> None:
+def test_removing_the_selector_allows_manual_endpoints(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(SERVICE, make_service())
         await loops.settle()

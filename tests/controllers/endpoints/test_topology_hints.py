@@ -18,13 +18,13 @@ def served(endpoints: list[dict[str, Any]]) -> list[str]:
     return [endpoint["hints"]["forZones"][0]["name"] for endpoint in endpoints]
 
 
-def test_every_zone_keeps_its_own_where_that_is_fair() -> None:
+def test_balanced_zones_keep_their_own_endpoints() -> None:
     endpoints = make_endpoints(a=2, b=2)
     assign(endpoints, {"a": 4000, "b": 4000})
     assert served(endpoints) == ["a", "a", "b", "b"]
 
 
-def test_a_zone_with_too_many_serves_one_with_too_few() -> None:
+def test_zone_with_a_surplus_serves_one_with_a_deficit() -> None:
     endpoints = make_endpoints(a=5, b=1)
     assign(endpoints, {"a": 4000, "b": 4000})
     assert sorted(served(endpoints)) == ["a", "a", "a", "b", "b", "b"]
@@ -45,7 +45,7 @@ def test_endpoints_that_are_not_ready_get_no_hint() -> None:
         ([{"conditions": {"ready": True}}, *make_endpoints(a=1)], {"a": 1, "b": 1}, "do not have a zone specified"),
     ],
 )
-def test_where_a_zone_would_be_overloaded_there_are_none(
+def test_no_hints_if_a_zone_would_be_overloaded(
     endpoints: list[dict[str, Any]], capacities: dict[str, int], why: str
 ) -> None:
     with pytest.raises(NoHints) as caught:

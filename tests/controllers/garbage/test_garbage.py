@@ -36,7 +36,7 @@ def graph_of(*objects: dict[str, Any]) -> Graph:
     return graph
 
 
-def test_one_living_owner_keeps_and_the_dead_are_forgotten() -> None:
+def test_dependent_is_kept_while_one_owner_exists_and_loses_dead_references() -> None:
     obj = make("c", owner("a"), owner("b"))
     graph = graph_of(make("a"), make("b"), obj)
     assert judge(obj, frozenset(), graph) == Keep()
@@ -44,7 +44,7 @@ def test_one_living_owner_keeps_and_the_dead_are_forgotten() -> None:
     assert judge(obj, frozenset({"a", "b"}), graph) == Delete("Background")
 
 
-def test_finalizers_say_how_dependents_are_treated_in_turn() -> None:
+def test_finalizers_select_the_propagation_policy() -> None:
     assert judge(make("c", owner("a"), finalizers=["orphan"]), frozenset({"a"}), Graph()) == Delete("Orphan")
     assert judge(make("c", owner("a"), finalizers=["foregroundDeletion"]), frozenset({"a"}), Graph()) == Delete(
         "Foreground"
@@ -59,13 +59,13 @@ def test_a_foreground_deletion_runs_down_the_tree() -> None:
     assert judge(leaf, frozenset(), graph) == Keep()
 
 
-def test_a_circle_is_broken() -> None:
+def test_ownership_cycle_is_broken() -> None:
     first = make("a", owner("b", blocks=True))
     second = deleting("b", owner("a", blocks=True), finalizer="foregroundDeletion")
     assert judge(first, frozenset(), graph_of(first, second)) == Delete("Foreground", unblock=True)
 
 
-def test_what_a_removal_makes_worth_a_look() -> None:
+def test_removal_requeues_dependents_and_blocked_owners() -> None:
     waiting = deleting("root", finalizer="foregroundDeletion")
     graph = graph_of(waiting, make("child", owner("root", blocks=True)), make("grandchild", owner("child")))
     assert graph.remove("child") == {"grandchild", "root"}
@@ -110,7 +110,7 @@ def test_an_object_created_with_an_absent_owner_is_deleted(loops: Any) -> None:
     loops.run(LOOPS, scenario)
 
 
-def test_an_owner_in_another_namespace_is_none(loops: Any) -> None:
+def test_owner_in_another_namespace_counts_as_absent(loops: Any) -> None:
     loops.api.kinds = KINDS
 
     async def scenario() -> None:
@@ -204,7 +204,7 @@ def test_custom_resources_are_owners_and_dependents_too(loops: Any) -> None:
     loops.run(LOOPS, scenario)
 
 
-def test_a_kind_that_cannot_be_listed_does_not_hold_up_the_others_for_ever(loops: Any) -> None:
+def test_unlistable_kind_does_not_block_collection_forever(loops: Any) -> None:
     loops.api.kinds = [*KINDS, WIDGET]
 
     def refuse(verb: str, resource: Resource, obj: Any) -> None:

@@ -74,7 +74,7 @@ def test_only_the_indexes_of_the_job_count() -> None:
     assert indexes.parse("1,3-1999999999,5", 5) == {1, 3, 4}
 
 
-def test_as_many_pods_as_are_still_needed() -> None:
+def test_creates_only_the_pods_that_are_still_needed() -> None:
     assert len(plan(make_job(parallelism=3, completions=5), [], NOW_S).create) == 3
     running = [pod("a"), pod("b")]
     assert len(plan(make_job(parallelism=3, completions=5), running, NOW_S).create) == 1
@@ -93,7 +93,7 @@ def test_a_work_queue_makes_no_new_pods_once_one_succeeded() -> None:
     assert condition_of({"status": ended.status}, "SuccessCriteriaMet")
 
 
-def test_a_pod_is_written_down_before_its_finalizer_goes_and_counted_after() -> None:
+def test_pod_is_recorded_as_uncounted_before_its_finalizer_is_removed() -> None:
     job, ended = make_job(), pod("a", "Succeeded")
     first = plan(job, [ended], NOW_S)
     assert first.status["uncountedTerminatedPods"] == {"succeeded": ["a"]}
@@ -153,7 +153,7 @@ def test_the_deadline_is_waited_for_and_kept() -> None:
     assert target is not None and target["reason"] == "DeadlineExceeded" and late.drop
 
 
-def test_failed_pods_are_replaced_ever_later() -> None:
+def test_failed_pods_are_replaced_with_backoff() -> None:
     pods = [pod("a", "Failed", ended=NOW_S - 100), pod("b", "Failed", ended=NOW_S - 5)]
     failures = Failures().after([], pods)
     assert failures.wait_s(NOW_S) == 15
@@ -203,7 +203,7 @@ def test_indexes_are_filled_from_the_lowest_and_shown_as_ranges() -> None:
     assert condition_of({"status": done.status}, "SuccessCriteriaMet")
 
 
-def test_a_doubled_index_loses_its_younger_pod() -> None:
+def test_duplicate_index_deletes_the_younger_pod() -> None:
     pods = [pod("a", index=0), pod("b", index=0, made=NOW_S - 9)]
     assert [p["metadata"]["name"] for p in plan(indexed(), pods, NOW_S).drop] == ["b"]
 
@@ -318,7 +318,7 @@ def test_a_job_that_keeps_failing_gives_up(loops: Any) -> None:
     loops.run([JobController], scenario)
 
 
-def test_pods_of_a_deleted_job_are_let_go(loops: Any) -> None:
+def test_pods_of_a_deleted_job_lose_their_finalizer(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(JOB, make_job())
         await loops.settle()
@@ -347,7 +347,7 @@ def test_a_pod_that_leaves_its_job_can_be_deleted(loops: Any) -> None:
     loops.run([JobController, OrphanedJobPodController], scenario)
 
 
-def test_an_adopted_pod_does_the_jobs_work(loops: Any) -> None:
+def test_adopted_pod_counts_for_the_job(loops: Any) -> None:
     async def scenario() -> None:
         foreign = pod("old", counted=True)
         del foreign["metadata"]["ownerReferences"]
@@ -364,7 +364,7 @@ def test_an_adopted_pod_does_the_jobs_work(loops: Any) -> None:
     loops.run([JobController, OrphanedJobPodController], scenario)
 
 
-def test_a_finished_job_adopts_nobody(loops: Any) -> None:
+def test_finished_job_adopts_no_pods(loops: Any) -> None:
     async def scenario() -> None:
         stray = pod("stray", counted=True)
         del stray["metadata"]["ownerReferences"]
@@ -376,7 +376,7 @@ def test_a_finished_job_adopts_nobody(loops: Any) -> None:
     loops.run([JobController, OrphanedJobPodController], scenario)
 
 
-def test_pods_of_jobs_that_others_manage_are_left_alone(loops: Any) -> None:
+def test_jobs_with_managed_by_are_left_alone(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(JOB, make_job(managedBy="example.com/queue"))
         loops.api.put(POD, pod("a", "Succeeded"))
@@ -386,7 +386,7 @@ def test_pods_of_jobs_that_others_manage_are_left_alone(loops: Any) -> None:
     loops.run([JobController, OrphanedJobPodController], scenario)
 
 
-def test_a_job_with_a_million_ended_indexes_is_left_and_told(loops: Any) -> None:
+def test_job_with_a_million_finished_indexes_is_skipped_with_an_event(loops: Any) -> None:
     """Its sets would take the memory of all other Jobs."""
 
     async def scenario() -> None:

@@ -77,11 +77,11 @@ TAINT = {"key": "k", "effect": "NoExecute", "timeAdded": timestamp(NOW_S - 3600)
         ([{"key": "k", "operator": "Exists", "tolerationSeconds": 300}, {"operator": "Exists"}], 300),
     ],
 )
-def test_how_long_a_pod_may_stay(tolerations: list[dict[str, Any]], expected: float | None) -> None:
+def test_toleration_time_of_a_pod(tolerations: list[dict[str, Any]], expected: float | None) -> None:
     assert patience_s(make_pod(tolerations=tolerations), [TAINT]) == expected
 
 
-def test_patience_counts_from_when_the_pod_came_to_the_taint(loops: Any) -> None:
+def test_toleration_seconds_count_from_the_pods_arrival_on_the_tainted_node(loops: Any) -> None:
     patient = [{"key": "k", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 30}]
 
     async def scenario() -> None:
@@ -119,7 +119,7 @@ def test_another_taint_does_not_change_when_a_pod_is_evicted(loops: Any) -> None
 
 
 @pytest.mark.parametrize("is_deleted", [False, True])
-def test_an_eviction_that_is_called_off_is_told(loops: Any, is_deleted: bool) -> None:
+def test_cancelled_eviction_is_reported(loops: Any, is_deleted: bool) -> None:
     patient = [{"key": "k", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 30}]
 
     async def scenario() -> None:
@@ -177,7 +177,7 @@ def test_an_owner_that_replaces_evicted_pods_on_their_node_is_slowed_down(loops:
         ("10.244.0.0/16", ["10.0.0.0/8"], None),
     ],
 )
-def test_networks_are_given_from_the_lowest_without_overlap(cluster: str, taken: list[str], expected: Any) -> None:
+def test_pod_cidrs_are_allocated_from_the_lowest_without_overlap(cluster: str, taken: list[str], expected: Any) -> None:
     ranges = Ranges(cluster, 24)
     for cidr in taken:
         ranges.take(cidr)
@@ -187,7 +187,7 @@ def test_networks_are_given_from_the_lowest_without_overlap(cluster: str, taken:
     assert ranges.free() == f"{cluster.partition('/')[0]}/24"
 
 
-def test_a_node_for_which_nothing_is_left_gets_the_next_network_that_is_free(loops: Any) -> None:
+def test_waiting_node_gets_the_next_free_pod_cidr(loops: Any) -> None:
     async def scenario() -> None:
         for name in ("n1", "n2"):
             loops.api.put(NODE, make_node(name))
@@ -200,7 +200,7 @@ def test_a_node_for_which_nothing_is_left_gets_the_next_network_that_is_free(loo
     loops.run([NodeIpamController], scenario, Settings(pod_cidrs=("10.244.0.0/24",)))
 
 
-def test_a_node_gets_a_network_of_each_address_family(loops: Any) -> None:
+def test_node_gets_a_pod_cidr_of_each_family(loops: Any) -> None:
     async def scenario() -> None:
         for name in ("n1", "n2"):
             loops.api.put(NODE, make_node(name))
@@ -212,7 +212,7 @@ def test_a_node_gets_a_network_of_each_address_family(loops: Any) -> None:
     loops.run([NodeIpamController], scenario, both)
 
 
-def test_a_silent_node_becomes_unknown_and_comes_back(loops: Any) -> None:
+def test_node_without_heartbeats_becomes_unknown_and_recovers(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(NODE, make_node("n1"))
         loops.api.put(NODE, make_node("n2"))
@@ -243,7 +243,7 @@ def test_a_silent_node_becomes_unknown_and_comes_back(loops: Any) -> None:
     loops.run([NodeLifecycleController], scenario)
 
 
-def test_an_api_server_that_is_away_is_not_held_against_the_nodes(loops: Any) -> None:
+def test_api_server_outage_does_not_mark_nodes_unknown(loops: Any) -> None:
     def away(verb: str, resource: Any, obj: Any) -> None:
         raise Disconnected("no answer from 127.0.0.1:6443")
 
@@ -262,7 +262,7 @@ def test_an_api_server_that_is_away_is_not_held_against_the_nodes(loops: Any) ->
     loops.run([NodeLifecycleController], scenario)
 
 
-def test_pods_leave_a_lost_node_when_their_patience_ends(loops: Any) -> None:
+def test_pods_are_evicted_from_a_lost_node_when_their_toleration_expires(loops: Any) -> None:
     patient = [
         {"key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}
     ]
@@ -331,7 +331,7 @@ def start(loops: Any, count: int, down: int, zone: str = "a") -> None:
         (60, 40, 101, 2),
     ],
 )
-def test_nodes_are_emptied_by_zone_and_slowly(loops: Any, nodes: int, down: int, after_s: int, expected: int) -> None:
+def test_eviction_is_rate_limited_per_zone(loops: Any, nodes: int, down: int, after_s: int, expected: int) -> None:
     async def scenario() -> None:
         start(loops, nodes, down)
         await loops.settle(0)
@@ -342,7 +342,7 @@ def test_nodes_are_emptied_by_zone_and_slowly(loops: Any, nodes: int, down: int,
     loops.run([NodeLifecycleController], scenario, Settings(node_grace_s=10_000))
 
 
-def test_a_zone_that_is_down_is_emptied_while_another_one_lives(loops: Any) -> None:
+def test_failed_zone_is_evicted_while_another_is_healthy(loops: Any) -> None:
     async def scenario() -> None:
         start(loops, 4, 4, "a")
         await loops.settle(30)
@@ -357,7 +357,7 @@ def test_a_zone_that_is_down_is_emptied_while_another_one_lives(loops: Any) -> N
     loops.run([NodeLifecycleController], scenario, Settings(node_grace_s=10_000))
 
 
-def test_nodes_get_the_old_names_of_their_labels_and_are_announced(loops: Any) -> None:
+def test_nodes_get_legacy_labels_and_a_registration_event(loops: Any) -> None:
     async def scenario() -> None:
         node = make_node("n1")
         node["metadata"]["labels"] = {"kubernetes.io/os": "linux", "kubernetes.io/arch": "arm64"}
@@ -370,7 +370,7 @@ def test_nodes_get_the_old_names_of_their_labels_and_are_announced(loops: Any) -
     loops.run([NodeLifecycleController], scenario)
 
 
-def test_every_node_gets_its_own_network(loops: Any) -> None:
+def test_every_node_gets_its_own_pod_cidr(loops: Any) -> None:
     async def scenario() -> None:
         for name in ("n1", "n2"):
             loops.api.put(NODE, make_node(name))
@@ -412,7 +412,7 @@ def test_pods_of_a_node_that_is_gone_are_removed_after_the_quarantine(loops: Any
     loops.run([PodGarbageCollector], scenario)
 
 
-def test_ended_pods_beyond_the_limit_go_evicted_ones_first_then_the_oldest(loops: Any) -> None:
+def test_terminated_pods_above_the_threshold_are_deleted_evicted_first_then_oldest(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(NODE, make_node("n1"))
         for number in range(5):
@@ -426,7 +426,7 @@ def test_ended_pods_beyond_the_limit_go_evicted_ones_first_then_the_oldest(loops
     loops.run([PodGarbageCollector], scenario, Settings(terminated_pods_max=2))
 
 
-def test_a_deleted_pod_without_a_node_has_failed_and_is_gone(loops: Any) -> None:
+def test_terminating_unscheduled_pod_is_failed_and_removed(loops: Any) -> None:
     phases = []
 
     def watch(verb: str, _: Any, obj: Any) -> None:
@@ -445,7 +445,7 @@ def test_a_deleted_pod_without_a_node_has_failed_and_is_gone(loops: Any) -> None
     loops.run([PodGarbageCollector], scenario)
 
 
-def test_the_time_that_secrets_may_be_kept_grows_with_the_cluster(loops: Any) -> None:
+def test_ttl_annotation_grows_with_the_cluster(loops: Any) -> None:
     def times() -> set[str]:
         return {node["metadata"]["annotations"][ANNOTATION] for node in loops.api.all(NODE)}
 

@@ -106,7 +106,7 @@ def test_plan(statefulset: dict[str, Any], pods: list[dict[str, Any]], expected:
     assert decide(statefulset, *pods) == expected
 
 
-def test_a_pod_has_the_identity_of_its_place() -> None:
+def test_pod_has_the_identity_of_its_ordinal() -> None:
     made = make_pod(make_set(), make_set()["spec"]["template"], "db-abc", 4)
     assert made["metadata"]["name"] == made["spec"]["hostname"] == "db-4"
     assert made["metadata"]["labels"] == {
@@ -136,7 +136,7 @@ def test_the_ordinal_is_in_the_name(name: str, expected: int | None) -> None:
         ({"whenDeleted": "Delete", "whenScaled": "Delete"}, False, ["StatefulSet"]),
     ],
 )
-def test_the_retention_policy_says_who_owns_a_claim(
+def test_retention_policy_sets_the_owner_of_a_claim(
     policy: dict[str, str], condemned: bool, expected: list[str]
 ) -> None:
     statefulset = make_set(persistentVolumeClaimRetentionPolicy=policy)
@@ -167,7 +167,7 @@ EARLIER = owner("StatefulSet", "db", "s0", controller=True)
         ([OURS, RIVAL], [RIVAL]),
     ],
 )
-def test_a_claim_that_something_else_controls_is_left_to_it(
+def test_claim_with_another_controller_is_left_alone(
     present: list[dict[str, Any]], expected: list[dict[str, Any]]
 ) -> None:
     statefulset = make_set(persistentVolumeClaimRetentionPolicy={"whenDeleted": "Delete"})
@@ -208,7 +208,7 @@ def test_pods_and_claims_come_in_order_and_claims_outlive_them(loops: Any) -> No
     assert loops.api.one(POD, "db-0")["metadata"]["generateName"] == "db-"
 
 
-def test_a_claim_that_is_refused_is_told(loops: Any) -> None:
+def test_rejected_claim_is_reported(loops: Any) -> None:
     def refuse(verb: str, resource: Any, _obj: Any) -> None:
         if (verb, resource) == ("create", PERSISTENT_VOLUME_CLAIM):
             raise Forbidden("exceeded quota: small")
@@ -223,7 +223,7 @@ def test_a_claim_that_is_refused_is_told(loops: Any) -> None:
     assert f"FailedCreate: {claim}" in loops.api.events()
 
 
-def test_a_rolling_update_goes_from_the_top_and_undo_reuses_the_revision(loops: Any) -> None:
+def test_rolling_update_starts_at_the_highest_ordinal_and_undo_reuses_the_revision(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(STATEFUL_SET, make_set(2))
         await loops.settle()
@@ -287,7 +287,7 @@ def test_a_settled_set_writes_nothing(loops: Any) -> None:
     loops.run([StatefulSetController], scenario)
 
 
-def test_a_claim_that_somebody_deleted_is_made_again_while_its_pod_waits(loops: Any) -> None:
+def test_deleted_claim_is_recreated_for_a_pending_pod(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(STATEFUL_SET, make_set(1))
         await loops.settle()

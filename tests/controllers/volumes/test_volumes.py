@@ -99,7 +99,7 @@ MINE = {"name": "data", "namespace": "default"}
         ),
     ],
 )
-def test_the_smallest_volume_that_suits_is_found(
+def test_smallest_matching_volume_is_chosen(
     claim: dict[str, Any], volumes: list[dict[str, Any]], expected: str | None
 ) -> None:
     free = FreeVolumes()
@@ -140,7 +140,7 @@ def test_a_claim_and_a_volume_are_bound_to_each_other(loops: Any) -> None:
     loops.run(LOOPS, scenario)
 
 
-def test_the_class_of_attributes_is_told_when_a_claim_is_bound_and_not_after(loops: Any) -> None:
+def test_volume_attributes_class_is_reported_only_at_binding(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(volumeAttributesClassName="gold"))
         loops.api.put(PERSISTENT_VOLUME, make_volume("v", phase="", volumeAttributesClassName="gold"))
@@ -156,7 +156,7 @@ def test_the_class_of_attributes_is_told_when_a_claim_is_bound_and_not_after(loo
     loops.run(LOOPS, scenario)
 
 
-def test_a_claim_that_waits_for_its_pod_says_for_which(loops: Any) -> None:
+def test_wait_for_first_consumer_event_names_the_pod(loops: Any) -> None:
     async def scenario() -> None:
         spec = {"provisioner": "kubernetes.io/no-provisioner", "volumeBindingMode": "WaitForFirstConsumer"}
         loops.api.put(STORAGE_CLASS, {"metadata": {"name": "local"}, **spec})
@@ -175,7 +175,7 @@ def test_a_claim_that_waits_for_its_pod_says_for_which(loops: Any) -> None:
     ]
 
 
-def test_the_reason_of_a_pending_claim_outlasts_the_hour_that_events_are_kept(loops: Any) -> None:
+def test_pending_claim_event_is_repeated_before_it_expires(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(storageClassName=""))
         await loops.settle(3 * 3600)
@@ -185,7 +185,7 @@ def test_the_reason_of_a_pending_claim_outlasts_the_hour_that_events_are_kept(lo
     loops.run(LOOPS, scenario)
 
 
-def test_why_a_reserved_volume_is_never_bound_is_told_to_both(loops: Any) -> None:
+def test_mismatch_of_a_reserved_volume_is_reported_on_volume_and_claim(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(volumeMode="Block"))
         uid = loops.api.one(PERSISTENT_VOLUME_CLAIM, "data")["metadata"]["uid"]
@@ -201,7 +201,7 @@ def test_why_a_reserved_volume_is_never_bound_is_told_to_both(loops: Any) -> Non
     ]
 
 
-def test_a_claim_from_before_there_was_a_default_class_gets_it(loops: Any) -> None:
+def test_default_class_is_assigned_retroactively(loops: Any) -> None:
     """A claim that asks for volumes without a class does not get it."""
 
     def a_class(name: str, is_default: str) -> dict[str, Any]:
@@ -222,7 +222,7 @@ def test_a_claim_from_before_there_was_a_default_class_gets_it(loops: Any) -> No
     loops.run(LOOPS, scenario)
 
 
-def test_a_lost_volume_is_told(loops: Any) -> None:
+def test_lost_volume_is_reported(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(PERSISTENT_VOLUME, make_volume("v"))
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim())
@@ -236,7 +236,7 @@ def test_a_lost_volume_is_told(loops: Any) -> None:
     assert lost in loops.api.events()
 
 
-def test_of_two_claims_with_one_volume_the_wrong_one_is_lost(loops: Any) -> None:
+def test_misbound_claim_is_marked_lost(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(PERSISTENT_VOLUME, make_volume("v", claimRef=MINE | {"uid": "another"}))
         claim = make_claim(volumeName="v")
@@ -250,7 +250,7 @@ def test_of_two_claims_with_one_volume_the_wrong_one_is_lost(loops: Any) -> None
     assert loops.api.events() == [f"ClaimMisbound: {message}"]
 
 
-def test_a_claim_that_names_a_volume_that_does_not_suit_waits(loops: Any) -> None:
+def test_claim_naming_a_mismatched_volume_stays_pending(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(PERSISTENT_VOLUME, make_volume("v", "1Gi"))
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim("2Gi", volumeName="v"))
@@ -261,7 +261,7 @@ def test_a_claim_that_names_a_volume_that_does_not_suit_waits(loops: Any) -> Non
     assert 'VolumeMismatch: Cannot bind to requested volume "v": requested PV is too small' in loops.api.events()
 
 
-def test_a_claim_in_use_and_a_bound_volume_outlast_their_deletion(loops: Any) -> None:
+def test_claim_in_use_and_bound_volume_are_protected_from_deletion(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(PERSISTENT_VOLUME, make_volume("v"))
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim())
@@ -281,7 +281,7 @@ def test_a_claim_in_use_and_a_bound_volume_outlast_their_deletion(loops: Any) ->
     loops.run(LOOPS, scenario)
 
 
-def test_a_class_of_attributes_outlasts_its_deletion_until_no_claim_and_no_volume_names_it(loops: Any) -> None:
+def test_volume_attributes_class_is_protected_while_referenced(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(VOLUME_ATTRIBUTES_CLASS, {"metadata": {"name": "fast"}, "driverName": "d.example.com"})
         loops.api.put(PERSISTENT_VOLUME, make_volume("v", volumeAttributesClassName="fast"))
@@ -345,7 +345,7 @@ def test_a_directory_is_made_where_the_pod_runs_and_removed_with_its_claim(loops
     assert any(e.startswith("ProvisioningSucceeded: Successfully provisioned volume pvc-") for e in events)
 
 
-def test_the_former_class_is_made_for_a_claim_that_names_it(loops: Any) -> None:
+def test_legacy_class_is_created_for_a_claim_that_names_it(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(NODE, NODE_A)
         loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(storageClassName="fast"))
@@ -359,7 +359,7 @@ def test_the_former_class_is_made_for_a_claim_that_names_it(loops: Any) -> None:
     loops.run(LOOPS, scenario)
 
 
-def test_a_volume_of_a_node_that_left_is_let_go(loops: Any) -> None:
+def test_volume_of_a_removed_node_is_released(loops: Any) -> None:
     async def scenario() -> None:
         loops.api.put(NODE, NODE_A)
         loops.api.put(STORAGE_CLASS, local_class(volumeBindingMode="Immediate"))
@@ -375,7 +375,7 @@ def test_a_volume_of_a_node_that_left_is_let_go(loops: Any) -> None:
     loops.run(LOOPS, scenario)
 
 
-def test_what_a_directory_cannot_be_is_said() -> None:
+def test_unsupported_claim_options_are_reported() -> None:
     assert "block device" in unsupported(make_claim(volumeMode="Block"))
     assert unsupported(make_claim()) == ""
 
@@ -402,7 +402,7 @@ def test_only_directories_below_tmp_are_removed(tmp_path: Path) -> None:
             asyncio.run(remove_directory(path))
 
 
-def test_a_hand_made_directory_goes_with_its_claim_when_its_policy_says_so(loops: Any, monkeypatch: Any) -> None:
+def test_static_directory_is_deleted_under_reclaim_policy_delete(loops: Any, monkeypatch: Any) -> None:
     removed = []
 
     async def remove(path: str) -> None:
@@ -444,7 +444,7 @@ def test_a_volume_to_be_recycled_is_wiped_by_a_pod_and_free_again(loops: Any) ->
     loops.run([VolumeController], scenario)
 
 
-def test_one_free_volume_wakes_one_of_those_that_wait(loops: Any) -> None:
+def test_one_free_volume_requeues_one_waiting_claim(loops: Any) -> None:
     async def scenario() -> None:
         for number in range(30):
             loops.api.put(PERSISTENT_VOLUME_CLAIM, make_claim(name=f"c{number}"))

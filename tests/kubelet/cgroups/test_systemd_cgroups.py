@@ -91,14 +91,14 @@ def test_systemd_and_the_files_get_the_same_values_version_2(tmp_path: Path, bus
     assert found == {"cpu.weight": "20", "cpu.max": "51000 100000", "memory.max": "1048576"}
 
 
-def test_a_slice_is_stopped_before_its_folders_go(tmp_path: Path, busctl: Path) -> None:
+def test_slice_is_stopped_before_its_directories_are_removed(tmp_path: Path, busctl: Path) -> None:
     (tmp_path / "fs/cpu/a.slice/a-b.slice").mkdir(parents=True)
     asyncio.run(end_cgroup("/a.slice/a-b.slice", tmp_path / "fs"))
     assert busctl.read_text() == "StopUnit ss a-b.slice replace\n"
     assert not list((tmp_path / "fs/cpu/a.slice").iterdir())
 
 
-def test_the_folders_of_a_slice_go_without_systemd_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_slice_directories_are_removed_without_systemd_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     (tmp_path / "fs/cpu/a.slice").mkdir(parents=True)
     asyncio.run(end_cgroup("/a.slice", tmp_path / "fs"))
@@ -122,7 +122,7 @@ def test_a_failure_of_systemd_names_the_slice(tmp_path: Path, busctl: Path) -> N
         (False, False, "systemd", False),
     ],
 )
-def test_the_driver_is_what_was_said_or_that_of_the_hosts_containerd(
+def test_driver_is_the_configured_one_or_that_of_the_hosts_containerd(
     tmp_path: Path, booted: bool, host: bool, said: str, chosen: bool
 ) -> None:
     table = '[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options]'

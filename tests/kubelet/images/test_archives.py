@@ -36,7 +36,7 @@ def taken(content: bytes, image: str = WANTED) -> dict[str, bytes]:
         return {part.name: read.read() for part in found if (read := found.extractfile(part))}
 
 
-def test_other_images_stay_behind() -> None:
+def test_export_omits_other_images() -> None:
     index = {"schemaVersion": 2, "manifests": [manifest(OTHER), manifest(WANTED)]}
     docker = [{"RepoTags": [OTHER]}]
     parts = {LAYOUT: {"imageLayoutVersion": "1.0.0"}, "blobs_sha256_aa": b"layer", INDEX: index}
@@ -75,6 +75,6 @@ def test_an_image_that_is_wanted_by_digest_must_have_it() -> None:
         archive(**{INDEX: {"manifests": [manifest(WANTED)]}, "blobs_a": b"x" * 9000})[:4000],
     ],
 )
-def test_what_lacks_the_image_is_refused(content: bytes) -> None:
+def test_archive_without_the_image_is_rejected(content: bytes) -> None:
     with pytest.raises((ValueError, OSError)):
         taken(content)

@@ -83,7 +83,7 @@ def test_only_loaded_images_are_given() -> None:
         assert refused.value.status == HTTPStatus.NOT_FOUND
 
 
-def test_an_archive_that_breaks_off_does_not_look_whole(ctr: pytest.MonkeyPatch) -> None:
+def test_truncated_archive_is_not_accepted_as_complete(ctr: pytest.MonkeyPatch) -> None:
     ctr.setenv("EXPORT_ENDS", "1")
     with pytest.raises(ConnectionError):
         answer(LOADED)

@@ -55,12 +55,12 @@ def secret(name, where="registry.test:5000", user="ann", password="pw", kind="do
         ("index.docker.io", "registry.test/app", False),
     ],
 )
-def test_credentials_are_for_places(place, repository, fits):
+def test_credentials_match_registry_patterns(place, repository, fits):
     text = json.dumps({"auths": {place: {"username": "ann", "password": "pw"}}})
     assert bool(credentials_for([places(text, None)], [], repository)) is fits
 
 
-def test_the_most_particular_place_comes_first_and_the_nodes_own_last(tmp_path):
+def test_most_specific_credentials_come_first_and_node_credentials_last(tmp_path):
     (tmp_path / "config.json").write_text('{"auths": {"r.test": {"auth": "bm9kZTpwdw"}}}')
     text = '{"r.test": {"auth": "' + packed("all:pw") + '"}, "r.test/team": {"auth": "' + packed("team:pw:2") + '"}}'
     found = credentials_for([places(text, None, old=True)], file_places(tmp_path / "config.json"), "r.test/team/app")
@@ -69,7 +69,7 @@ def test_the_most_particular_place_comes_first_and_the_nodes_own_last(tmp_path):
 
 
 @pytest.mark.parametrize("text", ["{", "[]", '{"auths": {"a": {"auth": "!"}}}', '{"auths": {"a": {"auth": "YQ=="}}}'])
-def test_what_is_no_configuration_is_refused_without_showing_it(text):
+def test_invalid_docker_config_is_rejected_without_showing_it(text):
     spoiled = secret("s") | {"data": {".dockerconfigjson": packed(text)}}
     with pytest.raises(BadCredentials, match="not a Docker configuration"):
         secret_places(spoiled)
@@ -77,7 +77,7 @@ def test_what_is_no_configuration_is_refused_without_showing_it(text):
     assert "pw" not in repr(Credential("ann", "pw"))
 
 
-def test_who_pulled_what_outlives_the_agent(tmp_path):
+def test_pull_records_survive_an_agent_restart(tmp_path):
     file = tmp_path / "pulls.json"
     ann = Credential("ann", "pw", Origin("u1", "a", "reg"))
     PullRecords(file).pulled("sha256:1", "r.test/app", ann)
@@ -103,7 +103,7 @@ def test_who_pulled_what_outlives_the_agent(tmp_path):
         (Verification.ALL, False, False, False),
     ],
 )
-def test_who_must_show_credentials_for_an_image_that_is_there(tmp_path, verification, loaded, pulled, listed):
+def test_cached_image_requires_credentials_by_policy(tmp_path, verification, loaded, pulled, listed):
     """The image was loaded by hand, pulled by somebody, or comes from a listed place."""
     records = PullRecords(tmp_path / "pulls.json", verification, ["open.test/*"])
     ann = Credential("ann", "pw", Origin("u1", "a", "reg"))
@@ -135,7 +135,7 @@ def test_a_slow_pull_lets_others_pass():
     asyncio.run(main())
 
 
-def test_pull_secrets_reach_the_registry_and_keep_others_out():
+def test_pull_secrets_reach_the_registry_and_protect_the_cached_image():
     async def main():
         async with fake_node() as node:
             await node.client.create(SECRET, secret("reg"))
@@ -156,7 +156,7 @@ def test_pull_secrets_reach_the_registry_and_keep_others_out():
     asyncio.run(main())
 
 
-def test_more_pulls_than_the_node_may_make_are_tried_again():
+def test_pulls_above_the_rate_limit_are_retried():
     async def main():
         async with fake_node() as node:
             await node.stop()

@@ -41,13 +41,13 @@ GIB, MIB = 1024**3, 1024**2
         ({Signal.PROCESSES: Room(1, 100)}, Pressure()),
     ],
 )
-def test_pressure_is_little_left(headroom, pressure):
+def test_pressure_is_detected_below_the_threshold(headroom, pressure):
     watch = PressureWatch(DEFAULT_MARKS, 0.0)
     assert bool(watch.look(headroom, 0.0)) is bool(pressure.names)
     assert watch.pressure == pressure
 
 
-def test_marks_are_as_configured():
+def test_thresholds_follow_the_configuration():
     hard, soft = {"pid.available": "10%", "containerfs.available": "1%"}, {"memory.available": "1Gi"}
     marks = marks_of(hard, soft, {"memory.available": 90.0}, {"memory.available": "500Mi"})
     assert marks == (
@@ -57,7 +57,7 @@ def test_marks_are_as_configured():
     assert marks_of(None, {}, {}, {}) == DEFAULT_MARKS
 
 
-def test_a_soft_mark_waits_and_holds_until_enough_is_free():
+def test_soft_threshold_has_a_grace_period_and_a_minimum_reclaim():
     mark = Mark(Signal.MEMORY, ("1Gi",), 90.0, "500Mi")
     watch = PressureWatch([mark], 300.0)
 
@@ -82,18 +82,18 @@ def pod(uid, priority=0, **requests):
     }
 
 
-def test_who_fills_the_disk_goes_when_the_disk_is_full():
+def test_disk_pressure_evicts_the_largest_disk_user():
     pods = [pod("database", memory="1Mi"), pod("writer", memory="1Gi"), pod("entitled", ephemeral_storage="100Gi")]
     used = {"database": MIB, "writer": 50 * GIB, "entitled": 90 * GIB}
     assert victim(pods, used, Signal.DISK)["metadata"]["uid"] == "writer"
 
 
-def test_who_has_most_processes_goes_among_the_least_important():
+def test_pid_pressure_evicts_by_priority_then_process_count():
     pods = [pod("few"), pod("many"), pod("important", priority=9)]
     assert victim(pods, {"few": 1, "many": 50, "important": 500}, Signal.PROCESSES)["metadata"]["uid"] == "many"
 
 
-def test_the_message_names_who_took_more_than_requested():
+def test_eviction_message_names_containers_above_their_requests():
     mark = Mark(Signal.MEMORY, ("100Mi",))
     greedy = pod("greedy", memory="50Mi")
     message = eviction_message(mark, Room(90 * MIB, GIB), greedy, {"c": 60 * MIB})
@@ -113,7 +113,7 @@ def test_the_message_names_who_took_more_than_requested():
         (Pressure(disk=True), pod("critical", priority=2_000_000_000), True),
     ],
 )
-def test_a_node_under_pressure_takes_few(pressure, pod, taken):
+def test_node_under_pressure_restricts_admission(pressure, pod, taken):
     assert (refusal_under(pressure, pod) is None) is taken
 
 
@@ -138,7 +138,7 @@ def image(name, digests=("r/x@sha256:1",)):
     return ImageRecord(id=name, tags=(f"r/{name}:1",), digests=digests, size_bytes=10)
 
 
-def test_images_go_until_the_disk_has_room_again():
+def test_images_are_deleted_until_the_disk_is_below_the_threshold():
     async def main():
         clock, used = VirtualClock(), {"old", "older", "busy"}
         store = Store(*map(image, ("old", "busy", "older")), image("loaded", ()))
@@ -163,7 +163,7 @@ def test_images_go_until_the_disk_has_room_again():
     asyncio.run(main())
 
 
-def test_images_go_that_nobody_has_used_for_long():
+def test_images_unused_beyond_the_maximum_age_are_deleted():
     async def main():
         clock, store = VirtualClock(), Store(image("unused"))
         collector = ImageCollector(store, clock, ImageLimits(max_age_s=3600.0), lambda: ())
@@ -176,7 +176,7 @@ def test_images_go_that_nobody_has_used_for_long():
     asyncio.run(main())
 
 
-def test_as_few_as_possible_make_room_for_a_critical_pod():
+def test_critical_pod_preempts_as_few_pods_as_possible():
     critical = pod("critical", priority=2_000_000_000, cpu="2")
     others = [pod("small", cpu="1"), pod("large", cpu="3"), pod("other-critical", priority=2_000_000_001, cpu="4")]
 
@@ -193,7 +193,7 @@ def busy(name, cpu, **spec):
     return pod_object(name, containers=[{"name": "main", "image": "app:1", "resources": resources}], **spec)
 
 
-def test_a_critical_pod_pushes_others_out():
+def test_critical_pod_preempts_others():
     async def main():
         async with fake_node() as node:
             cpus = int(node.kubelet._context.allocatable["cpu"])
@@ -208,7 +208,7 @@ def test_a_critical_pod_pushes_others_out():
     asyncio.run(main())
 
 
-def test_under_memory_pressure_one_pod_goes_at_a_time():
+def test_memory_pressure_evicts_one_pod_at_a_time():
     async def main():
         async with fake_node() as node:
             for name in ("small", "large", "larger"):

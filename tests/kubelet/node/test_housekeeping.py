@@ -29,7 +29,7 @@ def pod(uid, request="0", priority=0):
     }
 
 
-def test_who_takes_more_than_asked_for_goes_first():
+def test_pod_above_its_request_is_evicted_first():
     pods = [pod("modest", "100Mi"), pod("greedy", "100Mi"), pod("greediest", "100Mi")]
     used = {"modest": 50 * MIB, "greedy": 150 * MIB, "greediest": 300 * MIB}
     assert victim(pods, used)["metadata"]["uid"] == "greediest"
@@ -40,7 +40,7 @@ def test_priority_comes_before_excess():
     assert victim(pods, {"important": 500 * MIB, "plain": MIB})["metadata"]["uid"] == "plain"
 
 
-def test_critical_pods_stay():
+def test_critical_pods_are_not_evicted():
     assert victim([pod("critical", priority=2_000_000_000)], {"critical": GIB}) is None
 
 
@@ -84,7 +84,7 @@ def writer(limit="", size_limit="", medium=""):
         (writer(), 9 * MIB, 9 * MIB, ""),
     ],
 )
-def test_who_writes_more_than_allowed_goes(pod, of_container, of_volume, why):
+def test_pod_above_its_ephemeral_storage_limit_is_evicted(pod, of_container, of_volume, why):
     assert excess(pod, {"c": of_container}, {"v": of_volume}) == why
 
 
@@ -101,7 +101,7 @@ def test_only_pods_with_limits_are_measured():
     assert not is_limited(writer()) and not is_limited(writer(size_limit="1Mi", medium="Memory"))
 
 
-def test_sizes_count_the_files_below(tmp_path):
+def test_directory_size_includes_nested_files(tmp_path):
     (tmp_path / "v" / "deep").mkdir(parents=True)
     (tmp_path / "v" / "deep" / "file").write_bytes(b"x" * 100_000)
     (tmp_path / "v" / "link").symlink_to("/usr")
@@ -109,7 +109,7 @@ def test_sizes_count_the_files_below(tmp_path):
     assert 100_000 <= found["v"] < 200_000 and found["missing"] == 0
 
 
-def test_the_pod_that_wrote_too_much_is_evicted_at_the_next_beat(tmp_path):
+def test_pod_above_its_storage_limit_is_evicted_at_the_next_check(tmp_path):
     containerd = ContainerdConfig(root=tmp_path, state=tmp_path, cni_conf_dir=tmp_path)
     config = KubeletConfig(node_name="n", node_ips=("10.0.0.1",), root_dir=tmp_path, containerd=containerd)
     volume = config.pod_dir("u") / "volumes" / "kubernetes.io~empty-dir" / "v"
@@ -137,7 +137,7 @@ class Reopening(FakeRuntime):
         self.path.write_text("new")
 
 
-def test_a_log_is_moved_aside_and_the_oldest_goes(tmp_path):
+def test_log_is_rotated_and_the_oldest_is_deleted(tmp_path):
     path = tmp_path / "0.log"
     runtime = Reopening(path)
     for number in range(4):

@@ -32,14 +32,14 @@ def config(**settings):
     return KubeletConfig(node_name="n", node_ips=("192.0.2.1",), root_dir=Path("/k"), containerd=containerd, **settings)
 
 
-def test_the_mark_for_eviction_and_huge_pages_are_not_offered():
+def test_eviction_threshold_and_huge_pages_are_not_allocatable():
     assert capacity(MACHINE, config())["memory"] == f"{8 * 1024**2}Ki"
     found = allocatable(MACHINE, config())
     assert found["memory"] == f"{7 * 1024 - 100}Mi"
     assert (found["cpu"], found["hugepages-2Mi"], found["pods"]) == ("4", "1Gi", "110")
 
 
-def test_what_is_reserved_is_not_offered():
+def test_reserved_resources_are_not_allocatable():
     settings = config(
         system_reserved={"cpu": "500m", "memory": "1Gi"},
         kube_reserved={"cpu": "100m", "ephemeral-storage": "10Gi", "pid": "768"},
@@ -60,7 +60,7 @@ def test_huge_pages_are_counted_by_their_size(tmp_path):
 
 
 @pytest.mark.parametrize("unified", [False, True])
-def test_burstable_pods_weigh_what_they_request_together(unified):
+def test_burstable_cgroup_weight_is_the_sum_of_requests(unified):
     async def story():
         async with fake_node() as node:
             root = node.config.cgroup_root
@@ -84,7 +84,7 @@ def test_burstable_pods_weigh_what_they_request_together(unified):
     asyncio.run(story())
 
 
-def test_what_others_add_to_a_nodes_capacity_is_offered():
+def test_extended_resources_in_capacity_become_allocatable():
     async def story():
         async with fake_node() as node:
 

@@ -21,7 +21,7 @@ def test_the_node_registers_and_keeps_its_lease():
     scenario(story)
 
 
-def test_a_node_that_seldom_tells_its_status_stays_alive():
+def test_lease_keeps_a_node_alive_between_rare_status_reports():
     async def story(node):
         await node.stop()
         node.config = replace(node.config, heartbeat_s=300.0, lease_s=20)
@@ -35,7 +35,7 @@ def test_a_node_that_seldom_tells_its_status_stays_alive():
     scenario(story)
 
 
-def test_a_node_that_was_given_up_says_that_it_is_back():
+def test_node_marked_unknown_reports_ready_again():
     async def story(node):
         unknown = {"status": {"conditions": [{"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}]}}
         await node.client.patch(NODE, "node-a", unknown, patch_type=PatchType.STRATEGIC, subresource="status")

@@ -29,7 +29,7 @@ async def waiting(node):
     return {name: condition["reason"] for name, condition in pending.items() if condition}
 
 
-def test_a_waiting_resize_holds_only_what_it_was_granted_and_the_important_pod_comes_first():
+def test_deferred_resize_holds_only_its_allocation_and_priority_goes_first():
     async def story():
         async with fake_node() as node:
             whole = amount("cpu", node.kubelet._allocatable()["cpu"])
@@ -51,7 +51,7 @@ def test_a_waiting_resize_holds_only_what_it_was_granted_and_the_important_pod_c
     asyncio.run(story())
 
 
-def test_a_critical_pod_gets_what_it_asks_for_at_the_cost_of_others():
+def test_critical_pod_resize_preempts_others():
     async def story():
         async with fake_node() as node:
             large = amount("cpu", node.kubelet._allocatable()["cpu"]) * 2 // 3
@@ -68,7 +68,7 @@ def test_a_critical_pod_gets_what_it_asks_for_at_the_cost_of_others():
     asyncio.run(story())
 
 
-def test_a_pod_that_has_left_the_api_gives_its_place_away_at_once():
+def test_pod_deleted_from_the_api_frees_its_resources_immediately():
     async def story():
         async with fake_node() as node:
             large = amount("cpu", node.kubelet._allocatable()["cpu"]) * 2 // 3
@@ -94,7 +94,7 @@ def with_memory_only():
     return pod_object(containers=[{"name": "main", "image": "app:1", "resources": resources}])
 
 
-def test_a_waiting_resize_that_adds_a_request_holds_nothing_of_it():
+def test_deferred_resize_reserves_nothing_for_an_added_request():
     async def story():
         async with fake_node() as node:
             large = amount("cpu", node.kubelet._allocatable()["cpu"]) * 2 // 3
@@ -112,7 +112,7 @@ def test_a_waiting_resize_that_adds_a_request_holds_nothing_of_it():
     asyncio.run(story())
 
 
-def test_a_container_that_starts_while_a_resize_waits_gets_what_was_granted():
+def test_container_started_during_a_deferred_resize_gets_the_allocated_resources():
     async def story():
         async with fake_node() as node:
             large = amount("cpu", node.kubelet._allocatable()["cpu"]) * 2 // 3
@@ -134,7 +134,7 @@ def test_a_container_that_starts_while_a_resize_waits_gets_what_was_granted():
     asyncio.run(story())
 
 
-def test_a_resize_waits_on_under_a_new_agent():
+def test_deferred_resize_survives_an_agent_restart():
     async def story():
         async with fake_node() as node:
             large = amount("cpu", node.kubelet._allocatable()["cpu"]) * 2 // 3
@@ -155,7 +155,7 @@ def test_a_resize_waits_on_under_a_new_agent():
     asyncio.run(story())
 
 
-def test_a_resize_that_came_while_no_agent_ran_waits_for_room_too():
+def test_resize_requested_while_the_agent_was_down_is_deferred_too():
     async def story():
         async with fake_node() as node:
             large = amount("cpu", node.kubelet._allocatable()["cpu"]) * 2 // 3

@@ -35,7 +35,7 @@ class Announced:
             yield await self.said.get()
 
 
-def test_critical_pods_end_last_and_none_is_taken():
+def test_critical_pods_stop_last_and_new_pods_are_rejected():
     async def main():
         async with fake_node() as node:
             node.runtime.ignores_sigterm |= {"main"}
@@ -68,7 +68,7 @@ def test_critical_pods_end_last_and_none_is_taken():
     asyncio.run(main())
 
 
-def test_pods_end_by_priority_where_the_node_says_so():
+def test_pods_stop_by_priority_if_configured():
     """Upstream's groups: a pod belongs to the highest one that its priority reaches, and to the first if it reaches
     none."""
     stages = replace(CONFIG, shutdown_grace_by_priority=((1000, 20.0), (10, 10.0), (100000, 5.0))).shutdown_stages
@@ -77,7 +77,7 @@ def test_pods_end_by_priority_where_the_node_says_so():
     assert found == {0: 0, 10: 0, 999: 0, 1000: 1, 200000: 2}
 
 
-def test_the_bus_is_understood():
+def test_dbus_messages_are_parsed():
     signal = b'{"type":"signal","member":"PrepareForShutdown","payload":{"type":"b","data":[%s]}}'
     assert announced(signal % b"true") is True
     assert announced(signal % b"false") is False

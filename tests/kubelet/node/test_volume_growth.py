@@ -28,7 +28,7 @@ STORAGE = {"accessModes": ["ReadWriteOnce"], "storageClassName": "disks", "volum
         ("vfat", ""),
     ],
 )
-def test_each_file_system_has_its_program(kind: str, command: str) -> None:
+def test_each_file_system_has_its_resize_program(kind: str, command: str) -> None:
     assert " ".join(growing_command(kind, DEVICE, PLACE)) == command
 
 
@@ -49,11 +49,11 @@ def test_each_file_system_has_its_program(kind: str, command: str) -> None:
         ({"capacity": {"storage": "1Gi"}, "allocatedResourceStatuses": {"storage": "ControllerResizeInProgress"}}, ""),
     ],
 )
-def test_a_resize_that_a_controller_leads_waits_for_the_nodes_turn(status: Object, size: str) -> None:
+def test_controller_led_resize_waits_for_node_expansion(status: Object, size: str) -> None:
     assert wanted_size({"spec": {"capacity": {"storage": "2Gi"}}}, {"status": status}) == size
 
 
-def test_what_the_claim_said_of_the_resize_goes_with_its_end() -> None:
+def test_resize_conditions_are_cleared_on_completion() -> None:
     other = {"type": "ModifyingVolume", "status": "True"}
     claim = {
         "status": {
@@ -108,9 +108,7 @@ def test_a_claim_learns_that_its_volume_has_grown_while_a_pod_uses_it(tmp_path: 
     asyncio.run(story())
 
 
-def test_a_disk_that_cannot_grow_is_told_and_tried_ever_more_seldom(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_failed_expansion_is_reported_and_retried_with_backoff(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     tries = []
 
     async def refuse(device: Path, mounted_at: Path) -> None:
@@ -133,7 +131,7 @@ def test_a_disk_that_cannot_grow_is_told_and_tried_ever_more_seldom(
     asyncio.run(story())
 
 
-def test_a_volume_that_is_only_read_does_not_grow(tmp_path: Path) -> None:
+def test_read_only_volume_is_not_expanded(tmp_path: Path) -> None:
     async def story() -> None:
         async with fake_node() as node:
             await _with_volume(node, tmp_path, readOnly=True)
@@ -142,7 +140,7 @@ def test_a_volume_that_is_only_read_does_not_grow(tmp_path: Path) -> None:
     asyncio.run(story())
 
 
-def test_a_volume_that_grew_while_nobody_used_it_grows_with_its_next_pod(tmp_path: Path) -> None:
+def test_offline_expansion_completes_with_the_next_pod(tmp_path: Path) -> None:
     async def story() -> None:
         async with fake_node() as node:
             await _with_volume(node, tmp_path, readOnly=True)

@@ -96,7 +96,7 @@ def test_a_plugin_is_registered_while_its_socket_exists(tmp_path):
     ("info", "reason"),
     [({"name": "unwanted"}, "no version in common"), ({"type": "Other"}, "no handler registered for plugin type")],
 )
-def test_a_rejected_plugin_is_told_why(tmp_path, info, reason):
+def test_rejected_plugin_gets_the_reason(tmp_path, info, reason):
     async def scenario():
         async with watched(tmp_path) as (registry, _):
             async with registrar(registry / "a.sock", **info) as statuses:

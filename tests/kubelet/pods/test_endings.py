@@ -9,7 +9,7 @@ from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import scenario
 
 
-def test_deletion_stops_removes_and_tells_the_api():
+def test_deletion_stops_and_removes_containers_and_deletes_the_pod():
     async def story(node):
         await node.create(pod_object(terminationGracePeriodSeconds=7))
         await node.client.delete(POD, "web", "default")
@@ -35,7 +35,7 @@ def test_the_pre_stop_hook_uses_up_the_grace_period():
     scenario(story)
 
 
-def test_an_ending_pod_is_not_asked_whether_it_lives():
+def test_terminating_pod_gets_no_liveness_probes():
     async def story(node):
         hook = {"preStop": {"sleep": {"seconds": 20}}}
         probe = {"exec": {"command": ["check"]}, "periodSeconds": 1, "failureThreshold": 1}
@@ -51,7 +51,7 @@ def test_an_ending_pod_is_not_asked_whether_it_lives():
     scenario(story)
 
 
-def test_a_pod_that_a_finalizer_keeps_shows_how_it_ended():
+def test_pod_held_by_a_finalizer_shows_its_final_status():
     async def story(node):
         pod = pod_object(terminationGracePeriodSeconds=7)
         pod["metadata"]["finalizers"] = ["example.org/keep"]
@@ -91,7 +91,7 @@ def test_a_deadline_ends_the_pod():
     scenario(story)
 
 
-def test_a_pod_that_the_api_forgot_is_ended():
+def test_pod_removed_from_the_api_is_terminated():
     async def story(node):
         await node.create(pod_object())
         await node.stop()
@@ -103,7 +103,7 @@ def test_a_pod_that_the_api_forgot_is_ended():
     scenario(story)
 
 
-def test_a_start_that_has_begun_comes_to_its_end_though_the_pod_goes():
+def test_container_start_in_progress_completes_despite_deletion():
     async def story(node):
         start, ended = node.runtime.start_container, []
 

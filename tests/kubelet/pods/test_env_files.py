@@ -24,10 +24,10 @@ def test_values_are_literal(key, value):
 
 
 @pytest.mark.parametrize("text", ["A", "A=1", "A ='1'", "='1'", "A='1", "A='1' 2", 'A="1"'])
-def test_what_is_not_of_the_form_is_wrong(text):
+def test_malformed_line_is_rejected(text):
     with pytest.raises(WrongEnvFile, match="line 1: "):
         value_in(text, "A")
 
 
-def test_what_follows_the_key_is_not_looked_at():
+def test_lines_after_the_key_are_not_parsed():
     assert value_in("A='1'\nB", "A") == "1"

@@ -117,7 +117,7 @@ def test_values_come_from_keys_fields_and_resources():
         ),
     ],
 )
-def test_what_is_missing_is_named(container, message):
+def test_missing_source_is_named(container, message):
     with pytest.raises(ConfigProblem, match=message):
         environment(**container)
 
@@ -141,7 +141,7 @@ def service(name, namespace="default", ip="10.96.0.5", ports=((80, "http"), (443
     return {"metadata": {"name": name, "namespace": namespace}, "spec": {"clusterIP": ip, "ports": listed}}
 
 
-def test_services_of_the_namespace_and_the_api_are_announced():
+def test_service_variables_include_the_namespace_and_the_api():
     services = [
         service("my-db"),
         service("kubernetes", ip="10.96.0.1"),
@@ -156,7 +156,7 @@ def test_services_of_the_namespace_and_the_api_are_announced():
     assert not [name for name in found if name.startswith(("FAR", "H_"))]
 
 
-def test_without_links_only_the_api_is_announced():
+def test_without_service_links_only_the_api_variables_are_set():
     found = service_variables([service("my-db"), service("kubernetes")], "default", links=False)
     assert {name.split("_")[0] for name in found} == {"KUBERNETES"}
 

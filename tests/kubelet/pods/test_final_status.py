@@ -37,13 +37,13 @@ def ended(*, deleted, **spec):
 
 
 @pytest.mark.parametrize("deleted", [True, False])
-def test_a_container_whose_turn_had_come_has_failed(deleted):
+def test_container_that_was_due_to_start_is_reported_failed(deleted):
     status = ended(deleted=deleted, containers=[HELD])
     assert status["phase"] == "Failed"
     assert status["containerStatuses"][0]["state"] == LOST
 
 
-def test_a_container_whose_turn_had_not_come_still_waits():
+def test_container_that_was_not_due_to_start_stays_waiting():
     inits = [HELD | {"name": "first"}, {"name": "second", "image": "app:1"}]
     status = ended(deleted=False, initContainers=inits)
     assert [init["state"] for init in status["initContainerStatuses"]] == [LOST, INITIALIZING]

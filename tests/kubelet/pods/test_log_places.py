@@ -47,14 +47,14 @@ def test_logs_have_upstreams_names(config):
     assert not link.readlink().is_absolute()
 
 
-def test_long_names_are_cut_to_what_a_file_may_be_called(config):
+def test_long_names_are_truncated_to_the_file_name_limit(config):
     long = {"metadata": {"name": "w" * 250, "namespace": "shop", "uid": "u-1"}}
     link_log(config, long, RUN)
     (link,) = (config.system_logs / "containers").iterdir()
     assert len(link.name) == 255 and link.name.endswith("w_.log")
 
 
-def test_the_log_of_a_run_goes_with_it(config):
+def test_log_is_deleted_with_its_container(config):
     log = written(config)
     log.with_name("2.log.20261219-000000.gz").touch()
     log.with_name("3.log").touch()

@@ -81,7 +81,7 @@ def test_resolver_settings_follow_the_policy(spec, servers, searches, options):
     assert dns(**spec) == DnsConfig(servers, searches, options)
 
 
-def test_resolvers_get_no_more_than_they_take():
+def test_resolver_settings_are_truncated_to_their_limits():
     wanted = {"nameservers": ["1.1.1.1", "2.2.2.2", "3.3.3.3"], "searches": ["a." * 120 + "com", "x" * 254]}
     found, omitted = pod_dns(pod(dnsConfig=wanted), HOST_DNS, ("10.96.0.10",), "cluster.local")
     assert found.servers == ("10.96.0.10", "1.1.1.1", "2.2.2.2")
@@ -147,12 +147,12 @@ def test_requests_and_limits_become_shares_quota_and_bytes():
     assert found.oom_score_adj == 750
 
 
-def test_no_requests_means_least_shares_and_first_to_be_killed():
+def test_no_requests_means_minimum_shares_and_the_highest_oom_score():
     found = container_resources(pod([{"name": "main"}]), {"name": "main"}, TRAITS)
     assert (found.cpu_shares, found.cpu_quota, found.memory_limit_bytes, found.oom_score_adj) == (2, 0, 0, 1000)
 
 
-def test_guaranteed_pods_are_spared():
+def test_guaranteed_pods_get_a_low_oom_score():
     container = resources({"cpu": "1", "memory": "1Gi"}, {"cpu": "1", "memory": "1Gi"})
     assert container_resources(pod([container]), container, TRAITS).oom_score_adj == -997
     assert pod_cgroup("/n", pod([container])) == "/n/kubepods/podu-1"
@@ -169,7 +169,7 @@ def test_limits_of_the_whole_pod_hold_for_containers_without_their_own():
     ]
 
 
-def test_who_is_killed_first_takes_the_whole_pods_request_and_sidecars_into_account():
+def test_oom_score_accounts_for_pod_level_requests_and_sidecars():
     sidecar = {"name": "proxy", "restartPolicy": "Always", "resources": {"requests": {"memory": "0"}}}
     main = resources({"memory": "1Gi"})
     inits = {"initContainers": [sidecar]}
@@ -178,7 +178,7 @@ def test_who_is_killed_first_takes_the_whole_pods_request_and_sidecars_into_acco
     assert [container_resources(whole, c, TRAITS).oom_score_adj for c in (main, sidecar)] == [500, 500]
 
 
-def test_containers_of_cgroup_v2_are_not_swapped_out_and_die_whole():
+def test_cgroup_v2_containers_have_no_swap_and_are_oom_killed_as_a_group():
     found = container_resources(pod(), {"name": "main"}, CgroupTraits(GIB, is_unified=True, swap_bytes=0))
     assert found.unified == {"memory.oom.group": "1", "memory.swap.max": "0"}
     without = container_resources(pod(), {"name": "main"}, CgroupTraits(GIB, is_unified=True))
@@ -214,7 +214,7 @@ def test_huge_pages_are_limited_to_what_is_asked_for():
     assert [(limit.page_size, limit.limit) for limit in limits] == [("2MB", 4 * 1024**2), ("1GB", 0)]
 
 
-def test_best_effort_pods_get_what_the_others_leave():
+def test_qos_class_cgroups_get_their_shares_and_limits():
     busy = pod([resources({"cpu": "1900m"})])
     found = class_resources([busy, busy, pod()], {"cpu": 4000, "memory": GIB, "pids": 1000})
     assert {name: group.cpu_shares for name, group in found.items()} == {
@@ -225,7 +225,7 @@ def test_best_effort_pods_get_what_the_others_leave():
     assert (found["Guaranteed"].memory_limit_bytes, found["Guaranteed"].pids_limit) == (GIB, 1000)
 
 
-def test_a_pod_is_limited_where_each_of_its_containers_is():
+def test_pod_has_a_limit_only_if_all_its_containers_do():
     whole = pod([resources({}, {"cpu": "1", "memory": "1Gi"}), resources({}, {"cpu": "500m"})])
     found = pod_level_resources(whole)
     assert (found.cpu_quota, found.memory_limit_bytes) == (150_000, 0)
@@ -248,12 +248,12 @@ def test_a_pod_is_limited_where_each_of_its_containers_is():
         ("a@sha256:" + "0" * 64, "docker.io/library/a@sha256:" + "0" * 64),
     ],
 )
-def test_image_names_are_completed(name, full):
+def test_image_names_are_normalized(name, full):
     assert normalise(name) == full
 
 
 @pytest.mark.parametrize("name", ["UPPER", "a b", "", ":1"])
-def test_what_is_no_image_name_is_refused(name):
+def test_invalid_image_name_is_rejected(name):
     with pytest.raises(ValueError):
         normalise(name)
 
@@ -281,7 +281,7 @@ def test_container_settings_win_over_the_pods():
     assert found.seccomp.kind is ProfileKind.RUNTIME_DEFAULT
 
 
-def test_a_group_alone_comes_with_the_user_that_the_image_means():
+def test_run_as_group_alone_uses_the_images_user():
     found = container_security(pod(securityContext={"runAsGroup": 3000}), {"name": "main"}, IMAGE)
     assert (found.run_as_user, found.run_as_group) == (0, 3000)
 
@@ -303,7 +303,7 @@ def test_profiles_of_the_container_win_over_the_pods():
     assert (plain.apparmor, plain.selinux, plain.strict_groups) == (None, None, False)
 
 
-def test_how_hot_processors_are_is_hidden(tmp_path):
+def test_thermal_throttle_paths_are_masked(tmp_path):
     hidden = tmp_path / "devices/system/cpu/cpu3/thermal_throttle"
     hidden.mkdir(parents=True)
     assert masked_paths(tmp_path)[-1] == str(hidden)
@@ -341,7 +341,7 @@ def test_namespaces_are_shared_as_asked():
 CONTAINERD = ContainerdConfig(root=Path("/r"), state=Path("/s"), cni_conf_dir=Path("/n"))
 
 
-def test_a_sandbox_carries_what_is_needed_to_find_and_end_it():
+def test_sandbox_has_the_metadata_to_find_and_stop_it():
     config = KubeletConfig(node_name="n", node_ips=("192.0.2.1",), root_dir=Path("/k"), containerd=CONTAINERD)
     ports = [{"containerPort": 80, "hostPort": 8080, "protocol": "TCP"}, {"containerPort": 81}]
     found = sandbox_config(pod([{"name": "main", "ports": ports}]), 2, config, HOST_DNS)
@@ -362,7 +362,7 @@ def test_a_sandbox_has_the_runtimes_own_seccomp_profile_and_not_the_pods():
     assert found.seccomp == SecurityProfile(ProfileKind.RUNTIME_DEFAULT)
 
 
-def test_a_runtime_with_machines_of_its_own_knows_how_large_they_must_be():
+def test_sandbox_reports_its_resources_for_vm_runtimes():
     config = KubeletConfig(node_name="n", node_ips=("192.0.2.1",), root_dir=Path("/k"), containerd=CONTAINERD)
     containers = [resources({}, {"cpu": "1", "memory": "1Gi"}), resources({}, {"cpu": "500m", "memory": "1Gi"})]
     found = sandbox_config(pod(containers, overhead={"cpu": "250m", "memory": "128Mi"}), 0, config, HOST_DNS)
@@ -370,7 +370,7 @@ def test_a_runtime_with_machines_of_its_own_knows_how_large_they_must_be():
     assert (found.overhead.memory_limit_bytes, found.overhead.cpu_quota) == (128 * 1024**2, 25_000)
 
 
-def test_containerd_is_told_of_this_host():
+def test_containerd_configuration_fits_the_host():
     text = config_toml(CONTAINERD, HostTraits(may_lower_oom_score=False, snapshotter="native"))
     assert "restrict_oom_score_adj = true" in text
     assert 'snapshotter = "native"' in text
@@ -383,7 +383,7 @@ def test_the_file_system_of_a_path_is_the_nearest_mount():
     assert filesystem_of(Path("/var/library"), mountinfo) == "ext4"
 
 
-def test_a_node_refuses_what_it_cannot_hold():
+def test_node_rejects_a_pod_that_does_not_fit():
     allocatable = {"cpu": "2", "memory": "4Gi", "pods": "2"}
     one = pod([resources({"cpu": "1500m"})])
     assert refusal(one, [], allocatable, None) is None
@@ -421,11 +421,11 @@ def test_a_node_refuses_what_it_cannot_hold():
         ),
     ],
 )
-def test_a_node_refuses_what_it_would_have_to_ignore(spec, reason, message):
+def test_node_rejects_a_pod_with_unsupported_features(spec, reason, message):
     assert refusal(pod(**spec), [], {}, node_object()) == (reason, message)
 
 
-def test_a_node_admits_what_it_can_do():
+def test_node_admits_a_pod_with_supported_features():
     able = {**node_object(), "status": {"features": {"supplementalGroupsPolicy": True}}}
     strict = {"supplementalGroupsPolicy": "Strict"}
     assert refusal(pod(os={"name": "linux"}, securityContext=strict), [], {}, able) is None
@@ -440,7 +440,7 @@ def node_object(*taints, **labels):
     return {"metadata": {"name": "node-a", "labels": labels}, "spec": {"taints": list(taints)}}
 
 
-def test_a_node_refuses_pods_that_want_another_kind_of_node():
+def test_node_rejects_pods_with_mismatched_selectors():
     def affinity(**requirement):
         required = {"nodeSelectorTerms": [{"matchExpressions": [requirement]}]}
         return {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": required}}
@@ -454,7 +454,7 @@ def test_a_node_refuses_pods_that_want_another_kind_of_node():
         assert message == "Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector"
 
 
-def test_a_node_refuses_pods_that_do_not_tolerate_what_ends_pods_there():
+def test_node_rejects_pods_that_do_not_tolerate_no_execute_taints():
     ends, keeps_off = ({"key": "maintenance", "effect": effect} for effect in ("NoExecute", "NoSchedule"))
     assert refusal(pod(), [], {}, node_object(keeps_off)) is None
     reason, message = refusal(pod(), [], {}, node_object(ends))
@@ -485,7 +485,7 @@ def test_a_pods_cgroup_is_written_once_in_version_two(tmp_path):
     assert (cpu_weight(1024), cpu_weight(262144)) == (39, 10000)
 
 
-def test_whether_swap_can_be_limited_shows_in_a_group_below_the_topmost(tmp_path):
+def test_swap_limit_support_is_detected_in_a_child_cgroup(tmp_path):
     assert not limits_swap("/n", tmp_path)
     (tmp_path / "cgroup.controllers").touch()
     assert not limits_swap("/n", tmp_path)

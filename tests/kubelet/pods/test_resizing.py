@@ -34,7 +34,7 @@ async def resize(node, cpu, memory="64Mi"):
     await node.settle()
 
 
-def test_a_running_container_is_given_more_without_a_restart():
+def test_running_container_is_resized_without_a_restart():
     async def story(node):
         await node.create(pod_object(containers=sized("100m")))
         await resize(node, "200m")
@@ -87,7 +87,7 @@ def test_a_resize_is_in_progress_until_its_container_has_restarted():
     scenario(story)
 
 
-def test_a_pod_is_widened_before_a_container_restarts_with_more():
+def test_pod_cgroup_grows_before_a_container_restarts_with_more():
     async def story(node):
         (node.config.cgroup_root / "cpu").mkdir(parents=True)
         policy = [{"resourceName": "cpu", "restartPolicy": "RestartContainer"}]
@@ -105,7 +105,7 @@ def test_a_pod_is_widened_before_a_container_restarts_with_more():
     scenario(story)
 
 
-def test_a_resize_that_cannot_be_given_is_pending():
+def test_resize_that_does_not_fit_is_pending():
     async def story(node):
         await node.create(pod_object(containers=sized("100m")))
         await resize(node, "100000")
@@ -130,7 +130,7 @@ async def told(node):
     return sorted((reason, words, json.loads(shown)["generation"]) for reason, words, shown in split)
 
 
-def test_the_steps_of_a_resize_are_told_by_events():
+def test_resize_steps_are_reported_as_events():
     async def story(node):
         await node.create(pod_object(containers=sized("100m")))
         assert await told(node) == []
@@ -177,7 +177,7 @@ def test_memory_is_not_lowered_below_what_is_in_use():
 
 
 @pytest.mark.parametrize("is_reported", [False, True])
-def test_a_new_agent_does_again_only_what_was_not_reported(is_reported):
+def test_restarted_agent_repeats_only_unreported_resizes(is_reported):
     async def story(node):
         await node.create(pod_object(containers=sized("100m")))
         if not is_reported:

@@ -14,7 +14,7 @@ from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import scenario
 
 
-def test_a_crashing_container_waits_ever_longer():
+def test_crashing_container_restarts_with_backoff():
     async def story(node):
         node.runtime.ends_at_once["main"] = 1
         began_s = node.clock.now()
@@ -38,7 +38,7 @@ def test_a_crashing_container_waits_ever_longer():
     scenario(story)
 
 
-def test_a_crashing_container_waits_no_longer_than_its_node_says():
+def test_crash_loop_backoff_respects_the_configured_maximum():
     async def story(node):
         await node.stop()
         node.config = replace(node.config, restart_backoff_max_s=4.0)
@@ -104,7 +104,7 @@ def test_a_failing_post_start_hook_restarts_the_container():
     scenario(story)
 
 
-def test_a_lost_sandbox_is_made_anew_with_everything_in_it():
+def test_lost_sandbox_is_recreated_with_its_containers():
     async def story(node):
         await node.create(pod_object())
         await node.runtime.stop_sandbox("box-1")
@@ -118,7 +118,7 @@ def test_a_lost_sandbox_is_made_anew_with_everything_in_it():
 
 
 @pytest.mark.parametrize(("policy", "phase", "runs"), [("Always", "Running", 2), ("Never", "Failed", 1)])
-def test_a_run_whose_record_is_gone_counts_as_ended(policy, phase, runs):
+def test_container_missing_from_the_runtime_counts_as_terminated(policy, phase, runs):
     async def story(node):
         await node.create(pod_object(restartPolicy=policy))
         del node.runtime.found[node.runtime.running("main").id]
@@ -132,7 +132,7 @@ def test_a_run_whose_record_is_gone_counts_as_ended(policy, phase, runs):
 
 
 @pytest.mark.parametrize(("policy", "runs"), [("Always", 2), ("Never", 1)])
-def test_what_went_while_no_agent_was_there_counts_as_ended(policy, runs):
+def test_container_removed_while_the_agent_was_down_counts_as_terminated(policy, runs):
     async def story(node):
         await node.create(pod_object(restartPolicy=policy))
         await node.stop()
@@ -145,7 +145,7 @@ def test_what_went_while_no_agent_was_there_counts_as_ended(policy, runs):
     scenario(story)
 
 
-def test_a_record_that_somebody_clears_away_is_not_a_reason_to_run_again():
+def test_removed_finished_container_is_not_run_again():
     async def story(node):
         await node.create(pod_object(containers=[{"name": n, "image": "app:1"} for n in "ab"], restartPolicy="Never"))
         ended = node.runtime.running("a").id
@@ -161,7 +161,7 @@ def test_a_record_that_somebody_clears_away_is_not_a_reason_to_run_again():
     scenario(story)
 
 
-def test_another_image_restarts_what_runs_and_nothing_that_has_ended():
+def test_image_change_restarts_only_running_containers():
     async def story(node):
         containers = [{"name": name, "image": "app:1"} for name in ("a", "b")]
         await node.create(pod_object(containers=containers, restartPolicy="Never"))
@@ -182,7 +182,7 @@ async def set_image(node, image):
     await node.settle()
 
 
-def test_another_image_does_not_wait_for_the_one_that_crashed():
+def test_image_change_skips_the_crash_loop_backoff():
     async def story(node):
         node.runtime.ends_at_once["main"] = 1
         await node.create(pod_object())
@@ -195,7 +195,7 @@ def test_another_image_does_not_wait_for_the_one_that_crashed():
     scenario(story)
 
 
-def test_another_image_does_not_wait_for_the_one_that_cannot_be_pulled():
+def test_image_change_skips_the_pull_backoff():
     async def story(node):
         node.runtime.refuse["pull_image"] = "not found"
         await node.create(pod_object(containers=[{"name": "main", "image": "misspelt:1"}]))
@@ -255,7 +255,7 @@ def test_a_rule_restarts_all_containers_in_place():
 
 
 @pytest.mark.parametrize("is_interrupted", [False, True])
-def test_containers_that_end_for_a_restart_of_all_do_not_end_the_pod(is_interrupted):
+def test_restart_of_all_containers_does_not_end_the_pod(is_interrupted):
     async def story(node):
         rules = [{"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}}]
         watcher = {"name": "watcher", "image": "app:1", "restartPolicy": "Always", "restartPolicyRules": rules}
@@ -273,7 +273,7 @@ def test_containers_that_end_for_a_restart_of_all_do_not_end_the_pod(is_interrup
     scenario(story)
 
 
-def test_a_clock_that_is_put_back_holds_nothing_up():
+def test_clock_set_back_delays_no_restart():
     async def story(node):
         node.runtime.ends_at_once["main"] = 1
         await node.create(pod_object(activeDeadlineSeconds=200))
@@ -303,7 +303,7 @@ class LateServices:
         return await self._client.list(resource, *arguments, **options)
 
 
-def test_an_agent_that_waits_for_services_takes_no_pod_for_an_orphan():
+def test_agent_waiting_for_services_treats_no_pod_as_an_orphan():
     async def story(node):
         await node.create(pod_object())
         await node.stop()

@@ -46,7 +46,7 @@ def scenario(story):
     asyncio.run(main())
 
 
-def test_a_file_is_a_pod_with_a_mirror():
+def test_manifest_file_becomes_a_pod_with_a_mirror():
     async def story(node):
         mirror = await node.pod("web-node-a")
         assert condition_is(mirror, "Ready")
@@ -58,7 +58,7 @@ def test_a_file_is_a_pod_with_a_mirror():
     scenario(story)
 
 
-def test_who_deletes_the_mirror_gets_another():
+def test_deleted_mirror_pod_is_recreated():
     async def story(node):
         old = await node.pod("web-node-a")
         await node.client.delete(POD, "web-node-a", "default")
@@ -82,7 +82,7 @@ def test_the_next_agent_finds_its_pods_again():
     scenario(story)
 
 
-def test_a_changed_file_replaces_the_pod_and_a_slip_in_it_does_not():
+def test_changed_file_replaces_the_pod_unless_it_is_invalid():
     async def story(node):
         (node.files / "web.yaml").write_text(MANIFEST + "  containers: {")
         await node.advance(25)
@@ -105,7 +105,7 @@ def test_a_removed_file_ends_the_pod():
     scenario(story)
 
 
-def test_mirrors_go_when_a_node_has_no_static_pods_any_more():
+def test_mirror_pods_are_deleted_when_static_pods_are_disabled():
     async def story(node):
         await node.stop()
         node.config = replace(node.config, static_pod_path=None)
@@ -130,7 +130,7 @@ def test_mirrors_go_when_a_node_has_no_static_pods_any_more():
         MANIFEST + "  volumes: [{name: v, azureFile: {secretName: s, shareName: x}}]",
     ],
 )
-def test_what_cannot_run_without_the_api_is_refused(text):
+def test_static_pod_that_references_api_objects_is_rejected(text):
     with pytest.raises(BadManifest):
         static_pod(text.encode(), Path("/m/a.yaml"), "node-a")
 
@@ -149,7 +149,7 @@ class Page(BaseHTTPRequestHandler):
         """Keeps the test's output clean."""
 
 
-def test_a_page_may_say_which_pods_a_node_runs(monkeypatch):
+def test_static_pods_are_read_from_a_url(monkeypatch):
     monkeypatch.setenv("no_proxy", "127.0.0.1")
 
     async def main():

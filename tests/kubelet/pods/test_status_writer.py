@@ -51,5 +51,5 @@ def test_newest_status_arrives_after_refused_writes(error):
 
 
 @pytest.mark.parametrize("pod", [None, {"metadata": {**POD["metadata"], "uid": "2"}}])
-def test_status_of_a_pod_that_is_gone_is_given_up(pod):
+def test_status_of_a_deleted_pod_is_dropped(pod):
     assert written(Pods([Conflict("another pod"), Conflict("another pod")], pod)) == []

@@ -28,7 +28,7 @@ def test_a_pod_becomes_ready():
     scenario(story)
 
 
-def test_a_container_starts_only_when_the_pods_network_is_guarded():
+def test_container_starts_only_after_network_policies_apply():
     async def story(node):
         problems = ["its NetworkPolicies are not enforced yet: deny"]
 
@@ -60,7 +60,7 @@ def test_nothing_is_written_or_called_while_nothing_happens():
     scenario(story)
 
 
-def test_a_runtime_that_cannot_say_how_a_pod_is_gets_asked_ever_less():
+def test_failing_runtime_status_calls_back_off():
     async def story(node):
         await node.create(pod_object())
         node.runtime.refuse["sandboxes"] = "remove netns: device or resource busy"
@@ -133,7 +133,7 @@ def test_volumes_of_configuration_are_read_only():
 
 
 @pytest.mark.parametrize("is_leaving", [False, True])
-def test_settings_that_vanish_are_a_problem_only_for_a_pod_that_stays(is_leaving):
+def test_deleted_config_is_an_error_only_for_a_pod_that_is_not_terminating(is_leaving):
     async def story(node):
         await node.client.create(CONFIG_MAP, {"metadata": {"name": "settings", "namespace": "default"}})
         mounts, volumes = [{"name": "v", "mountPath": "/v"}], [{"name": "v", "configMap": {"name": "settings"}}]
@@ -165,7 +165,7 @@ def test_a_missing_image_is_pulled_and_backs_off_when_it_cannot_be():
     scenario(story)
 
 
-def test_a_pod_with_a_name_that_is_no_image_says_so():
+def test_invalid_image_name_is_reported():
     async def story(node):
         await node.create(pod_object(containers=[{"name": "main", "image": "UPPER CASE"}]))
         assert (await node.container())["state"]["waiting"]["reason"] == "InvalidImageName"
@@ -272,7 +272,7 @@ def test_liveness_waits_for_the_startup_probe():
     scenario(story)
 
 
-def test_the_next_agent_adopts_what_runs():
+def test_restarted_agent_adopts_running_containers():
     async def story(node):
         probe = {"exec": {"command": ["check"]}, "initialDelaySeconds": 100}
         await node.create(pod_object(containers=[{"name": "main", "image": "app:1", "livenessProbe": probe}]))
@@ -300,7 +300,7 @@ def test_a_label_that_the_watch_has_not_shown_yet_counts():
     scenario(story)
 
 
-def test_nobody_else_on_the_machine_reads_what_pods_are_given():
+def test_pod_volumes_are_private_on_the_host():
     async def story(node):
         await node.stop()
         node.config.root_dir.chmod(0o755)
@@ -324,7 +324,7 @@ def test_a_pod_that_does_not_fit_is_refused():
     scenario(story)
 
 
-def test_what_others_write_over_a_status_is_set_right():
+def test_overwritten_status_is_corrected():
     async def story(node):
         await node.create(pod_object())
         unready = {"status": {"conditions": [{"type": "Ready", "status": "False"}]}}
@@ -345,7 +345,7 @@ def test_a_container_that_ends_while_it_is_started_is_noticed():
     scenario(story)
 
 
-def test_an_end_is_noticed_however_late_the_runtime_lists_it():
+def test_exit_is_noticed_however_late_the_runtime_lists_it():
     async def story(node):
         node.runtime.ends_at_once["main"] = 0
         node.runtime.list_lag_s = 5.0
@@ -393,7 +393,7 @@ def test_a_container_starts_after_the_hook_of_the_one_before():
 @pytest.mark.parametrize(
     ("method", "reason"), [("create_container", "CreateContainerError"), ("start_container", "RunContainerError")]
 )
-def test_what_the_runtime_says_of_a_container_is_told_without_the_status_of_the_call(method, reason):
+def test_runtime_error_is_shown_without_the_grpc_status(method, reason):
     async def story(node):
         node.runtime.refuse[method] = "rpc error: code = Unknown desc = failed to create containerd task: no such file"
         await node.create(pod_object())
@@ -433,7 +433,7 @@ def test_a_debug_container_starts_while_an_init_container_runs():
     scenario(story)
 
 
-def test_a_lost_event_is_made_up_for():
+def test_lost_runtime_event_is_recovered():
     async def story(node):
         await node.create(pod_object(restartPolicy="Never"))
         node.runtime._end(node.runtime.running("main").id, 3)
@@ -443,7 +443,7 @@ def test_a_lost_event_is_made_up_for():
     scenario(story)
 
 
-def test_each_run_that_the_runtime_does_not_list_is_looked_for_by_itself():
+def test_each_unlisted_container_is_looked_up_individually():
     async def story(node):
         await node.create(pod_object(containers=[{"name": name, "image": "app:1"} for name in ("a", "b")]))
         del node.runtime.found[node.runtime.running("a").id]
@@ -459,7 +459,7 @@ def test_each_run_that_the_runtime_does_not_list_is_looked_for_by_itself():
     scenario(story)
 
 
-def test_a_volume_of_a_driver_that_is_not_there_holds_the_pod_in_upstreams_words():
+def test_missing_csi_driver_blocks_the_pod_with_upstreams_message():
     async def story(node):
         mounts = [{"name": "data", "mountPath": "/data"}]
         await node.create(
@@ -478,7 +478,7 @@ def test_a_volume_of_a_driver_that_is_not_there_holds_the_pod_in_upstreams_words
     scenario(story)
 
 
-def test_what_a_start_takes_is_told_under_upstreams_names():
+def test_start_latency_metrics_have_upstreams_names():
     async def story(node):
         mounts = [{"name": "v", "mountPath": "/v"}]
         main = {"name": "main", "image": "far:1", "volumeMounts": mounts}
@@ -502,7 +502,7 @@ def test_what_a_start_takes_is_told_under_upstreams_names():
     scenario(story)
 
 
-def test_ends_of_containers_are_counted_once():
+def test_container_terminations_are_counted_once():
     async def story(node):
         await node.create(pod_object(restartPolicy="Never"))
         node.runtime.exit(node.runtime.running("main").id, 139)
@@ -516,7 +516,7 @@ def test_ends_of_containers_are_counted_once():
     scenario(story)
 
 
-def test_a_pod_that_nobody_can_judge_is_refused_alone():
+def test_admission_exception_rejects_only_that_pod():
     async def story(node):
         def refusal(*_):
             raise KeyError("containers")
@@ -531,7 +531,7 @@ def test_a_pod_that_nobody_can_judge_is_refused_alone():
     scenario(story)
 
 
-def test_a_pod_whose_worker_failed_gets_another(monkeypatch):
+def test_failed_pod_worker_is_restarted(monkeypatch):
     run, runs = PodWorker.run, []
 
     async def failing_once(self):

@@ -15,7 +15,7 @@ from tests.support.kubelet.scenarios import scenario
         (RuntimeFailure("no task"), "Readiness probe errored and resulted in unknown state: no task"),
     ],
 )
-def test_an_event_says_why_a_command_gave_no_answer(failure, message):
+def test_event_explains_an_exec_probe_without_a_result(failure, message):
     async def story(node):
         async def exec_sync(container_id, command, timeout_s):
             raise failure

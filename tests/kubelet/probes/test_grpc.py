@@ -45,19 +45,19 @@ async def probed(answer):
         ),
     ],
 )
-def test_the_answer_decides(answer, passed, message):
+def test_health_status_decides_the_result(answer, passed, message):
     outcome = asyncio.run(probed(answer))
     assert (outcome.passed, outcome.message[: len(message)]) == (passed, message)
 
 
-def test_a_pod_is_asked_without_the_proxy_for_the_internet(monkeypatch):
+def test_probe_bypasses_the_http_proxy(monkeypatch):
     with socket.socket() as proxy:
         proxy.bind(("127.0.0.1", 0))
         monkeypatch.setenv("https_proxy", f"http://127.0.0.1:{proxy.getsockname()[1]}")
         assert asyncio.run(probed(b"\x08\x01")).passed
 
 
-def test_a_port_where_nobody_listens_is_tried_until_the_time_is_over():
+def test_closed_port_is_retried_until_the_timeout():
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
         port = taken.getsockname()[1]

@@ -47,7 +47,7 @@ OK = b"HTTP/1.1 200 OK\r\n\r\n"
         (b"", False),
     ],
 )
-def test_an_answer_passes_as_it_does_for_gos_client(answer, passed):
+def test_response_succeeds_as_for_gos_client(answer, passed):
     def ask(port):
         return probe_http(HttpRequest("http", "127.0.0.1", port, "/app/health"), SystemClock(), 30)
 
@@ -56,7 +56,7 @@ def test_an_answer_passes_as_it_does_for_gos_client(answer, passed):
 
 
 @pytest.mark.parametrize("framing", [b"Content-Length: 9\r\n\r\nok", b"Transfer-Encoding: chunked\r\n\r\n2\r\nok\r\n"])
-def test_a_body_that_breaks_off_is_an_error(framing):
+def test_truncated_body_is_an_error(framing):
     def ask(port):
         return probe_http(HttpRequest("http", "127.0.0.1", port, "/"), SystemClock(), 30)
 
@@ -76,7 +76,7 @@ def test_path_and_headers_stay_text():
     assert (outcome.passed, heads) == (False, [])
 
 
-def test_a_redirect_that_leads_away_is_told_with_its_page():
+def test_redirect_to_another_host_is_reported_with_its_body():
     def ask(port):
         return probe_http(HttpRequest("http", "127.0.0.1", port, "/"), SystemClock(), 30)
 
@@ -111,7 +111,7 @@ def hook(port, scheme):
 
 
 @pytest.mark.parametrize("scheme", ["HTTP", "HTTPS"])
-def test_any_answer_will_do_for_a_hook(scheme):
+def test_hook_accepts_any_status_code(scheme):
     """A server of plain HTTP that is asked for HTTPS answers in the middle of the greeting, and is asked again."""
     answer = b"HTTP/1.1 404 Not Found\r\n\r\n"
 
@@ -131,7 +131,7 @@ def test_any_answer_will_do_for_a_hook(scheme):
     assert agents == ["kube-lifecycle"]
 
 
-def test_a_hook_that_nobody_answers_fails():
+def test_hook_without_a_response_fails():
     async def main():
         async with await asyncio.start_server(lambda *_: None, "127.0.0.1", 0) as server:
             port = server.sockets[0].getsockname()[1]
@@ -153,7 +153,7 @@ class Watch:
         self.now_s += duration_s
 
 
-def test_looks_are_one_period_apart_however_long_they_take():
+def test_probes_start_one_period_apart_regardless_of_their_duration():
     async def main():
         clock = Watch()
         beat, began = Beat(clock, 10.0), []

@@ -67,7 +67,7 @@ class Cloud:
         return CredentialProviders(clock, Accounts(), self.file, self.programs, figures)
 
 
-def test_an_answer_holds_for_as_long_and_as_much_as_it_says(tmp_path: Path) -> None:
+def test_credentials_are_cached_by_the_responses_duration_and_key_type(tmp_path: Path) -> None:
     async def main() -> None:
         cloud, clock = Cloud(tmp_path), VirtualClock()
         providers = cloud.providers(clock)
@@ -92,7 +92,7 @@ def test_an_answer_holds_for_as_long_and_as_much_as_it_says(tmp_path: Path) -> N
     asyncio.run(main())
 
 
-def test_who_wants_the_pods_account_gets_its_token_and_the_annotations_it_names(tmp_path: Path) -> None:
+def test_provider_gets_the_service_account_token_and_requested_annotations(tmp_path: Path) -> None:
     async def main() -> None:
         token = {**ACCOUNT_TOKEN, "requiredServiceAccountAnnotationKeys": ["role"]}
         cloud = Cloud(tmp_path, tokenAttributes=token)
@@ -118,7 +118,7 @@ def test_who_wants_the_pods_account_gets_its_token_and_the_annotations_it_names(
         ({"apiVersion": "v1"}, 0, "it responded with 'v1' instead of"),
     ],
 )
-def test_a_program_that_fails_costs_no_more_than_its_credentials(
+def test_failing_provider_loses_only_its_own_credentials(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, answer: Object, code: int, why: str
 ) -> None:
     cloud = Cloud(tmp_path)
@@ -149,7 +149,7 @@ def test_a_mistake_in_the_configuration_is_named(tmp_path: Path, provider: Objec
     assert f"providers[0].{why}" in str(caught.value)
 
 
-def test_the_registry_is_shown_what_the_program_gave(tmp_path: Path) -> None:
+def test_registry_gets_the_providers_credentials(tmp_path: Path) -> None:
     async def main() -> None:
         cloud, clock, figures = Cloud(tmp_path), VirtualClock(), AgentFigures()
         runtime = FakeRuntime(clock)

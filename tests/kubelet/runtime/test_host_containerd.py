@@ -22,14 +22,14 @@ def cri(folder, **files):
     ]
 
 
-def test_without_a_file_there_is_runc_and_the_usual_folder_of_certificates(tmp_path):
+def test_defaults_are_runc_and_the_standard_certs_directory(tmp_path):
     found = cri(tmp_path)
     assert list(found["containerd"]["runtimes"]) == ["runc"]
     assert found["registry"] == {"config_path": "/etc/containerd/certs.d"}
 
 
 @pytest.mark.parametrize("plugin", [CRI, "io.containerd.cri.v1.runtime", "cri"])
-def test_runtimes_are_taken_over_but_not_systemds_cgroups(tmp_path, plugin):
+def test_runtimes_are_inherited_except_systemd_cgroups(tmp_path, plugin):
     text = f"""
     [plugins."{plugin}".containerd]
     default_runtime_name = "nvidia"
@@ -53,7 +53,7 @@ def test_runtimes_are_taken_over_but_not_systemds_cgroups(tmp_path, plugin):
     }
 
 
-def test_mirrors_in_the_file_itself_stand_alone(tmp_path):
+def test_inline_mirrors_replace_the_certs_directory(tmp_path):
     text = f'[plugins."{CRI}".registry.mirrors."docker.io"]\nendpoint = ["https://mirror.example"]'
     mirrors = {"docker.io": {"endpoint": ["https://mirror.example"]}}
     assert cri(tmp_path, config=text)["registry"] == {"mirrors": mirrors}
@@ -61,7 +61,7 @@ def test_mirrors_in_the_file_itself_stand_alone(tmp_path):
     assert cri(tmp_path, config=login)["registry"]["config_path"] == "/etc/containerd/certs.d"
 
 
-def test_imports_count_for_more_and_broken_files_for_nothing(tmp_path):
+def test_imports_take_precedence_and_broken_files_are_ignored(tmp_path):
     main = f'imports = ["*.toml"]\n[plugins."{CRI}".registry]\nconfig_path = "/old"'
     more = f'[plugins."{CRI}".registry]\nconfig_path = "/new"'
     found = cri(tmp_path, config=main, more=more, odd="plugins = 3", wrong="[")

@@ -39,13 +39,13 @@ def wait_until_it_waits(pid):
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_exits_cleanly_when_told_to_stop(pause, number):
+def test_exits_cleanly_on_a_stop_signal(pause, number):
     wait_until_it_waits(pause.pid)
     pause.send_signal(number)
     assert pause.wait(5) == 0
 
 
-def test_stays_until_told(pause):
+def test_runs_until_signalled(pause):
     wait_until_it_waits(pause.pid)
     descriptor = pidfd_open(pause.pid)
     try:

@@ -34,7 +34,7 @@ async def messages(node):
     return {event["message"] for event in (await node.client.list(EVENT, "default")).items}
 
 
-def test_a_pod_does_not_run_with_the_nodes_users_when_it_wants_its_own():
+def test_user_namespace_pod_never_runs_with_host_users():
     async def scenario():
         async with fake_node() as node:
             await node.create(pod_object(hostUsers=False))
@@ -50,7 +50,7 @@ def test_a_pod_does_not_run_with_the_nodes_users_when_it_wants_its_own():
     asyncio.run(scenario())
 
 
-def test_each_pod_keeps_users_of_its_own(tmp_path):
+def test_each_pod_keeps_its_own_uid_range(tmp_path):
     first, second = user_range(tmp_path, "a"), user_range(tmp_path, "b")
     assert (first.host_id, second.host_id) == (65536, 131072)
     assert user_range(tmp_path, "a") == first
@@ -58,7 +58,7 @@ def test_each_pod_keeps_users_of_its_own(tmp_path):
     assert user_range(tmp_path, "c") == first
 
 
-def test_a_handler_that_cannot_is_named():
+def test_handler_without_the_feature_is_named():
     refuse_without_support("", HandlerFeatures(user_namespaces=True))
     with pytest.raises(NoUserNamespace, match='RuntimeClass handler "kata" does not support user namespaces'):
         refuse_without_support("kata", HandlerFeatures(recursive_read_only=True))
@@ -72,7 +72,7 @@ def test_a_handler_that_cannot_is_named():
         ({"readOnly": True, "mountPropagation": "HostToContainer"}, "not compatible with propagation"),
     ],
 )
-def test_recursive_read_only_is_refused_where_it_cannot_be(mount, message):
+def test_recursive_read_only_is_rejected_if_unsupported(mount, message):
     with pytest.raises(ConfigProblem, match=f'volume "d" requested recursive read-only mode, but .*{message}'):
         is_recursively_read_only({"name": "d", "recursiveReadOnly": "Enabled", **mount}, supported=False)
 
@@ -83,7 +83,7 @@ def test_recursive_read_only_if_possible():
     assert not is_recursively_read_only({"name": "d"}, supported=True)
 
 
-def test_a_container_waits_with_the_reason_and_starts_when_the_runtime_can():
+def test_container_waits_with_a_reason_until_the_runtime_supports_the_feature():
     async def scenario():
         mount = {"name": "d", "mountPath": "/data", "readOnly": True, "recursiveReadOnly": "Enabled"}
         container = {"name": "main", "image": "app:1", "volumeMounts": [mount]}
@@ -100,7 +100,7 @@ def test_a_container_waits_with_the_reason_and_starts_when_the_runtime_can():
     asyncio.run(scenario())
 
 
-def test_a_node_tells_what_its_runtime_can():
+def test_node_reports_runtime_features():
     async def scenario():
         async with fake_node() as node:
             assert "features" not in (await node.client.get(NODE, "node-a"))["status"]
@@ -125,7 +125,7 @@ def test_features_are_read_from_the_runtimes_status():
     assert runtime_health(answer) == ABLE
 
 
-def test_wishes_reach_the_runtime():
+def test_requested_features_reach_the_runtime():
     users = Namespaces(users=UserRange(65536, 65536))
     mount = Mount("/data", "/host/data", read_only=True, recursive_read_only=True, relabel=True)
     security = Security(
@@ -150,7 +150,7 @@ def test_wishes_reach_the_runtime():
     assert box.linux.security_context.supplemental_groups_policy == pb.Strict
 
 
-def test_what_the_runtime_says_of_a_container_reaches_its_status():
+def test_runtime_reported_fields_reach_the_container_status():
     status = pb.ContainerStatus(id="c", mounts=[pb.Mount(container_path="/data", recursive_read_only=True)])
     assert container_record(status, "s").user is None
     status.user.linux.uid, status.user.linux.gid = 1000, 3000

@@ -57,7 +57,7 @@ def tree(root, files, group):
 
 
 @pytest.mark.parametrize("files", [FIRST, SECOND], ids=["cgroup v1", "cgroup v2"])
-def test_both_versions_tell_the_same(tmp_path, files):
+def test_cgroup_v1_and_v2_give_the_same_metrics(tmp_path, files):
     tree(tmp_path, files, "n/pod/c")
     found = list(CgroupFiles(tmp_path).figures("/n/pod/c"))
     values = {name: value for name, labels, value in found if not labels}
@@ -68,7 +68,7 @@ def test_both_versions_tell_the_same(tmp_path, files):
     assert next(value for name, labels, value in found if labels == {"cpu": "total"}) == pytest.approx(1234.567890)
 
 
-def test_waiting_and_swap_are_counted_where_the_kernel_does(tmp_path):
+def test_pressure_and_swap_are_reported_if_the_kernel_supports_them(tmp_path):
     tree(tmp_path / "v2", {**SECOND, "{}/memory.swap.current": "5", "{}/memory.swap.max": "max"}, "g")
     second = CgroupFiles(tmp_path / "v2")
     assert second.stalls("/g") == {
@@ -80,12 +80,12 @@ def test_waiting_and_swap_are_counted_where_the_kernel_does(tmp_path):
     assert (first.stalls("/g"), first.swap("/g")) == ({}, Swap(7))
 
 
-def test_a_cgroup_that_has_gone_tells_nothing(tmp_path):
+def test_removed_cgroup_yields_no_metrics(tmp_path):
     tree(tmp_path, FIRST, "n")
     assert list(CgroupFiles(tmp_path).figures("/gone")) == []
 
 
-def test_every_series_says_whose_it_is(tmp_path):
+def test_every_series_has_pod_and_container_labels(tmp_path):
     containerd = ContainerdConfig(root=tmp_path, state=tmp_path, cni_conf_dir=tmp_path)
     config = KubeletConfig(
         node_name="n",

@@ -39,7 +39,7 @@ def test_an_archive_is_named_for_its_container_and_time():
     assert (name, timeout_s) == ("main", 30)
 
 
-def test_a_runtime_that_cannot_is_quoted():
+def test_runtime_without_checkpoint_support_is_quoted():
     refusal = "rpc error: code = Unimplemented desc = unknown method CheckpointContainer"
     (answer,), _ = asked(("POST", "default/web/main", ""), refuse=refusal)
     assert answer == (500, f"checkpointing of default/web/main failed ({refusal})")
@@ -55,7 +55,7 @@ def test_a_runtime_that_cannot_is_quoted():
         (("POST", "default/web/main", "-1"), 500, "to be > 0"),
     ],
 )
-def test_requests_that_make_no_sense_are_refused(wish, status, said):
+def test_invalid_requests_are_rejected(wish, status, said):
     (answer,), done = asked(wish)
     assert answer[0] == status and said in answer[1]
     assert not done

@@ -66,7 +66,7 @@ def contact(folder: Path, body: bytes, wanted: str, *, behind_s: float = 0.0) ->
     return asyncio.run(main())
 
 
-def test_the_hash_is_that_of_the_authoritys_public_key() -> None:
+def test_hash_is_of_the_ca_public_key() -> None:
     pem = pki.public_key(OURS.key).decode()
     der = base64.b64decode("".join(pem.splitlines()[1:-1]))
     assert key_hashes(OURS.certificate + OTHER.certificate)[0] == f"sha256:{hashlib.sha256(der).hexdigest()}"
@@ -77,7 +77,7 @@ def test_the_authority_with_the_wanted_hash_is_trusted(tmp_path: Path) -> None:
     assert contact(tmp_path, cluster_info(both), key_hashes(OURS.certificate)[0]) == both
 
 
-def test_who_adds_an_authority_of_his_own_to_the_answer_is_refused(tmp_path: Path) -> None:
+def test_response_with_an_injected_ca_is_rejected(tmp_path: Path) -> None:
     body = cluster_info(OURS.certificate + OTHER.certificate)
 
     async def main() -> None:
@@ -100,6 +100,6 @@ def test_a_server_of_another_kind_is_refused(tmp_path: Path, body: bytes) -> Non
 
 
 @pytest.mark.parametrize(("behind_s", "way"), [(3600, "60 minutes ahead of"), (-7200, "120 minutes behind")])
-def test_a_clock_that_would_spoil_certificates_is_refused(tmp_path: Path, behind_s: float, way: str) -> None:
+def test_clock_skew_that_would_invalidate_certificates_is_rejected(tmp_path: Path, behind_s: float, way: str) -> None:
     with pytest.raises(CommandError, match=way):
         contact(tmp_path, cluster_info(OURS.certificate), key_hashes(OURS.certificate)[0], behind_s=behind_s)

@@ -72,7 +72,7 @@ def test_a_token_reads_what_a_machine_needs_and_no_secrets(tmp_path: Path) -> No
     at_a_server(tmp_path, story)
 
 
-def test_a_token_of_another_kind_is_refused_with_the_remedy(tmp_path: Path) -> None:
+def test_wrong_kind_of_token_is_rejected_with_the_fix(tmp_path: Path) -> None:
     async def story(secured: Secured, _: Client) -> None:
         stranger = LocalClient(secured.server, User("system:bootstrap:abcdef", ("system:bootstrappers",)))
         with pytest.raises(CommandError, match=r"does not allow joining.*`kajitori token create`"):
@@ -98,7 +98,7 @@ def node(machine_id: str, boot_id: str, ready: str) -> Object:
         (node("another's", "another's", "Unknown"), False),
     ],
 )
-def test_a_name_is_taken_while_another_machine_lives_by_it(tmp_path: Path, found: Object, is_taken: bool) -> None:
+def test_name_of_a_live_machine_is_rejected(tmp_path: Path, found: Object, is_taken: bool) -> None:
     async def story(secured: Secured, client: Client) -> None:
         await refuse_taken_name(client, "worker")
         await secured.server.objects.create(NODE, found)
@@ -121,7 +121,7 @@ def test_a_host_name_becomes_the_name_of_a_node(monkeypatch: pytest.MonkeyPatch,
 
 
 @pytest.mark.parametrize("name", ["Web", "-a", "a.b", "node-3", "localhost"])
-def test_names_that_a_node_cannot_have_are_refused(name: str) -> None:
+def test_invalid_node_names_are_rejected(name: str) -> None:
     with pytest.raises(CommandError, match="--name"):
         node_name(name)
 
@@ -135,13 +135,13 @@ def test_a_joined_machine_has_the_ranges_of_its_cluster_and_settings_of_its_own(
     assert (record.http_port, record.disable) == (8080, ("ingress",))
 
 
-def test_a_server_does_not_become_a_mere_node_by_another_line(tmp_path: Path) -> None:
+def test_join_command_cannot_demote_a_server_to_a_worker(tmp_path: Path) -> None:
     write_record(Layout(tmp_path), ClusterRecord(joined_as="server", machine_ip="192.0.2.7"))
     with pytest.raises(CommandError, match="is a server of its cluster"):
         join(JoinOptions(data_dir=tmp_path, server=SERVER, token="abcdef.0123456789abcdef", ca="sha256:00"))
 
 
-def test_the_machine_that_began_the_cluster_is_not_told_to_remove_it(tmp_path: Path) -> None:
+def test_join_on_the_first_machine_does_not_suggest_removing_its_cluster(tmp_path: Path) -> None:
     layout = Layout(tmp_path)
     write_record(layout, ClusterRecord())
     prepare(layout, ClusterRecord(), 1_800_000_000.0)
@@ -151,7 +151,7 @@ def test_the_machine_that_began_the_cluster_is_not_told_to_remove_it(tmp_path: P
             join(JoinOptions(data_dir=tmp_path, server=SERVER, token="abcdef.0123456789abcdef", ca=authority))
 
 
-def test_a_joined_machine_starts_again_at_its_present_address(tmp_path: Path) -> None:
+def test_joined_machine_restarts_at_its_current_address(tmp_path: Path) -> None:
     layout, record = Layout(tmp_path), ClusterRecord(joined_as="worker", machine_ip="192.0.2.7", control_plane=False)
     assert at_present_address(layout, record) == record
     write_servers(layout.servers, ("127.0.0.1:6443",))
@@ -170,9 +170,7 @@ def test_a_joined_server_changes_its_address_only_when_it_has_lost_it(
     assert at_present_address(layout, record).machine_ip == "127.0.0.1"
 
 
-def test_a_joined_server_that_lost_its_second_address_goes_on_without(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_joined_server_continues_without_a_lost_second_address(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     both = ("--cluster-cidr=10.1.0.0/16,fd00:1::/56",)
     record = ClusterRecord(joined_as="second", machine_ip="192.0.2.7", second_machine_ip="fd00::7", controllers=both)
     for present, second in ((("192.0.2.7", "fd00::8", "fd00::7"), "fd00::7"), (("192.0.2.7",), "")):
@@ -193,7 +191,7 @@ def test_a_joined_node_keeps_its_second_address_whatever_the_order(
     assert at_present_address(Layout(tmp_path), record).second_machine_ip == "fd00::7"
 
 
-def test_a_token_lets_nodes_join_until_it_ends() -> None:
+def test_token_admits_nodes_until_it_expires() -> None:
     fields = token_object("abcdef", "0123456789abcdef", 1_800_000_000.0)["stringData"]
     assert fields["expiration"] == "2027-01-15T08:00:00Z"
     assert "expiration" not in token_object("abcdef", "0123456789abcdef", None)["stringData"]

@@ -40,7 +40,7 @@ def test_another_machine_gets_keys_and_settings(layout: Layout, tmp_path: Path) 
     assert not [path for path in other.root.rglob("*.key") if path.stat().st_mode & 0o077]
 
 
-def test_members_that_know_an_earlier_authority_believe_a_server_that_joins(layout: Layout, tmp_path: Path) -> None:
+def test_joining_server_is_trusted_by_members_with_the_previous_ca(layout: Layout, tmp_path: Path) -> None:
     """A change of the authorities may be under way, or have been interrupted."""
     earlier = (layout.pki / f"{STORE_AUTHORITY}.crt").read_bytes()
     rotation = Rotation(layout.pki, STORE_AUTHORITY)
@@ -53,13 +53,13 @@ def test_members_that_know_an_earlier_authority_believe_a_server_that_joins(layo
     vouching.verify_directly_issued_by(x509.load_pem_x509_certificate(earlier))
 
 
-def test_another_key_opens_nothing(layout: Layout) -> None:
+def test_wrong_key_cannot_decrypt_the_transfer(layout: Layout) -> None:
     sealed = seal(collect(layout, RECORD))
     for key in ("00" * 32, "no key", ""):
         with pytest.raises(CommandError, match="whole join command"):
             unseal(key, sealed.content)
 
 
-def test_a_store_for_one_server_is_named_with_the_way_out(layout: Layout) -> None:
+def test_single_server_datastore_is_rejected_with_the_fix(layout: Layout) -> None:
     with pytest.raises(CommandError, match="up --store etcd"):
         collect(layout, ClusterRecord())

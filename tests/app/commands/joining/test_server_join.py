@@ -14,7 +14,9 @@ from kajitori.cli.interface import CommandError, JoinOptions
 TOKEN = "abcdef.0123456789abcdef"
 
 
-def test_the_token_and_the_sealed_keys_go_once_the_server_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_token_and_sealed_keys_are_deleted_once_the_server_runs(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     options = JoinOptions(data_dir=tmp_path, server="192.0.2.1:6443", token=TOKEN, control_plane=True, detach=True)
     fails, deleted = [True], list[str]()
 
@@ -65,7 +67,7 @@ def test_a_machine_that_did_not_become_a_server_keeps_no_keys(tmp_path: Path, mo
         prepare(layout, require_record(layout), 0.0)
 
 
-def test_a_loss_of_power_on_the_way_leaves_neither_a_server_nor_its_keys(tmp_path: Path) -> None:
+def test_power_loss_during_join_leaves_neither_a_server_nor_its_keys(tmp_path: Path) -> None:
     """The keys have arrived, but the record does not say yet that this is a server."""
     layout, server = server_join.Layout(tmp_path), ClusterRecord(joined_as="second", machine_ip="192.0.2.7")
     prepare(layout, server, 1_800_000_000.0)
