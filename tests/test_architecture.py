@@ -16,7 +16,7 @@ def test_every_package_has_a_paragraph():
     assert packages == set(re.findall(r"^\*\*(\w+)\*\*", PAGE, re.MULTILINE))
 
 
-def test_every_path_is_there():
+def test_every_documented_path_exists():
     paths = {path for path in re.findall(r"`([\w./]+)`", PAGE) if "/" in path and path.endswith(("/", ".py", ".txt"))}
     assert len(paths) > 50
     places = (
@@ -27,7 +27,7 @@ def test_every_path_is_there():
     assert [path for path in sorted(paths) if not any((place / path).exists() for place in places)] == []
 
 
-def test_verbs_know_kinds_by_their_declarations_alone():
+def test_verbs_do_not_compare_kind_names():
     """A comparison with a kind's name in `rest/` belongs in the declaration of that kind."""
     by_name = re.compile(r"\.plural\)? (?:==|!=|in|not in) ")
     files = (PACKAGE / "apiserver" / "rest").glob("*.py")

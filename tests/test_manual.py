@@ -33,7 +33,7 @@ def _examples():
 
 
 @pytest.mark.parametrize(("page", "file", "shown"), _examples())
-def test_a_page_shows_an_example_as_it_is(page, file, shown):
+def test_page_shows_its_example_file_verbatim(page, file, shown):
     assert shown == (ROOT / file).read_text()
 
 
@@ -48,7 +48,7 @@ def _anchors(page):
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
-def test_links_lead_somewhere(page):
+def test_links_resolve(page):
     for target, anchor in LINK.findall(CODE.sub("", page.read_text())):
         found = (page.parent / target).resolve() if target else page
         assert found.exists(), f"{target} is not there"

@@ -130,7 +130,7 @@ def test_metrics_of_a_run_that_can_be_computed_by_hand():
     assert run.service == {"a": 1, "b": 0.5}
 
 
-def test_a_run_ends_at_its_duration_or_when_nothing_more_can_happen():
+def test_run_ends_at_its_duration_or_when_no_event_remains():
     experiment = {"nodes": [{"cpu": 1}], "workload": [{"count": 3, "cpu": 1, "duration": "1h"}, {"cpu": 2}]}
     assert simulated(experiment).metrics["duration_s"] == 3 * 3600
     assert simulated(experiment, duration="90m").pods["outcome"].tolist() == ["succeeded", "running", *["pending"] * 2]
@@ -152,7 +152,7 @@ def test_an_event_at_the_very_end_does_not_shorten_the_run():
     assert run.metrics["duration_s"] == 7200
 
 
-def test_patience_does_not_drop_the_pods_of_a_controller(tmp_path):
+def test_patience_setting_does_not_drop_controller_owned_pods(tmp_path):
     (tmp_path / "web.yaml").write_text(DEPLOYMENT)
     workload = [{"manifests": str(tmp_path / "web.yaml"), "patience": "1m"}]
     assert simulated({"nodes": [{"cpu": 3}], "workload": workload}).pods["outcome"].tolist() == [

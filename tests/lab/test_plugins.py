@@ -86,7 +86,7 @@ def test_typical_shapes_cover_95_percent_and_are_bounded():
     assert len(typical(Counter(map(Request, range(5000))))) == SHAPES_MAX
 
 
-def test_fair_sharing_serves_the_tenant_that_holds_least():
+def test_fair_sharing_serves_the_tenant_with_the_smallest_share():
     workload = [{"name": name, "tenant": name, "count": 4, "cpu": 1} for name in ("greedy", "modest")]
     weighted = {"name": "weighted", "use": "fairshare", "args": {"weights": {"modest": 4}}}
     served = [

@@ -106,7 +106,7 @@ def test_a_trace_is_filled_or_cut_to_a_share_of_the_gpus(tmp_path, percent, coun
     ("rows", "message"),
     [("1,ops\n2,Ops", ":3: column 2 .* spell each tenant in one way"), ("45322.75,a\n45323.5,a", ":2: .* spreadsheet")],
 )
-def test_cells_that_probably_mean_something_else_are_rejected(tmp_path, rows, message):
+def test_ambiguous_cells_are_rejected(tmp_path, rows, message):
     with pytest.raises(lab.BadConfiguration, match=message):
         pods_of(tmp_path, f"at,team\n{rows}", "name", columns={"arrival": "at", "tenant": "team"})
 

@@ -35,7 +35,7 @@ def node(number: int, machine: str = "192.0.2.11") -> dict[str, object]:
     }
 
 
-def test_the_nodes_bridge_has_an_address_and_a_way_to_services_in_each_family() -> None:
+def test_bridge_has_an_address_and_a_service_route_in_each_family() -> None:
     commands = plan_bridge({}, BOTH)
     assert "address add fd00:10:89::1/64 dev kajitori0 nodad" in commands
     assert "address add 10.89.0.1/24 dev kajitori0" in commands
@@ -46,11 +46,11 @@ def test_the_nodes_bridge_has_an_address_and_a_way_to_services_in_each_family() 
     assert not [command for command in plan_bridge({}, ClusterNetwork())[1:] if ":" in command]
 
 
-def test_a_joined_machine_without_ipv6_of_its_own_still_leads_to_services() -> None:
+def test_joined_machine_without_ipv6_still_routes_to_services() -> None:
     assert plan_bridge({}, JOINED)[-1] == "route replace fd00:10:96::/112 dev kajitori0"
 
 
-def test_a_further_node_can_ask_for_neighbours_at_once() -> None:
+def test_additional_node_gets_a_link_local_address_without_dad() -> None:
     assert plan_namespace(SIX, 3) == [
         "link set lo up",
         "link set eth0 addrgenmode none",
@@ -125,14 +125,14 @@ def test_the_tunnel_goes_over_ipv6_between_machines_of_ipv6() -> None:
     assert "address add fd00:10:244:1:ffff:ffff:ffff:ffff/128 dev kajitori-vxlan nodad" in addresses
 
 
-def test_packets_leave_under_the_machines_address_by_a_table_for_each_family() -> None:
+def test_egress_is_masqueraded_by_a_table_for_each_family() -> None:
     four, six = masquerade_rules(BOTH).split("add table ip6 ")
     assert four == masquerade_rules(ClusterNetwork())
     assert "ip6 saddr fd00:10:244::/56 ip6 daddr != fd00:10:244::/56 ip6 daddr != ff00::/8 masquerade" in six
     assert "table ip " not in masquerade_rules(SIX)
 
 
-def test_a_firewall_of_one_family_hears_only_of_that_family() -> None:
+def test_single_family_firewall_gets_rules_of_that_family_only() -> None:
     machines = ["192.0.2.11", "2001:db8::b"]
     six = accept_rules(DroppingChain("ip6", "mine", "in"), BOTH, "input", machines)
     assert "ip6 saddr { 2001:db8::b/128 } meta l4proto tcp accept" in six
@@ -144,7 +144,7 @@ def test_a_firewall_of_one_family_hears_only_of_that_family() -> None:
     assert wanted("forward", BOTH, (), (IPV6,))[0] == ("-s", "fd00:10:244::/56")
 
 
-def test_a_machine_that_forwards_still_hears_its_own_router() -> None:
+def test_forwarding_machine_still_accepts_router_advertisements() -> None:
     flags = {"eth0": "00450003", "eth1": "00000001"}
     routes = "".join(f"{'0' * 32} 00 {'0' * 32} 00 {'0' * 32} 0 0 0 {flag} {link}\n" for link, flag in flags.items())
     links = parse_learning_links(routes)
@@ -156,7 +156,7 @@ def test_a_machine_that_forwards_still_hears_its_own_router() -> None:
     assert not [name for name in plan_sysctls(current.get) if "ipv6" in name]
 
 
-def test_a_host_port_at_one_address_is_missed_only_in_its_family() -> None:
+def test_host_port_on_one_address_is_checked_only_in_its_family() -> None:
     ports = ({"hostPort": 80, "hostIP": "192.0.2.1"},)
     pod = PodResult("abc", "eth0", "/run/netns/a", "veth1", ports, {}, Path("x"), Path("ipam"), ())
     assert without_ports([pod], "", IPV4) == [pod]

@@ -55,7 +55,7 @@ def test_the_first_machine_keeps_its_own_nodes_apart_from_other_machines() -> No
     assert local_routes(NODES, "node-1", FIRST) == {"10.244.1.0/24": "via 10.89.0.2"}
 
 
-def test_a_node_that_does_not_tell_its_machine_is_reached_only_at_a_joined_ones_own_address() -> None:
+def test_node_without_a_machine_address_is_routed_only_by_a_joined_machines_ip() -> None:
     assert machine_of(node("node-1", "", "10.89.0.1"), JOINED) == ""
     assert machine_of(node("node-1", "", "10.89.0.1", "; reboot"), JOINED) == ""
     assert machine_of(node("far", "", "198.51.100.13", "x"), JOINED) == "198.51.100.13"
@@ -63,7 +63,7 @@ def test_a_node_that_does_not_tell_its_machine_is_reached_only_at_a_joined_ones_
 
 
 @pytest.mark.parametrize("text", ["198.51.100.13\nlink delete eth0", "198.51.100.13 dev eth0", "x", "\0", ""])
-def test_no_text_of_a_node_gets_into_a_command(text: str) -> None:
+def test_node_fields_cannot_inject_commands(text: str) -> None:
     strange = node("far", "10.244.3.0/24", text)
     assert machine_of(strange, JOINED) == ""
     assert other_machines([strange], "near", JOINED) == {}
@@ -157,6 +157,6 @@ def test_the_tunnels_entries_are_those_of_the_present_machines() -> None:
     ]
 
 
-def test_a_node_gets_no_packets_of_other_ranges_by_naming_them() -> None:
+def test_node_cannot_attract_traffic_by_claiming_other_ranges() -> None:
     claims = [node("web", "0.0.0.0/0", "10.89.0.1", "192.0.2.12"), node("node-9", "", "10.89.0.1", "192.0.2.12")]
     assert not [ranges for ranges in other_machines(claims, "near", JOINED).values() if ranges]

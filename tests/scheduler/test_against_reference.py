@@ -110,7 +110,7 @@ def test_decisions_are_those_of_the_reference(new_world):
     assert seen[""] > 500
 
 
-def test_kept_answers_are_what_a_fresh_table_gives(new_world):
+def test_cached_results_equal_those_of_a_fresh_table(new_world):
     for case in map(Case, range(40)):
         _compare_with_fresh(new_world, case.nodes(), case.pods())
 

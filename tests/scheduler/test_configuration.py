@@ -48,7 +48,7 @@ def _names(plugins):
     return [plugin.name for plugin in plugins]
 
 
-def test_an_example_as_most_clusters_have_it():
+def test_typical_configuration():
     found = configuration_of(
         {
             "apiVersion": "kubescheduler.config.k8s.io/v1",
@@ -83,7 +83,7 @@ def test_no_profiles_means_the_default_one():
     assert _names(found["default-scheduler"].scores) == _names(usual.scores)
 
 
-def test_a_plugin_of_ones_own_with_arguments(world, pod):
+def test_custom_plugin_with_arguments(world, pod):
     name = f"{__name__}:Coloured"
     points = {"disabled": [{"name": "NodeUnschedulable"}], "enabled": [{"name": name}]}
     world.profile = _profile({name: {"colour": "red"}}, multiPoint=points)
@@ -92,14 +92,14 @@ def test_a_plugin_of_ones_own_with_arguments(world, pod):
     assert world.decide(pod()).node == "a"
 
 
-def test_everything_may_be_left_out_and_some_taken_back():
+def test_all_plugins_can_be_disabled_and_some_reenabled():
     profile = _profile(multiPoint={"disabled": [{"name": "*"}], "enabled": [{"name": "NodeResourcesFit"}]})
     assert _names((*profile.filters, *profile.scores)) == ["NodeResourcesFit"] * 2
     assert profile.of(PostFilter) == []
     assert [type(plugin) for plugin in profile.of(Bind)] == [DefaultBinder]
 
 
-def test_a_point_of_its_own_overrides_what_holds_for_all():
+def test_extension_point_overrides_multi_point():
     profile = _profile(
         score={"disabled": [{"name": "*"}], "enabled": [{"name": "ImageLocality"}, {"name": "NodeAffinity"}]},
         filter={"disabled": [{"name": "NodePorts"}], "enabled": [{"name": "NodeResourcesFit"}]},
@@ -147,7 +147,7 @@ def test_bin_packing(world, pod):
     assert world.place(pod(cpu="1", memory="1Gi")) == "a"
 
 
-def test_affinity_added_to_all_pods(world, pod):
+def test_added_affinity_applies_to_all_pods(world, pod):
     world.node("a")
     world.node("b", labels={"pool": "batch"})
     term = {"matchExpressions": [{"key": "pool", "operator": "In", "values": ["batch"]}]}
@@ -161,7 +161,7 @@ def test_affinity_added_to_all_pods(world, pod):
     )
 
 
-def test_hard_spreading_for_pods_that_do_not_ask_for_it(world, pod):
+def test_default_hard_spread_constraints(world, pod):
     for name, zone in (("a", "1"), ("b", "2")):
         world.node(name, labels={ZONE: zone}, cpu="64" if name == "a" else "2")
     constraint = {"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "DoNotSchedule"}
@@ -181,7 +181,7 @@ def _required(labels):
     return {"requiredDuringSchedulingIgnoredDuringExecution": [term]}
 
 
-def test_how_much_a_required_affinity_attracts_others(world, pod):
+def test_hard_pod_affinity_weight(world, pod):
     for name in "ab":
         world.node(name, cpu="4" if name == "a" else "3")
     world.run(pod(labels={"app": "x"}, affinity={"podAffinity": _required({"app": "y"})}), "b")
@@ -203,7 +203,7 @@ def test_arguments_reach_the_other_plugins():
     assert profile.of(PostFilter)[-1]._enough.of(1000) == 7
 
 
-def test_resources_that_an_extender_looks_after_are_not_counted(world, pod):
+def test_resources_managed_by_an_extender_are_ignored(world, pod):
     managed = [{"name": "example.com/gpu", "ignoredByScheduler": True}]
     extender = {"urlPrefix": "http://127.0.0.1:1/x", "filterVerb": "filter", "managedResources": managed}
     found = configuration_of({"extenders": [extender]})
@@ -239,7 +239,7 @@ STRATEGY = {
         ({"extenders": [{"urlPrefix": "x"}]}, "must begin with http"),
     ],
 )
-def test_a_document_that_makes_no_sense_says_where(document, message):
+def test_invalid_document_reports_the_position(document, message):
     with pytest.raises(BadConfiguration, match=message):
         configuration_of(document)
 

@@ -179,7 +179,7 @@ class Pair(Permit):
         return sum(map(len, cluster.nodes.pods)) < 2
 
 
-def test_a_pod_waits_while_a_permit_plugin_concerns_it():
+def test_pod_waits_while_a_permit_plugin_holds_it():
     core = core_with(Pair())
     (first,) = drain(core, make_pod("first"))
     assert first.waits
@@ -268,7 +268,7 @@ def test_preemption_follows_the_rule_for_ties(rule, expected):
     assert set(map(chosen, range(20))) == set(expected)
 
 
-def test_an_undone_attempt_wakes_no_pod():
+def test_undone_attempt_requeues_no_pod():
     class Wakes(Reserve):
         def reserve(self, pod, node, cluster):
             pass

@@ -26,7 +26,7 @@ def test_no_nodes(world, pod):
     assert world.decide(pod()).message == "no nodes available to schedule pods"
 
 
-def test_a_pod_that_is_too_large_is_told_what_is_short(world, pod):
+def test_oversized_pod_reports_the_insufficient_resources(world, pod):
     world.node("a", cpu="1", memory="1Gi")
     world.node("b", cpu="8", memory="1Gi")
     decision = world.decide(pod(cpu="2", memory="2Gi"))
@@ -34,7 +34,7 @@ def test_a_pod_that_is_too_large_is_told_what_is_short(world, pod):
     assert decision.plugins == {"NodeResourcesFit"}
 
 
-def test_room_is_used_up_and_given_back(world, pod):
+def test_capacity_is_consumed_and_released(world, pod):
     world.node("a", cpu="1")
     first = pod(cpu="600m")
     assert world.place(first) == "a"
@@ -115,7 +115,7 @@ def test_operators_of_node_affinity(world, pod, operator, values, expected):
     assert {world.nodes.names[row] for row in np.flatnonzero(mask)} == expected
 
 
-def test_preferred_node_affinity_wins_over_room(world, pod):
+def test_preferred_node_affinity_outweighs_free_capacity(world, pod):
     world.node("a", cpu="64")
     world.node("b", cpu="2", labels={"near": "yes"})
     preferred = [{"weight": 100, "preference": {"matchExpressions": [{"key": "near", "operator": "Exists"}]}}]
@@ -139,7 +139,7 @@ def test_host_ports_clash_only_on_the_same_address(world, pod):
 
 
 @pytest.mark.parametrize(("restart", "free"), [(None, True), ("Always", False)], ids=["init container", "sidecar"])
-def test_only_containers_that_last_keep_a_host_port(world, pod, restart, free):
+def test_only_long_running_containers_hold_a_host_port(world, pod, restart, free):
     ports = [{"containerPort": 80, "hostPort": 80}]
     init = {"name": "i", "image": "i", "ports": ports, **({"restartPolicy": restart} if restart else {})}
     world.node("a")
@@ -149,7 +149,7 @@ def test_only_containers_that_last_keep_a_host_port(world, pod, restart, free):
     assert bool(world.place(coming)) is free
 
 
-def test_the_overhead_of_a_runtime_class_takes_room(world, pod):
+def test_runtime_class_overhead_consumes_capacity(world, pod):
     world.node("a", cpu="1")
     assert world.place(pod(cpu="700m", overhead={"cpu": "250m"}))
     assert not world.place(pod(cpu="100m"))
@@ -256,7 +256,7 @@ def test_rows_grow_and_are_reused(world, pod):
 
 
 @pytest.mark.parametrize("seed", range(30))
-def test_counts_kept_equal_counts_made_anew(world, pod, seed):
+def test_incremental_counts_equal_recomputed_ones(world, pod, seed):
     """Whatever comes and goes, the remembered counts equal those counted from scratch."""
     rng, running = random.Random(seed), {}
     for name in "abc":
@@ -278,7 +278,7 @@ def test_counts_kept_equal_counts_made_anew(world, pod, seed):
 
 
 @pytest.mark.parametrize("seed", range(30))
-def test_a_term_asked_for_late_counts_all_that_are_there(world, pod, seed):
+def test_term_first_used_late_counts_existing_pods(world, pod, seed):
     """This holds for every selector and all namespaces."""
     rng, running = random.Random(seed), {}
     for _ in range(30):
@@ -297,7 +297,7 @@ def test_a_term_asked_for_late_counts_all_that_are_there(world, pod, seed):
         assert int(world.cluster.counts.matching(term).sum()) == expected
 
 
-def test_the_same_random_gives_the_same_node(world, pod):
+def test_same_seed_gives_the_same_node(world, pod):
     for number in range(10):
         world.node(f"n{number}")
     asking = PodView(pod())
@@ -305,7 +305,7 @@ def test_the_same_random_gives_the_same_node(world, pod):
     assert len(choices) == 1
 
 
-def test_pods_on_their_way_out_do_not_count_for_spreading(world, pod):
+def test_terminating_pods_do_not_count_for_spreading(world, pod):
     for name in "ab":
         world.node(name, labels={ZONE: name})
     leaving = pod(labels={"app": "x"})
@@ -324,7 +324,7 @@ def test_min_domains(world, pod):
     assert refusal.message == "0/1 nodes are available: 1 node(s) didn't match pod topology spread constraints."
 
 
-def test_nodes_that_the_pod_cannot_use_do_not_hold_the_spread_back(world, pod):
+def test_ineligible_nodes_do_not_count_for_skew(world, pod):
     for name, zone in (("a", "1"), ("b", "2")):
         world.node(name, labels={ZONE: zone, "disk": "ssd" if name == "a" else "hdd"})
     constraint = [_spread({"app": "x"}, ZONE)]
@@ -335,7 +335,7 @@ def test_nodes_that_the_pod_cannot_use_do_not_hold_the_spread_back(world, pod):
     assert not world.decide(pod(labels={"app": "x"}, **spec)).node
 
 
-def test_company_must_meet_all_terms_at_once(world, pod):
+def test_affinity_needs_one_pod_that_matches_all_terms(world, pod):
     world.node("a")
     both = [_term({"app": "x"}), _term({"tier": "db"})]
     affinity = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": both}}
@@ -346,7 +346,7 @@ def test_company_must_meet_all_terms_at_once(world, pod):
     assert world.decide(pod(affinity=affinity)).node == "a"
 
 
-def test_nodes_that_a_daemon_set_did_not_name_are_told_apart(world, pod):
+def test_nodes_excluded_by_a_daemon_sets_affinity_have_their_own_reason(world, pod):
     for name in "abc":
         world.node(name, cpu="1", taints=[{"key": "k", "effect": "NoSchedule"}] if name == "b" else [])
     field = {"key": "metadata.name", "operator": "In", "values": ["a"]}
@@ -357,7 +357,7 @@ def test_nodes_that_a_daemon_set_did_not_name_are_told_apart(world, pod):
     )
 
 
-def test_pods_of_one_service_spread_without_asking(world, pod):
+def test_pods_of_one_service_are_spread_by_default(world, pod):
     for name in "abc":
         world.node(name, cpu="64" if name == "a" else "8")
     selector = PodView(pod(affinity={"podAffinity": _one(_term({"app": "x"}))})).required_affinity[0].selector
@@ -369,7 +369,7 @@ def _one(term):
     return {"requiredDuringSchedulingIgnoredDuringExecution": [term]}
 
 
-def test_large_images_attract(world, pod):
+def test_nodes_with_large_images_score_higher(world, pod):
     for name in "ab":
         world.node(name)
     node = {"metadata": {"name": "c", "labels": {}}, "spec": {}}
@@ -405,7 +405,7 @@ def _with_claim(world, pod, name="data", **spec):
     return pod(volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": name}}])
 
 
-def test_a_claim_for_one_pod_serves_one_pod(world, pod):
+def test_read_write_once_pod_claim_serves_one_pod(world, pod):
     world.node("a")
     world.node("b")
     world.cluster.volumes[ObjectKey("", "pv")] = {"metadata": {"name": "pv"}, "spec": {}}
@@ -455,7 +455,7 @@ def test_drivers_limit_the_volumes_of_a_node(world, pod):
     assert world.decide(_with_claim(world, pod, "one", volumeName="one")).node == "a"
 
 
-def test_a_volume_of_a_zone_wants_a_node_of_it(world, pod):
+def test_zonal_volume_requires_a_node_in_its_zone(world, pod):
     world.node("a", labels={ZONE: "1"})
     labels = {ZONE: "2__3"}
     world.cluster.volumes[ObjectKey("", "pv")] = {"metadata": {"name": "pv", "labels": labels}, "spec": {}}
@@ -465,7 +465,7 @@ def test_a_volume_of_a_zone_wants_a_node_of_it(world, pod):
     assert world.decide(asking).node == "b"
 
 
-def test_labels_that_come_and_go_do_not_pile_up(world):
+def test_removed_labels_do_not_accumulate(world):
     world.nodes.label_column("kubernetes.io/hostname")
     for number in range(3000):
         world.node(f"n{number}", taints=[{"key": f"k{number}", "effect": "NoSchedule"}])

@@ -36,7 +36,7 @@ async def nominate(cluster, name, where):
 
 
 @scenario
-async def test_the_most_important_takes_over_the_room_made_for_another():
+async def test_highest_priority_pod_takes_capacity_freed_for_another():
     low = [pod(f"low-{n}", priority=LOW) for n in range(4)]
     async with running(node("a", cpu="5"), *low) as cluster:
         await cluster.add(pod("medium", cpu="3", priority=MEDIUM))
@@ -51,7 +51,7 @@ async def test_the_most_important_takes_over_the_room_made_for_another():
 
 
 @scenario
-async def test_one_who_fits_beside_the_victims_does_not_wait_for_them():
+async def test_pod_that_fits_beside_the_victims_does_not_wait_for_them():
     async with running(node("a", cpu="2"), pod("low", priority=LOW)) as cluster:
         await cluster.add(pod("medium", cpu="2", priority=MEDIUM))
         await cluster.add(pod("high", cpu="1", priority=HIGH))
@@ -62,7 +62,7 @@ async def test_one_who_fits_beside_the_victims_does_not_wait_for_them():
 
 
 @scenario
-async def test_a_promise_ends_with_its_node():
+async def test_nomination_is_cleared_when_its_node_is_deleted():
     taint = {"key": "k", "value": "v", "effect": "NoSchedule"}
     for others in ([], [node("closed", taints=[taint])]):
         async with running(node("a", cpu="1"), *others, pod("low", priority=LOW)) as cluster:
@@ -84,7 +84,7 @@ class NotReady(PreBind):
 
 
 @scenario
-async def test_a_promise_ends_when_the_node_cannot_be_prepared():
+async def test_nomination_is_cleared_when_pre_bind_fails():
     profile = Profile().with_plugins(NotReady())
     async with running(node("a", cpu="1"), pod("low", priority=LOW), profile=profile) as cluster:
         await cluster.add(pod("medium", priority=MEDIUM))
@@ -94,7 +94,7 @@ async def test_a_promise_ends_when_the_node_cannot_be_prepared():
 
 
 @scenario
-async def test_where_fewer_must_leave_is_better_than_where_somebody_wanted_the_pod():
+async def test_node_with_fewer_victims_beats_an_externally_nominated_one():
     there = [pod("one", cpu="2", priority=LOW, nodeName="a"), pod("two", cpu="2", priority=LOW, nodeName="a")]
     there.append(pod("three", cpu="3", priority=LOW, nodeName="b"))
     async with running(node("a"), node("b"), *there) as cluster:
@@ -110,7 +110,7 @@ async def test_where_fewer_must_leave_is_better_than_where_somebody_wanted_the_p
 
 
 @scenario
-async def test_a_wish_for_a_node_that_is_too_small_holds_nobody_up():
+async def test_nomination_to_an_undersized_node_blocks_no_pod():
     async with running(node("a")) as cluster:
         await cluster.add(pod("large", cpu="5", priority=LOW, schedulingGates=[{"name": "example.com/wait"}]))
         await nominate(cluster, "large", "a")
@@ -122,7 +122,7 @@ async def test_a_wish_for_a_node_that_is_too_small_holds_nobody_up():
 
 
 @scenario
-async def test_a_wish_does_not_keep_a_node_from_the_more_important():
+async def test_nomination_does_not_block_a_higher_priority_pod():
     async with running(node("a")) as cluster:
         await cluster.add(pod("low", cpu="4", priority=LOW, schedulingGates=[{"name": "example.com/wait"}]))
         await nominate(cluster, "low", "a")
@@ -134,7 +134,7 @@ async def test_a_wish_does_not_keep_a_node_from_the_more_important():
 
 
 @scenario
-async def test_those_who_wait_do_not_slip_into_the_room_of_the_preemptor():
+async def test_pending_pods_do_not_take_the_preemptors_capacity():
     async with running(node("a", cpu="5"), *(pod(f"there-{n}", priority=MEDIUM) for n in range(5))) as cluster:
         await cluster.add(*(pod(f"waiting-{n}", priority=MEDIUM) for n in range(5)))
         await cluster.add(pod("high", cpu="3", priority=HIGH))
@@ -148,7 +148,7 @@ async def test_those_who_wait_do_not_slip_into_the_room_of_the_preemptor():
 
 
 @scenario
-async def test_a_claim_for_one_pod_goes_to_the_more_important():
+async def test_read_write_once_pod_claim_goes_to_the_higher_priority_pod():
     alone = {"accessModes": ["ReadWriteOncePod"]}
     claims = [claim(name, volumeName=f"pv-{name}", **alone) for name in ("one", "two")]
     volumes = [volume(f"pv-{name}", "a") for name in ("one", "two")]
@@ -166,7 +166,7 @@ async def test_a_claim_for_one_pod_goes_to_the_more_important():
 
 
 @scenario
-async def test_nobody_leaves_for_a_pod_that_would_not_fit_all_the_same():
+async def test_no_eviction_for_a_pod_that_would_still_not_fit():
     """This holds for a pod whose required neighbours are missing, and for one that a node does not accept."""
     term = {"labelSelector": {"matchLabels": {"app": "friend"}}, "topologyKey": "kubernetes.io/hostname"}
     lonely = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
@@ -181,7 +181,7 @@ async def test_nobody_leaves_for_a_pod_that_would_not_fit_all_the_same():
 
 
 @scenario
-async def test_room_alone_is_not_enough_where_pods_must_be_even():
+async def test_preemption_also_satisfies_spread_constraints():
     """Evicting one pod of low priority would free enough room, but only without two of them are the nodes even."""
     app = {"app": "web"}
     constraint = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "DoNotSchedule"}
@@ -199,7 +199,7 @@ async def test_room_alone_is_not_enough_where_pods_must_be_even():
 
 
 @scenario
-async def test_a_victim_that_still_waits_for_its_volume_just_waits_again():
+async def test_victim_still_waiting_for_its_volume_is_requeued():
     """It is not on its node yet: it need not be deleted, and its room is free at once."""
     async with running(node("a", cpu="1"), STORAGE_CLASS, claim(), with_claim("low")) as cluster:
         await cluster.clock.advance(5)
@@ -214,7 +214,7 @@ async def test_a_victim_that_still_waits_for_its_volume_just_waits_again():
 
 
 @scenario
-async def test_a_victim_that_is_deleted_while_it_waits_frees_its_room_for_all():
+async def test_victim_deleted_while_waiting_frees_its_capacity_for_all():
     async with running(node("a", cpu="1"), STORAGE_CLASS, claim(), with_claim("low")) as cluster:
         await cluster.add(pod("next"))
         assert await cluster.node_of("next") == ""

@@ -33,7 +33,7 @@ def _names(preemption):
     return [victim.name for victim in preemption.victims]
 
 
-def test_equals_stay(world, pod, attempt):
+def test_equal_priority_pods_are_not_preempted(world, pod, attempt):
     world.node("a", cpu="1")
     world.run(pod("there", cpu="1", priority=5), "a")
     assert attempt(pod(cpu="1", priority=5)).message == (
@@ -41,7 +41,7 @@ def test_equals_stay(world, pod, attempt):
     )
 
 
-def test_a_node_that_is_too_small_is_not_helped(world, pod, attempt):
+def test_preemption_does_not_help_on_an_undersized_node(world, pod, attempt):
     world.node("small", cpu="1")
     world.node("full", cpu="4", labels={"disk": "ssd"})
     world.node("tainted", cpu="4", taints=[{"key": "k", "effect": "NoSchedule"}])
@@ -52,21 +52,21 @@ def test_a_node_that_is_too_small_is_not_helped(world, pod, attempt):
     )
 
 
-def test_nodes_where_leaving_is_not_enough_say_what_is_missing(world, pod, attempt):
+def test_insufficient_preemption_reports_the_missing_resource(world, pod, attempt):
     world.node("a", cpu="4")
     world.run(pod("vip", cpu="3", priority=9), "a")
     world.run(pod("low", cpu="1"), "a")
     assert attempt(pod(cpu="2", priority=5)).message == "preemption: 0/1 nodes are available: 1 Insufficient cpu."
 
 
-def test_a_policy_of_never(world, pod, attempt):
+def test_preemption_policy_never(world, pod, attempt):
     world.node("a", cpu="1")
     world.run(pod("low", cpu="1"), "a")
     polite = attempt(pod(cpu="1", priority=5, preemptionPolicy="Never"))
     assert polite.message == "preemption: not eligible due to preemptionPolicy=Never."
 
 
-def test_as_few_and_as_unimportant_as_possible(world, pod, attempt):
+def test_fewest_and_lowest_priority_victims_are_chosen(world, pod, attempt):
     world.node("a", cpu="4")
     for name, priority in (("one", 1), ("two", 2), ("three", 3), ("zero", 0)):
         world.run(pod(name, cpu="1", priority=priority), "a")
@@ -74,7 +74,7 @@ def test_as_few_and_as_unimportant_as_possible(world, pod, attempt):
     assert (preemption.node, _names(preemption), preemption.message) == ("a", ["one", "zero"], "")
 
 
-def test_what_was_tried_is_taken_back(world, pod, attempt):
+def test_dry_run_restores_the_node_state(world, pod, attempt):
     world.node("a", cpu="4")
     running = [pod(f"p{n}", cpu="1", priority=n) for n in range(4)]
     for document in running:
@@ -85,7 +85,7 @@ def test_what_was_tried_is_taken_back(world, pod, attempt):
     assert {p.name for p in world.nodes.pods[row].values()} == {"p0", "p1", "p2", "p3"}
 
 
-def test_the_later_started_of_equals_leaves(world, pod, attempt):
+def test_most_recently_started_pod_of_equal_priority_is_evicted(world, pod, attempt):
     world.node("a", cpu="2")
     for name, started in (("young", "2027-01-02T00:00:00Z"), ("old", "2027-01-01T00:00:00Z")):
         world.run({**pod(name, cpu="1"), "status": {"startTime": started}}, "a")
@@ -102,7 +102,7 @@ def test_budgets_are_broken_last(world, pod, attempt):
     assert _names(attempt(pod(cpu="1", priority=5), [_budget({"app": "x"}, 1)])) == ["guarded"]
 
 
-def test_within_a_node_guarded_pods_are_spared_first(world, pod, attempt):
+def test_pods_with_a_disruption_budget_are_reprieved_first(world, pod, attempt):
     world.node("a", cpu="2")
     world.run(pod("guarded", cpu="1", labels={"app": "x"}), "a")
     world.run(pod("important", cpu="1", priority=4), "a")
@@ -117,7 +117,7 @@ def test_within_a_node_guarded_pods_are_spared_first(world, pod, attempt):
         ([1, 1], [1], "b"),  # then the fewest
     ],
 )
-def test_the_node_that_loses_least(world, pod, attempt, on_a, on_b, expected):
+def test_node_with_the_cheapest_victims_is_chosen(world, pod, attempt, on_a, on_b, expected):
     for node, priorities in (("a", on_a), ("b", on_b)):
         world.node(node, cpu="4")
         for number, priority in enumerate(priorities):
@@ -125,7 +125,7 @@ def test_the_node_that_loses_least(world, pod, attempt, on_a, on_b, expected):
     assert attempt(pod(cpu="4", priority=5)).node == expected
 
 
-def test_anti_affinity_is_a_reason_to_make_someone_leave(world, pod, attempt):
+def test_anti_affinity_can_cause_preemption(world, pod, attempt):
     world.node("a")
     term = {"labelSelector": {"matchLabels": {"app": "x"}}, "topologyKey": "kubernetes.io/hostname"}
     anti = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
@@ -134,7 +134,7 @@ def test_anti_affinity_is_a_reason_to_make_someone_leave(world, pod, attempt):
     assert _names(attempt(pod(priority=5, affinity=anti))) == ["x"]
 
 
-def test_the_room_made_is_kept_for_whom_it_was_made(world, pod):
+def test_freed_capacity_is_reserved_for_the_preemptor(world, pod):
     world.node("a", cpu="2")
     high = PodView(pod("high", cpu="2", priority=9))
     world.cluster.nominated[high.uid] = Nomination(high, "a")
@@ -153,7 +153,7 @@ def test_a_nominated_pod_takes_its_node_even_if_another_is_better(world, pod):
     assert world.profile.decide(high, world.cluster, random.Random(1)).node == "a"
 
 
-def test_while_victims_leave_nobody_else_must(world, pod, attempt):
+def test_no_further_preemption_while_victims_terminate(world, pod, attempt):
     world.node("a", cpu="1")
     world.node("b", cpu="1")
     leaving = pod("leaving", cpu="1")
@@ -201,7 +201,7 @@ def test_the_least_priority_of_a_node_follows_its_pods(world, pod):
 
 
 @pytest.mark.parametrize("seed", range(40))
-def test_those_who_leave_are_less_important_enough_and_not_one_too_many(world, pod, seed):
+def test_victims_have_lower_priority_and_are_minimal(world, pod, seed):
     rng = random.Random(seed)
     running = [(node, rng.randint(1, 3), rng.randint(0, 9)) for node in "abc" * 3]
     running += [(node, 1, rng.randint(0, 9)) for node in "abc" * 2]

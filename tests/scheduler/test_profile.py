@@ -24,7 +24,7 @@ class LastInTheAlphabet(Score):
         return np.array([float(ord(name[0]) - ord("a")) if name else 0.0 for name in cluster.nodes.names])
 
 
-def test_a_filter_of_ones_own(world, pod):
+def test_custom_filter_plugin(world, pod):
     world.profile = Profile().with_plugins(OnlyGreen())
     world.node("a", labels={"colour": "red"})
     refusal = world.decide(pod())
@@ -34,7 +34,7 @@ def test_a_filter_of_ones_own(world, pod):
     assert world.decide(pod()).node == "b"
 
 
-def test_a_score_of_ones_own(world, pod):
+def test_custom_score_plugin(world, pod):
     world.profile = Profile().with_plugins(LastInTheAlphabet())
     for name in ("a", "z", "m"):
         world.node(name, cpu="4" if name == "z" else "64")
@@ -57,7 +57,7 @@ def test_a_score_beyond_the_range_is_refused(world, pod):
         world.decide(pod())
 
 
-def test_a_plugin_left_out_has_no_say(world, pod):
+def test_disabled_plugin_has_no_effect(world, pod):
     world.node("a", unschedulable=True)
     assert not world.decide(pod()).node
     world.profile = world.profile.without("NodeUnschedulable")

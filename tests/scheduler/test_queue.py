@@ -35,7 +35,7 @@ def test_priority_first_then_age(pod):
     assert asyncio.run(scenario()) == ["vip", "old", "young"]
 
 
-def test_a_pod_that_did_not_fit_waits_for_a_fitting_change_and_its_back_off(pod):
+def test_unschedulable_pod_waits_for_a_relevant_event_and_its_backoff(pod):
     async def scenario():
         clock = VirtualClock()
         queue = SchedulingQueue(clock)
@@ -52,7 +52,7 @@ def test_a_pod_that_did_not_fit_waits_for_a_fitting_change_and_its_back_off(pod)
     asyncio.run(scenario())
 
 
-def test_an_error_is_waited_out_but_a_refusal_only_while_others_wait(pod):
+def test_error_always_backs_off_but_a_rejection_only_while_others_wait(pod):
     async def scenario():
         clock = VirtualClock()
         queue = SchedulingQueue(clock)
@@ -71,7 +71,7 @@ def test_an_error_is_waited_out_but_a_refusal_only_while_others_wait(pod):
     asyncio.run(scenario())
 
 
-def test_a_pod_that_is_held_back_is_not_tried(pod):
+def test_gated_pod_is_not_tried(pod):
     async def scenario():
         clock, held = VirtualClock(), {"p"}
         queue = SchedulingQueue(clock, gate=lambda view: Change.DEVICES if view.name in held else None)
@@ -89,7 +89,7 @@ def test_a_pod_that_is_held_back_is_not_tried(pod):
     asyncio.run(scenario())
 
 
-def test_nothing_waits_forever(pod):
+def test_unschedulable_pods_are_flushed_eventually(pod):
     async def scenario():
         clock = VirtualClock()
         queue = SchedulingQueue(clock)
@@ -105,7 +105,7 @@ def test_nothing_waits_forever(pod):
     asyncio.run(scenario())
 
 
-def test_who_failed_goes_behind_who_waited(pod):
+def test_failed_pod_is_queued_behind_waiting_ones(pod):
     async def scenario():
         clock = VirtualClock()
         queue = SchedulingQueue(clock)
@@ -122,7 +122,7 @@ def test_who_failed_goes_behind_who_waited(pod):
     assert asyncio.run(scenario()) == ["second", "first"]
 
 
-def test_a_pod_that_asks_for_something_else_is_tried_again(pod):
+def test_pod_with_a_changed_spec_is_retried(pod):
     async def scenario():
         clock = VirtualClock()
         queue = SchedulingQueue(clock)

@@ -61,11 +61,11 @@ def _outcome(world, pod, seed, *plugins):
 
 
 @pytest.mark.parametrize("seed", range(60))
-def test_sums_decide_as_trying_out_does(new_world, pod, seed):
+def test_resource_fast_path_equals_the_full_dry_run(new_world, pod, seed):
     assert _outcome(new_world(), pod, seed) == _outcome(new_world(), pod, seed, LooksAtPods())
 
 
-def test_who_depends_on_others_by_more_than_room_is_tried_out(world, pod):
+def test_pod_with_non_resource_constraints_needs_the_full_dry_run(world, pod):
     world.node("a")
     assert free_resources(world.profile.filters, world.view(pod(cpu="1")), world.cluster) is not None
     assert free_resources(world.profile.filters, world.view(pod(cpu="1", affinity=SHY)), world.cluster) is None

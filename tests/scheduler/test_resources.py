@@ -14,7 +14,7 @@ def _score(world, plugin, document, *names):
     return [int(scores[world.nodes.row(name)]) for name in names]
 
 
-def test_what_counts_is_whether_the_pod_improves_the_balance(world, pod):
+def test_balance_score_is_the_pods_improvement(world, pod):
     for name in "ab":
         world.node(name, cpu="4", memory="8Gi")
     world.run(pod(cpu="3", memory="4Gi"), "a")
@@ -57,7 +57,7 @@ def test_strategies(world, pod, strategy, expected):
     assert _score(world, ResourcesFit(strategy), pod(cpu="1", memory="1Gi"), "a") == [expected]
 
 
-def test_what_is_in_use_counts_for_every_resource(world, pod):
+def test_usage_counts_for_extended_resources(world, pod):
     room = {"cpu": "4", "memory": "8Gi", "pods": "9", "example.com/gpu": "4"}
     world.nodes.put_node({"metadata": {"name": "a"}, "spec": {}, "status": {"allocatable": room}})
     asking = pod()
@@ -68,7 +68,7 @@ def test_what_is_in_use_counts_for_every_resource(world, pod):
         world.run({**asking, "metadata": {**asking["metadata"], "uid": f"gpu-{there}"}}, "a")
 
 
-def test_profiles_with_other_arguments_do_not_share_answers(world, pod):
+def test_profiles_with_different_arguments_do_not_share_results(world, pod):
     for name in "ab":
         world.node(name)
     world.run(pod(cpu="2"), "a")
@@ -81,7 +81,7 @@ def test_profiles_with_other_arguments_do_not_share_answers(world, pod):
         world.profile, packing = packing, world.profile
 
 
-def test_ignored_resources_are_somebody_elses_concern(world, pod):
+def test_ignored_resources_are_not_checked(world, pod):
     world.node("a")
     asking = pod()
     asking["spec"]["containers"][0]["resources"] = {"requests": {"example.com/gpu": "1", "other.org/x": "1"}}
@@ -103,7 +103,7 @@ def _resized(document, wanted, actual, **status):
     ("wanted", "actual", "reason", "counted"),
     [("1", "3", "", 3000), ("3", "1", "", 3000), ("3", "1", "Deferred", 3000), ("3", "1", "Infeasible", 1000)],
 )
-def test_a_pod_being_resized_counts_the_most_that_it_may_have(pod, wanted, actual, reason, counted):
+def test_resizing_pod_counts_its_larger_size(pod, wanted, actual, reason, counted):
     conditions = [{"type": "PodResizePending", "status": "True", "reason": reason}] if reason else []
     assert PodView(_resized(pod(), wanted, actual, conditions=conditions)).requests["cpu"] == counted
 

@@ -36,7 +36,7 @@ class Failing:
 
 
 @scenario
-async def test_a_pod_is_bound_and_told_so():
+async def test_pod_is_bound_and_gets_an_event():
     async with running(node("a"), pod("p")) as cluster:
         assert await cluster.node_of("p") == "a"
         assert condition_of(await cluster.get("p"), "PodScheduled")["status"] == "True"
@@ -46,7 +46,7 @@ async def test_a_pod_is_bound_and_told_so():
 
 
 @scenario
-async def test_a_pod_that_fits_nowhere_is_told_why_and_retried_when_a_node_appears():
+async def test_unschedulable_pod_gets_the_reason_and_is_retried_when_a_node_appears():
     async with running(node("a", cpu="1"), pod("p", cpu="2")) as cluster:
         (event,) = await cluster.events("FailedScheduling")
         why = (
@@ -79,7 +79,7 @@ async def test_the_condition_is_written_once():
 
 
 @scenario
-async def test_heartbeats_wake_nobody():
+async def test_node_heartbeats_requeue_no_pods():
     async with running(node("a", cpu="1"), pod("p", cpu="2")) as cluster:
         before = (await cluster.events("FailedScheduling"))[0].get("series")
         for number in range(5):
@@ -131,7 +131,7 @@ async def test_a_new_scheduler_counts_what_the_old_one_bound():
 
 
 @scenario
-async def test_who_leads_again_begins_anew_on_the_same_cache():
+async def test_regained_leadership_restarts_from_the_same_cache():
     async with running(node("a", cpu="2"), pod("first"), pod("large", cpu="2")) as cluster:
         before = weakref.ref(cluster.scheduler)
         await cluster.take_over()
@@ -142,7 +142,7 @@ async def test_who_leads_again_begins_anew_on_the_same_cache():
         assert await cluster.placed() == {"first": "a", "large": "", "second": "a", "third": ""}
 
 
-def test_the_scores_of_each_plugin_are_told_when_somebody_wants_them(caplog):
+def test_per_plugin_scores_are_reported_on_request(caplog):
     """The scores that upstream logs at -v=10, for a node with 4 CPU and 8Gi, of which half the CPU is requested."""
     caplog.set_level("DEBUG", "kajitori.scheduler.scores")
 
@@ -161,7 +161,7 @@ def test_the_scores_of_each_plugin_are_told_when_somebody_wants_them(caplog):
 
 
 @scenario
-async def test_what_it_knows_is_told_as_upstream_tells_it():
+async def test_cache_dump_matches_upstreams_format():
     async with running(node("a", cpu="2"), pod("first"), pod("large", cpu="2")) as cluster:
         first, large = await cluster.get("first"), await cluster.get("large")
         about = "namespace: default, uid: {}, phase: Pending, nominated node: "
@@ -190,7 +190,7 @@ async def test_a_gated_pod_waits_for_its_gates():
 
 
 @scenario
-async def test_a_bound_pod_no_longer_says_why_it_waited():
+async def test_bound_pod_loses_its_unschedulable_reason():
     async with running(pod("p")) as cluster:
         assert condition_of(await cluster.get("p"), "PodScheduled")["reason"] == "Unschedulable"
         await cluster.add(node("a"))
@@ -218,7 +218,7 @@ def test_a_binding_that_fails_is_tried_again(error):
 
 
 @scenario
-async def test_a_pod_deleted_while_it_is_being_bound_gives_its_room_back():
+async def test_pod_deleted_during_binding_releases_its_capacity():
     answered = asyncio.Event()
 
     class Slow(Failing):
@@ -255,7 +255,7 @@ async def test_pods_of_a_node_that_vanished_count_again_when_it_returns():
 
 
 @scenario
-async def test_an_important_pod_makes_others_leave():
+async def test_high_priority_pod_preempts_others():
     async with running(node("a", cpu="1"), pod("low", priority=0)) as cluster:
         await cluster.add({**pod("high", priority=100)})
         high = await cluster.get("high")
@@ -273,7 +273,7 @@ async def test_an_important_pod_makes_others_leave():
 
 
 @scenario
-async def test_a_victim_whose_binding_is_under_way_is_deleted_before_its_room_is_taken():
+async def test_victim_being_bound_is_deleted_before_its_capacity_is_reused():
     """The decisions follow directly: the server may have bound the first pod when the second one evicts it."""
 
     class Backwards(QueueSort):
@@ -303,7 +303,7 @@ class Broken(Filter):
 
 
 @scenario
-async def test_a_plugin_that_breaks_concerns_only_its_pod():
+async def test_plugin_exception_affects_only_its_pod():
     unlucky = pod("unlucky")
     unlucky["metadata"]["labels"] = {"app": "unlucky"}
     profile = Profile().with_plugins(Broken())
@@ -322,7 +322,7 @@ class Verbose(Filter):
 
 
 @scenario
-async def test_an_event_has_at_most_1024_characters_and_the_condition_all():
+async def test_event_is_truncated_to_1024_characters_but_the_condition_is_not():
     async with running(node("a"), pod("p"), profile=Profile().with_plugins(Verbose())) as cluster:
         (event,) = await cluster.events("FailedScheduling")
         assert len(event["message"]) == 1024
@@ -331,7 +331,7 @@ async def test_an_event_has_at_most_1024_characters_and_the_condition_all():
 
 
 @scenario
-async def test_a_pod_that_is_over_gives_its_room_back():
+async def test_finished_pod_releases_its_capacity():
     async with running(node("a", cpu="1"), pod("done"), pod("next")) as cluster:
         waiting = {name for name, where in (await cluster.placed()).items() if not where}
         (there,) = {"done", "next"} - waiting
@@ -356,7 +356,7 @@ async def test_a_nomination_outlives_the_scheduler_that_made_it():
 
 
 @scenario
-async def test_pods_of_one_deployment_spread_without_asking():
+async def test_pods_of_one_deployment_are_spread_by_default():
     labels = {"app": "web"}
     template = {"metadata": {"labels": labels}, "spec": pod("x", cpu="100m")["spec"]}
     replica_set = {
@@ -376,7 +376,7 @@ async def test_pods_of_one_deployment_spread_without_asking():
 
 
 @scenario
-async def test_a_pod_that_somebody_else_gave_a_node_keeps_it_while_it_does_not_fit():
+async def test_external_nomination_is_kept_while_the_pod_does_not_fit():
     async with running(node("a", cpu="1"), pod("there")) as cluster:
         await cluster.add(pod("p", cpu="1", priority=5, preemptionPolicy="Never"))
         nominated = {"status": {"nominatedNodeName": "a"}}
@@ -387,7 +387,7 @@ async def test_a_pod_that_somebody_else_gave_a_node_keeps_it_while_it_does_not_f
 
 
 @scenario
-async def test_a_pod_that_is_leaving_already_is_not_told_that_another_needs_its_room():
+async def test_terminating_pod_is_not_marked_as_preempted():
     leaving = pod("leaving", priority=0)
     leaving["metadata"]["finalizers"] = ["example.com/wait"]
     async with running(node("a", cpu="1"), leaving) as cluster:
@@ -405,7 +405,7 @@ async def test_a_pod_that_is_leaving_already_is_not_told_that_another_needs_its_
 
 
 @scenario
-async def test_a_pod_counts_by_what_it_has_until_its_resize_is_done():
+async def test_pod_counts_its_current_size_until_the_resize_completes():
     async with running(node("a", cpu="4"), pod("shrinking", cpu="3")) as cluster:
         client = cluster.plane.client
 
@@ -453,7 +453,7 @@ async def test_a_pod_that_claims_devices_waits_for_them():
 
 
 @scenario
-async def test_others_on_the_loop_have_their_turn_while_much_is_decided():
+async def test_scheduling_bursts_yield_to_the_event_loop():
     """Renewing the lease is one of these tasks."""
     turns, seen = [0], defaultdict(set)
 

@@ -142,7 +142,7 @@ def _kept_away(pod, pods, free):
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_whatever_happens_the_books_are_right_in_the_end(seed):
+def test_accounting_is_consistent_after_random_events(seed):
     async def run():
         rng = random.Random(seed)
         async with ControlPlane(seed=seed) as plane:

@@ -54,7 +54,7 @@ class Licences(PreEnqueue, Reserve, PostBind):
 
 
 @scenario
-async def test_what_one_pod_reserved_another_cannot_have():
+async def test_reservation_of_one_pod_excludes_another():
     plugin = Licences()
     never = pod("never")
     never["metadata"]["labels"] = {"licence": "never"}
@@ -87,7 +87,7 @@ class Seats(Reserve):
 
 
 @scenario
-async def test_what_one_pod_cannot_reserve_another_may():
+async def test_failed_reservation_does_not_block_another_pod():
     plugin, pods = Seats(), [pod(f"{team}-{n}") for team in ("red", "blue") for n in range(3)]
     for each in pods:
         each["metadata"]["labels"] = {"team": each["metadata"]["name"].partition("-")[0]}
@@ -118,7 +118,7 @@ class Together(Permit):
 
 
 @scenario
-async def test_pods_may_wait_for_each_other_holding_their_places():
+async def test_permit_lets_pods_wait_for_each_other_with_their_reservations():
     profile = Profile().with_plugins(Together())
     async with running(node("a", cpu="2"), pod("first"), profile=profile) as cluster:
         await cluster.clock.advance(5)
@@ -149,7 +149,7 @@ class Preparing(PreBind):
         (Preparing(), "SchedulerError", 'running PreBind plugin "Preparing": no disk'),
     ],
 )
-def test_a_step_that_fails_gives_the_place_back_and_says_why(plugin, reason, message):
+def test_failed_step_releases_the_reservation_and_reports_the_reason(plugin, reason, message):
     async def run():
         async with running(node("a"), pod("p"), profile=Profile().with_plugins(plugin)) as cluster:
             condition = condition_of(await cluster.get("p"), "PodScheduled")
@@ -168,7 +168,7 @@ class SmallestFirst(QueueSort):
 
 
 @scenario
-async def test_another_order_of_the_queue():
+async def test_custom_queue_sort():
     profile = Profile().without("PrioritySort").with_plugins(SmallestFirst())
     async with running(profile=profile) as cluster:
         await cluster.add(pod("large", cpu="3"), pod("small", cpu="1"), pod("medium", cpu="2"))
@@ -206,7 +206,7 @@ class Faulty(PreEnqueue, Reserve, PostBind):
 @pytest.mark.parametrize(
     ("step", "node_name"), [("holds_back", "a"), ("reserve", ""), ("unreserve", "a"), ("post_bind", "a")]
 )
-def test_a_plugin_that_breaks_in_a_step_concerns_its_pod_at_most(step, node_name):
+def test_plugin_exception_in_a_step_affects_at_most_its_pod(step, node_name):
     async def run():
         profile = Profile().with_plugins(Faulty(step))
         async with running(node("a"), pod("unlucky"), pod("p"), profile=profile) as cluster:
@@ -232,7 +232,7 @@ class Elsewhere(Bind):
 
 
 @scenario
-async def test_the_first_that_binds_a_pod_is_the_last_asked():
+async def test_first_bind_plugin_that_binds_ends_the_chain():
     profile = Profile()
     profile = profile.without("DefaultBinder").with_plugins(Elsewhere(), *profile.of(Bind))
     async with running(node("a"), pod("special"), pod("p"), profile=profile) as cluster:
@@ -247,7 +247,7 @@ class Advice(PostFilter):
         return Remedy(f"ask for a larger node than {len(cluster.nodes)} have")
 
 
-def test_another_way_out(world, pod):
+def test_custom_post_filter_plugin(world, pod):
     world.node("a", cpu="1")
     view = world.view(pod(cpu="2"))
     profile = Profile().without("DefaultPreemption").with_plugins(Advice())
@@ -288,7 +288,7 @@ def _extender(**settings):
     return (ExtenderSettings(ClusterAccess(server="http://extender.test"), **settings),)
 
 
-def test_an_extender_refuses_prefers_and_binds(wire):
+def test_extender_filters_prioritizes_and_binds(wire):
     def keep(question):
         names = question["NodeNames"]
         return {"nodenames": [n for n in names if n != "a"], "FailedNodes": {"a": "extender says no"}}
@@ -311,7 +311,7 @@ def test_an_extender_refuses_prefers_and_binds(wire):
     asyncio.run(run())
 
 
-def test_when_an_extender_keeps_no_node_its_words_are_told(wire):
+def test_extender_that_rejects_all_nodes_is_quoted(wire):
     wire(
         filter=lambda question: {"FailedNodes": {n["metadata"]["name"]: "no seat" for n in question["Nodes"]["items"]}}
     )
@@ -324,7 +324,7 @@ def test_when_an_extender_keeps_no_node_its_words_are_told(wire):
     asyncio.run(run())
 
 
-def test_an_extender_chooses_who_must_leave(wire):
+def test_extender_chooses_preemption_victims(wire):
     def choose(question):
         victims = question["NodeNameToMetaVictims"]
         return {"nodeNameToMetaVictims": {"b": victims["b"]}}

@@ -10,7 +10,7 @@ STATIC = {**STORAGE_CLASS, "provisioner": "kubernetes.io/no-provisioner"}
 
 
 @scenario
-async def test_a_claim_that_waits_hears_of_the_node_and_the_pod_waits_for_the_volume():
+async def test_wait_for_first_consumer_claim_gets_the_node_and_the_pod_waits():
     async with running(node("a"), STORAGE_CLASS, claim(), with_claim("p")) as cluster:
         client = cluster.plane.client
         waiting = await client.get(core.PERSISTENT_VOLUME_CLAIM, "data", "default")
@@ -25,7 +25,7 @@ async def test_a_claim_that_waits_hears_of_the_node_and_the_pod_waits_for_the_vo
 
 
 @scenario
-async def test_a_volume_made_out_of_reach_is_not_accepted():
+async def test_volume_provisioned_outside_the_nodes_topology_is_rejected():
     async with running(node("a"), STORAGE_CLASS, claim(), with_claim("p")) as cluster:
         await cluster.add(node("b"), volume("pv", "b"))
         patch = BINDING
@@ -38,7 +38,7 @@ async def test_a_volume_made_out_of_reach_is_not_accepted():
 
 
 @scenario
-async def test_a_claim_for_a_node_that_vanished_hears_of_another():
+async def test_claim_gets_another_selected_node_if_its_node_is_deleted():
     async with running(node("a"), STORAGE_CLASS, claim(), with_claim("p")) as cluster:
         client = cluster.plane.client
         await client.delete(core.POD, "p", "default", grace_period_s=0)
@@ -72,7 +72,7 @@ async def test_a_volume_that_exists_is_reserved_and_decides_about_the_node():
 
 
 @scenario
-async def test_volumes_that_never_come_release_the_place():
+async def test_provisioning_timeout_releases_the_reservation():
     async with running(node("a", cpu="1"), STORAGE_CLASS, claim(), with_claim("p")) as cluster:
         await cluster.clock.advance(601)
         (event,) = await cluster.events("FailedScheduling")
@@ -82,7 +82,7 @@ async def test_volumes_that_never_come_release_the_place():
 
 
 @scenario
-async def test_a_claim_that_appears_wakes_its_pod():
+async def test_created_claim_requeues_its_pod():
     async with running(node("a"), STORAGE_CLASS, with_claim("p")) as cluster:
         message = condition_of(await cluster.get("p"), "PodScheduled")["message"]
         assert message == '0/1 nodes are available: persistentvolumeclaim "data" not found. not found'
@@ -95,7 +95,7 @@ async def test_a_claim_that_appears_wakes_its_pod():
 
 
 @scenario
-async def test_one_volume_is_not_given_to_two_pods_that_wake_together():
+async def test_one_volume_is_not_given_to_two_pods_requeued_together():
     pods = [with_claim(f"ssd-{n}", f"data-{n}") for n in (1, 2)]
     for each in pods:
         each["spec"]["nodeSelector"] = {"disk": "ssd"}
@@ -117,7 +117,7 @@ async def test_one_volume_is_not_given_to_two_pods_that_wake_together():
 
 
 @scenario
-async def test_others_see_where_a_pod_will_be_while_its_volume_is_made():
+async def test_pod_is_nominated_while_its_volume_is_provisioned():
     async with running(node("a"), STORAGE_CLASS, claim(), with_claim("p")) as cluster:
         assert (await cluster.get("p"))["status"]["nominatedNodeName"] == "a"
         await cluster.add(volume("pv", "a"))
@@ -135,7 +135,7 @@ async def test_a_volume_is_free_again_when_its_pod_is_gone():
 
 
 @scenario
-async def test_the_time_for_volumes_is_a_setting():
+async def test_bind_timeout_is_configurable():
     profile = Profile().without("VolumeBinding").with_plugins(VolumeBinding(bind_timeout_s=5))
     async with running(node("a"), STORAGE_CLASS, claim(), with_claim("p"), profile=profile) as cluster:
         await cluster.clock.advance(6)
@@ -144,7 +144,7 @@ async def test_the_time_for_volumes_is_a_setting():
 
 
 @scenario
-async def test_a_pod_goes_where_there_is_room_for_its_volume_as_soon_as_there_is():
+async def test_pod_is_scheduled_as_soon_as_storage_capacity_appears():
     driver = {
         "apiVersion": "storage.k8s.io/v1",
         "kind": "CSIDriver",

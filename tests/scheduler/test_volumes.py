@@ -77,7 +77,7 @@ def test_the_smallest_volume_that_is_large_enough_is_taken(world, pod):
         {"storageClassName": "else"},
     ],
 )
-def test_volumes_that_do_not_serve(world, pod, wrong):
+def test_unsuitable_volumes_are_not_matched(world, pod, wrong):
     _late(world)
     world.node("a")
     _volume(world, "pv", "a", **wrong)
@@ -87,7 +87,7 @@ def test_volumes_that_do_not_serve(world, pod, wrong):
     )
 
 
-def test_a_volume_that_is_meant_for_the_claim_leaves_no_choice(world, pod):
+def test_prebound_volume_is_the_only_choice(world, pod):
     _late(world)
     for node in "ab":
         world.node(node)
@@ -97,7 +97,7 @@ def test_a_volume_that_is_meant_for_the_claim_leaves_no_choice(world, pod):
     assert world.decide(_using(pod, "data")).node == "b"
 
 
-def test_a_claim_told_of_a_node_binds_all_its_pods_to_it(world, pod):
+def test_claim_with_a_selected_node_pins_all_its_pods(world, pod):
     _late(world, "example.com/disk")
     for node in "ab":
         world.node(node)
@@ -135,7 +135,7 @@ def test_a_claim_that_names_a_volume_without_being_bound_holds_its_pod_back(worl
         ({"rbd": {"monitors": ["a"], "image": "x"}}, {"rbd": {"monitors": ["b"], "image": "x"}}, False),
     ],
 )
-def test_a_disk_is_not_on_a_node_twice_unless_all_only_read(world, pod, source, other, clash):
+def test_disk_is_used_twice_on_a_node_only_if_read_only(world, pod, source, other, clash):
     world.node("a")
     world.run(pod(volumes=[{"name": "v", **source}]), "a")
     decision = world.decide(pod(volumes=[{"name": "v", **other}]))
@@ -144,7 +144,7 @@ def test_a_disk_is_not_on_a_node_twice_unless_all_only_read(world, pod, source, 
         assert decision.message == "0/1 nodes are available: 1 node(s) had no available disk."
 
 
-def test_old_zone_labels_are_answered_by_new_ones(world, pod):
+def test_legacy_zone_labels_match_the_new_ones(world, pod):
     world.node("a", labels={"topology.kubernetes.io/zone": "1"})
     world.node("b", labels={"topology.kubernetes.io/zone": "2"})
     _late(world)
@@ -169,7 +169,7 @@ def _driver(world, reports=True):
     world.cluster.csi_drivers[ObjectKey("", "disk.example.com")] = {"spec": {"storageCapacity": reports}}
 
 
-def test_a_volume_is_only_made_where_its_driver_has_room(world, pod):
+def test_volume_is_provisioned_only_where_the_driver_has_capacity(world, pod):
     _driver(world)
     for node in "abcd":
         world.node(node)
@@ -187,7 +187,7 @@ def test_a_volume_is_only_made_where_its_driver_has_room(world, pod):
     assert world.decide(_using(pod, "data")).node == "d"
 
 
-def test_room_matters_only_for_volumes_that_must_be_made_by_a_driver_that_tells(world, pod):
+def test_capacity_is_checked_only_for_drivers_that_report_it(world, pod):
     _driver(world)
     for node in "ab":
         world.node(node)
@@ -204,7 +204,7 @@ def _limited(world, driver, count):
     world.cluster.csi_nodes[ObjectKey("", "a")] = {"metadata": {"name": "a"}, "spec": {"drivers": drivers}}
 
 
-def test_disks_from_before_csi_count_where_a_driver_took_over(world, pod):
+def test_migrated_in_tree_disks_count_against_the_csi_limit(world, pod):
     world.node("a")
     _limited(world, "ebs.csi.aws.com", 1)
 
@@ -221,7 +221,7 @@ def test_disks_from_before_csi_count_where_a_driver_took_over(world, pod):
     assert world.place(naming("vol-2")) == "a"
 
 
-def test_a_volume_that_is_still_being_detached_takes_its_place(world, pod):
+def test_volume_being_detached_counts_against_the_limit(world, pod):
     world.node("a")
     _limited(world, "disk.example.com", 1)
     for name in ("old", "new"):

@@ -213,12 +213,12 @@ async def _after(setting, waiting, change):
 
 
 @pytest.mark.parametrize("story", HELPS)
-def test_a_change_that_helps_lets_the_pod_start(story):
+def test_relevant_change_requeues_the_pod(story):
     assert asyncio.run(_after(*HELPS[story]))[2]
 
 
 @pytest.mark.parametrize("story", IN_VAIN)
-def test_a_change_that_does_not_help_costs_nothing(story):
+def test_irrelevant_change_causes_no_attempt(story):
     before, after, where = asyncio.run(_after(*IN_VAIN[story]))
     assert (after, where) == (before, "")
 
@@ -242,7 +242,7 @@ class Green(Filter):
         return passes_now(self, pod, event, cluster)
 
 
-def test_pods_that_wait_for_the_same_are_asked_about_once():
+def test_equivalent_pending_pods_are_checked_once():
     async def run():
         plugin = Green()
         colours = {"green": 20, "red": 20, "broken": 2}
@@ -275,7 +275,7 @@ class Counting(Filter):
         self.tried.append(pod.name)
 
 
-def test_room_for_one_is_not_tried_by_all():
+def test_capacity_for_one_pod_does_not_requeue_all():
     async def run():
         counting = Counting()
         there = [pod(f"there-{n}", nodeName="a") for n in range(4)]

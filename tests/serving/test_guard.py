@@ -56,7 +56,7 @@ def test_probes_are_open_and_the_api_server_decides_about_the_rest(path, token, 
     assert asked(Guard(ApiServer(), VirtualClock()), path, token, certificate) == answer
 
 
-def test_answers_hold_for_ten_seconds():
+def test_review_results_are_cached_for_ten_seconds():
     server, clock = ApiServer(), VirtualClock()
     guard = Guard(server, clock)
     for _ in range(3):

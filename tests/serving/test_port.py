@@ -53,7 +53,7 @@ def test_health_and_figures_are_served_by_their_paths():
     asyncio.run(scenario())
 
 
-def test_a_part_says_since_when_it_runs_and_with_which_flags():
+def test_statusz_has_the_start_time_and_flagz_the_flags():
     async def scenario():
         about = About(SystemClock(), "kube-scheduler", "v1.36.2", ["--v=2"], ["/metrics"])
         status = StatusPort(SystemClock(), Health(), Figures(), about=about)
@@ -66,7 +66,7 @@ def test_a_part_says_since_when_it_runs_and_with_which_flags():
     asyncio.run(scenario())
 
 
-def test_a_port_that_somebody_else_has_is_asked_for_again():
+def test_port_in_use_is_retried():
     async def scenario():
         clock = VirtualClock()
         with socket.create_server((LOCAL, 0)) as other:

@@ -58,7 +58,7 @@ def test_a_pod_starts_and_becomes_ready_in_its_time():
     scenario(steps)
 
 
-def test_a_crashing_container_is_started_again_with_longer_and_longer_waits():
+def test_crashing_container_restarts_with_backoff():
     async def steps(cluster):
         await cluster.apply(rules("{exitCode: 3}"))
         await cluster.apply(pod("bad"))
@@ -77,7 +77,7 @@ def test_a_crashing_container_is_started_again_with_longer_and_longer_waits():
 
 
 @pytest.mark.parametrize(("policy", "code", "phase"), [("Never", 1, "Failed"), ("OnFailure", 0, "Succeeded")])
-def test_a_pod_that_may_end_ends_with_its_exit_code(policy, code, phase):
+def test_terminating_pod_reports_its_exit_code(policy, code, phase):
     async def steps(cluster):
         await cluster.apply(rules(f"{{runsFor: 30s, exitCode: {code}}}"))
         await cluster.apply(pod("job", policy))
@@ -89,7 +89,7 @@ def test_a_pod_that_may_end_ends_with_its_exit_code(policy, code, phase):
     scenario(steps)
 
 
-def test_a_pod_that_may_end_does_so_at_once_unless_its_rule_says_how_long_it_runs():
+def test_pod_that_can_complete_does_so_immediately_unless_its_rule_sets_a_duration():
     async def steps(cluster):
         await cluster.apply(rules("{logs: done}"))
         await cluster.apply(pod("job", "Never"))
@@ -101,7 +101,7 @@ def test_a_pod_that_may_end_does_so_at_once_unless_its_rule_says_how_long_it_run
     scenario(steps)
 
 
-def test_an_image_that_cannot_be_pulled_until_the_rule_goes():
+def test_image_pull_fails_until_the_rule_is_removed():
     async def steps(cluster):
         await cluster.apply(rules("{waiting: ImagePullBackOff}"))
         await cluster.apply(pod("web"))
@@ -131,7 +131,7 @@ def test_an_image_that_cannot_be_pulled_until_the_rule_goes():
         ("pods: [{exec: [{output: a}]}]", r"pods\[0\].exec\[0\].output: unknown field"),
     ],
 )
-def test_a_mistake_in_the_rules_is_named_with_its_place(text, message):
+def test_rule_error_has_its_position(text, message):
     with pytest.raises(BadConfiguration, match=rf"^kube-system/simulated-pods/rules.yaml: {message}"):
         read_rules({"data": {"rules.yaml": text}})
 

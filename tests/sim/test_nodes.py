@@ -60,7 +60,7 @@ async def phase_of(plane: ControlPlane, name: str) -> str:
     return str((await plane.client.get(POD, name, "default"))["status"]["phase"])
 
 
-def test_without_nodes_nothing_is_renewed_and_others_go_on() -> None:
+def test_no_leases_are_renewed_without_nodes() -> None:
     async def scenario() -> None:
         async with ControlPlane() as plane, simulated(plane, 0):
             await plane.virtual.advance(25)
@@ -85,7 +85,7 @@ def test_nodes_register_ready_with_a_lease_that_is_renewed() -> None:
     asyncio.run(scenario())
 
 
-def test_bound_pods_run_others_are_not_touched_and_deleted_ones_go() -> None:
+def test_bound_pods_run_unbound_ones_are_untouched_and_deleted_ones_are_removed() -> None:
     async def scenario() -> None:
         async with ControlPlane() as plane, simulated(plane, 2):
             await plane.add(bound_pod("ours", "simulated-2"))
@@ -105,7 +105,7 @@ def test_bound_pods_run_others_are_not_touched_and_deleted_ones_go() -> None:
     asyncio.run(scenario())
 
 
-def test_the_end_of_a_deleted_pod_is_seen_by_who_holds_it() -> None:
+def test_pod_held_by_a_finalizer_shows_its_final_status() -> None:
     async def scenario() -> None:
         async with ControlPlane() as plane, simulated(plane, 1):
             held = bound_pod("held", "simulated-1")
@@ -157,7 +157,7 @@ def test_another_run_with_fewer_nodes_removes_the_others_and_keeps_addresses() -
     asyncio.run(scenario())
 
 
-def test_its_own_rights_are_enough_and_not_more(tmp_path: Path) -> None:
+def test_simulator_permissions_are_sufficient_and_minimal(tmp_path: Path) -> None:
     async def scenario() -> None:
         clock = VirtualClock()
         async with secured_server(tmp_path, clock) as secured:
@@ -185,7 +185,7 @@ def test_its_own_rights_are_enough_and_not_more(tmp_path: Path) -> None:
     asyncio.run(scenario())
 
 
-def test_a_node_that_was_said_to_be_silent_comes_back_with_its_pods() -> None:
+def test_node_marked_unknown_recovers_with_its_pods() -> None:
     async def scenario() -> None:
         async with ControlPlane() as plane, simulated(plane, 1):
 

@@ -57,7 +57,7 @@ def test_a_pod_that_always_runs_is_ready() -> None:
 
 
 @pytest.mark.parametrize("policy", ["Never", "OnFailure"])
-def test_a_pod_that_may_end_has_succeeded(policy: str) -> None:
+def test_pod_that_can_complete_succeeds(policy: str) -> None:
     status = started_status(pod(spec={"restartPolicy": policy}), "239.254.0.1", "239.0.0.1", 0.0)
     assert status["phase"] == "Succeeded"
     assert condition_is({"status": status}, "Ready", "False")
@@ -76,7 +76,7 @@ def test_a_pod_in_its_hosts_network_has_its_hosts_address() -> None:
     assert status["podIP"] == "239.254.0.1"
 
 
-def test_addresses_are_kept_unique_and_given_back() -> None:
+def test_pod_ips_are_unique_and_released() -> None:
     addresses = Addresses()
     assert addresses.of("old", ["239.0.0.2"]) == "239.0.0.2"
     assert [addresses.of(uid) for uid in ("a", "b", "a")] == ["239.0.0.1", "239.0.0.3", "239.0.0.1"]

@@ -45,7 +45,7 @@ def store(tmp_path: Path) -> Store:
     return Store(tmp_path / "state.db")
 
 
-def test_the_log_begins_anew_however_much_is_written(store: Store, tmp_path: Path) -> None:
+def test_wal_is_reset_under_continuous_writes(store: Store, tmp_path: Path) -> None:
     sizes = []
     for _ in range(20):
         store.carry()
@@ -58,7 +58,7 @@ def test_the_log_begins_anew_however_much_is_written(store: Store, tmp_path: Pat
     store.close()
 
 
-def test_what_is_in_the_file_after_a_checkpoint_needs_no_log(store: Store, tmp_path: Path) -> None:
+def test_checkpointed_data_needs_no_wal(store: Store, tmp_path: Path) -> None:
     store.carry()
     written = store.revision
     copy = tmp_path / "copy.db"
@@ -69,7 +69,7 @@ def test_what_is_in_the_file_after_a_checkpoint_needs_no_log(store: Store, tmp_p
     store.close()
 
 
-def test_a_checkpoint_that_fails_holds_up_nobody_and_is_tried_again(store: Store, tmp_path: Path) -> None:
+def test_failed_checkpoint_blocks_no_write_and_is_retried(store: Store, tmp_path: Path) -> None:
     store.beside.close()
     for _ in range(3 * PAGES):
         store.write()

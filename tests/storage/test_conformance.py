@@ -65,7 +65,7 @@ def test_every_write_makes_the_next_revision(run):
     run(scenario)
 
 
-def test_a_record_remembers_when_it_was_made_and_changed(run):
+def test_record_has_create_and_mod_revisions(run):
     async def scenario(store):
         first = await store.commit(Put(A, b"1"))
         second = await store.commit(Put(A, b"2"))
@@ -74,7 +74,7 @@ def test_a_record_remembers_when_it_was_made_and_changed(run):
     run(scenario)
 
 
-def test_a_key_made_again_is_new(run):
+def test_recreated_key_has_a_new_create_revision(run):
     async def scenario(store):
         await store.commit(Put(A, b"1"))
         await store.commit(Delete(A))
@@ -138,7 +138,7 @@ def test_deleting_what_is_not_there_changes_nothing(run):
     run(scenario)
 
 
-def test_of_writers_that_expect_the_same_one_wins(run):
+def test_one_of_several_compare_and_swap_writers_wins(run):
     async def scenario(store):
         base = await store.commit(Put(A, b"0"))
         tries = [store.commit(Put(A, b"%d" % n), base) for n in range(20)]
@@ -151,7 +151,7 @@ def test_of_writers_that_expect_the_same_one_wins(run):
     run(scenario)
 
 
-def test_values_are_kept_to_the_byte(run):
+def test_values_are_preserved_byte_for_byte(run):
     async def scenario(store):
         value = bytes(range(256)) * 4096
         await store.commit(Put(A, value))
@@ -211,7 +211,7 @@ def test_reads_at_an_old_revision_show_the_past(run):
     run(scenario)
 
 
-def test_the_future_cannot_be_read(run):
+def test_future_revision_cannot_be_read(run):
     async def scenario(store):
         for call in (store.read(A, 9), store.scan("", at=9), store.compact(9)):
             with pytest.raises(FutureRevision):
@@ -220,7 +220,7 @@ def test_the_future_cannot_be_read(run):
     run(scenario)
 
 
-def test_a_watch_tells_what_was_and_what_is(run):
+def test_watch_event_has_previous_and_current_values(run):
     async def scenario(store):
         start = await store.revision()
         one = await store.commit(Put(A, b"1"))
@@ -236,7 +236,7 @@ def test_a_watch_tells_what_was_and_what_is(run):
     run(scenario)
 
 
-def test_a_watch_waits_for_what_comes(run):
+def test_watch_waits_for_new_events(run):
     async def scenario(store):
         waiting = asyncio.ensure_future(take(store, "/pods/", await store.revision(), 2))
         await asyncio.sleep(0)
@@ -337,7 +337,7 @@ def test_history_is_bounded_without_being_asked(run):
     run(scenario, history_revisions=100)
 
 
-def test_a_watcher_that_falls_behind_the_history_is_told(run):
+def test_watcher_behind_the_history_gets_a_compaction_error(run):
     async def scenario(store):
         stream = store.watch("", await store.revision())
         await fill(store, A)
@@ -351,7 +351,7 @@ def test_a_watcher_that_falls_behind_the_history_is_told(run):
     run(scenario, history_revisions=100)
 
 
-def test_history_is_what_a_watch_would_have_told(run):
+def test_history_equals_the_events_of_a_watch(run):
     async def scenario(store):
         start = await store.revision()
         await fill(store, A, "/nodes/n", B, A)
@@ -384,7 +384,7 @@ def test_long_history_is_read_to_its_end(run):
     run(scenario)
 
 
-def test_closing_ends_watches_and_refuses_the_rest(run):
+def test_close_ends_watches_and_rejects_further_calls(run):
     async def scenario(store):
         waiting = asyncio.ensure_future(take(store, "", await store.revision(), 1))
         await asyncio.sleep(0)
@@ -400,7 +400,7 @@ def test_closing_ends_watches_and_refuses_the_rest(run):
     run(scenario)
 
 
-def test_writes_asked_for_before_closing_are_done(run):
+def test_writes_submitted_before_close_complete(run):
     async def scenario(store):
         writes = [asyncio.ensure_future(store.commit(Put(A, b"%d" % n))) for n in range(50)]
         await asyncio.sleep(0)
@@ -420,7 +420,7 @@ def test_a_deletion_of_what_is_not_there_is_no_change(run):
     run(scenario)
 
 
-def test_a_store_tells_its_size(run):
+def test_store_reports_its_size(run):
     async def scenario(store):
         await fill(store, A, B)
         assert await store.size_bytes() >= len(A) + len(B)
@@ -428,7 +428,7 @@ def test_a_store_tells_its_size(run):
     run(scenario)
 
 
-def test_somebody_has_the_turn(run):
+def test_single_store_gets_the_turn_for_a_periodic_task(run):
     async def scenario(store):
         assert await store.take_turn("compaction", await store.commit(Put(A, b"1")))
 

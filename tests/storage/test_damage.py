@@ -111,7 +111,7 @@ def held_check(monkeypatch: pytest.MonkeyPatch) -> threading.Event:
     return may_begin
 
 
-def test_damage_that_is_found_later_ends_the_store_and_refuses_the_next_opening(
+def test_corruption_found_later_stops_the_store_and_fails_the_next_open(
     whole: Path, tmp_path: Path, size: str, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ):
     path, may_begin = tmp_path / "state.db", held_check(monkeypatch)
@@ -147,7 +147,7 @@ def test_damage_that_is_found_later_ends_the_store_and_refuses_the_next_opening(
     assert not suspicion(path).exists()
 
 
-def test_nothing_is_written_before_a_large_file_is_known_to_be_whole(
+def test_writes_wait_for_the_integrity_check_of_a_large_file(
     whole: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ):
     path = tmp_path / "state.db"
@@ -172,9 +172,7 @@ def test_nothing_is_written_before_a_large_file_is_known_to_be_whole(
     asyncio.run(main())
 
 
-def test_a_store_may_be_closed_while_its_file_is_looked_at(
-    whole: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-):
+def test_store_can_be_closed_during_the_integrity_check(whole: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     path = tmp_path / "state.db"
     shutil.copy(whole, path)
     monkeypatch.setattr(sqlite_check, "AT_ONCE_BYTES", 0)
@@ -193,7 +191,7 @@ def test_a_store_may_be_closed_while_its_file_is_looked_at(
     asyncio.run(main())
 
 
-def test_a_current_record_that_history_lacks_is_damage(whole: Path, tmp_path: Path):
+def test_current_record_missing_from_history_is_corruption(whole: Path, tmp_path: Path):
     path = tmp_path / "state.db"
     shutil.copy(whole, path)
     connection = apsw.Connection(str(path))
@@ -210,7 +208,7 @@ def test_a_current_record_that_history_lacks_is_damage(whole: Path, tmp_path: Pa
     asyncio.run(main())
 
 
-def test_a_value_that_was_changed_behind_our_back_is_named(whole: Path, tmp_path: Path):
+def test_externally_modified_value_is_reported(whole: Path, tmp_path: Path):
     path = tmp_path / "state.db"
     shutil.copy(whole, path)
     connection = apsw.Connection(str(path))
@@ -220,7 +218,7 @@ def test_a_value_that_was_changed_behind_our_back_is_named(whole: Path, tmp_path
         asyncio.run(read(path))
 
 
-def test_a_file_from_before_there_were_checksums_is_taken_over(whole: Path, tmp_path: Path):
+def test_file_without_checksums_is_migrated(whole: Path, tmp_path: Path):
     path = tmp_path / "state.db"
     shutil.copy(whole, path)
     connection = apsw.Connection(str(path))
@@ -239,7 +237,7 @@ def test_a_file_from_before_there_were_checksums_is_taken_over(whole: Path, tmp_
     connection.close()
 
 
-def test_garbage_behind_the_log_is_no_damage(tmp_path: Path):
+def test_garbage_after_the_wal_is_not_corruption(tmp_path: Path):
     """The log's end after a kill or a power failure was never acknowledged."""
 
     async def crash() -> None:

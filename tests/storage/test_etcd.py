@@ -30,7 +30,7 @@ def test_addresses(url, expected):
 
 
 @pytest.mark.parametrize("url", ["etcd://", "etcd://a", "http://a:1", "etcd://a:1?user=x", "etcd://a:1,b"])
-def test_addresses_that_make_no_sense(url):
+def test_invalid_addresses_are_rejected(url):
     with pytest.raises(CannotOpen):
         EtcdAddress.parse(url)
 
@@ -45,7 +45,7 @@ def test_a_certificate_without_its_key_is_refused(tmp_path):
         Members(EtcdAddress(("a:1",), certificate=f"{tmp_path}/cert.pem"))
 
 
-def test_certificates_are_taken_up_when_their_files_fit_again(tmp_path):
+def test_certificates_are_reloaded_when_certificate_and_key_match_again(tmp_path):
     authority = create_authority("ca", 1_800_000_000.0)
     before, after = (issue_client(authority, "client", (), 1_800_000_000.0) for _ in range(2))
     certificate, key = tmp_path / "client.crt", tmp_path / "client.key"
@@ -75,7 +75,7 @@ def test_the_next_member_is_used_after_one_failed():
     assert members.chosen == "a:1"
 
 
-def test_many_calls_take_their_turns(monkeypatch):
+def test_many_concurrent_calls_are_queued(monkeypatch):
     under_way, most = set(), []
 
     class Channel:
@@ -99,7 +99,7 @@ def test_many_calls_take_their_turns(monkeypatch):
     assert max(most) == CALLS_MAX
 
 
-def test_members_are_asked_without_the_proxy_for_the_internet(monkeypatch):
+def test_etcd_connections_bypass_the_http_proxy(monkeypatch):
     async def answer(request, context):
         return request
 
@@ -166,7 +166,7 @@ def test_reads_go_to_a_member_that_answers(etcd, connected):
 
 
 @pytest.mark.slow
-def test_what_others_write_in_the_same_etcd_is_no_revision_of_ours(etcd, connected):
+def test_foreign_keys_do_not_advance_our_revision(etcd, connected):
     """Otherwise a consistent read would wait for an event that never comes."""
 
     async def main():
@@ -187,7 +187,7 @@ def test_what_others_write_in_the_same_etcd_is_no_revision_of_ours(etcd, connect
 
 
 @pytest.mark.slow
-def test_a_periodic_task_is_one_servers(etcd, connected):
+def test_periodic_task_runs_on_only_one_server(etcd, connected):
     async def main():
         stores = [await connected(etcd.address) for _ in range(3)]
         for _ in range(3):

@@ -36,7 +36,7 @@ def follows(member: str, leader: str = "", *, learns: bool = False) -> pb.Status
         ({A: A}, ""),
     ],
 )
-def test_a_member_is_of_use_when_its_leader_answers_too(leaders: dict[str, str], found: str) -> None:
+def test_member_is_usable_only_if_its_leader_responds_too(leaders: dict[str, str], found: str) -> None:
     answers = {member: follows(member, leader) for member, leader in leaders.items()}
     assert choose(answers, 3, A) == found
 
@@ -98,7 +98,7 @@ def test_requests_wait_for_a_new_leader() -> None:
     run(lambda calls: Wire(calls, leader=B, silent={B}), test)
 
 
-def test_without_any_leader_the_next_member_may_say_why() -> None:
+def test_without_a_leader_the_next_member_reports_the_error() -> None:
     async def test(calls: Calls, wire: Wire, clock: VirtualClock) -> None:
         asking = asyncio.ensure_future(calls.range(pb.RangeRequest()))
         await clock.advance(FOUND_MAX_S + AGAIN_S)

@@ -59,7 +59,7 @@ def scenario(etcd: Any, connected: Any) -> Any:
 
 
 @pytest.mark.parametrize("arrives", [True, False])
-def test_a_write_without_an_answer_is_done_once(scenario: Any, arrives: bool) -> None:
+def test_write_with_a_lost_response_is_applied_once(scenario: Any, arrives: bool) -> None:
     async def test(store: EtcdStorage, wire: Unreliable, first: int, events: Any) -> None:
         second = await store.commit(Put(A, b"2"), first)
         third = await store.commit(Put(A, b"3"), second)
@@ -71,7 +71,7 @@ def test_a_write_without_an_answer_is_done_once(scenario: Any, arrives: bool) ->
 
 
 @pytest.mark.parametrize("arrives", [True, False])
-def test_a_deletion_without_an_answer_is_done_once(scenario: Any, arrives: bool) -> None:
+def test_delete_with_a_lost_response_is_applied_once(scenario: Any, arrives: bool) -> None:
     async def test(store: EtcdStorage, wire: Unreliable, first: int, events: Any) -> None:
         revision = await store.commit(Delete(A), first)
         event = await anext(events)
@@ -80,7 +80,7 @@ def test_a_deletion_without_an_answer_is_done_once(scenario: Any, arrives: bool)
     scenario(arrives, test)
 
 
-def test_a_write_that_arrives_much_later_does_nothing(scenario: Any) -> None:
+def test_delayed_write_is_fenced_off(scenario: Any) -> None:
     async def test(store: EtcdStorage, wire: Unreliable, first: int, events: Any) -> None:
         revision = await store.commit(Put("/pods/b", b"1"), ABSENT)
         await store.commit(Delete("/pods/b"), revision)

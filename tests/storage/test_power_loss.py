@@ -156,25 +156,25 @@ def replay(seed: int, folder: Path, *, fills: bool = False) -> tuple[Load, Crash
     return load, disk
 
 
-def test_what_was_acknowledged_survives_the_power(tmp_path: Path):
+def test_acknowledged_writes_survive_power_loss(tmp_path: Path):
     acknowledged = [replay(seed, tmp_path / str(seed))[0].acknowledged for seed in range(RUNS)]
     assert max(acknowledged) > 50 and FIRST in acknowledged
 
 
-def test_what_was_acknowledged_survives_a_disk_that_fills_up_and_then_the_power(tmp_path: Path):
+def test_acknowledged_writes_survive_a_full_disk_then_power_loss(tmp_path: Path):
     loads = [replay(seed, tmp_path / str(seed), fills=True)[0] for seed in range(RUNS)]
     assert sum(load.failures for load in loads) > 20
     assert max(load.acknowledged for load in loads) > 50
 
 
 @pytest.mark.slow
-def test_what_was_acknowledged_survives_thousands_of_crashes(tmp_path: Path):
+def test_acknowledged_writes_survive_thousands_of_crashes(tmp_path: Path):
     begin = random.SystemRandom().randrange(1 << 40)
     for seed in range(begin, begin + MANY_RUNS):
         replay(seed, tmp_path / str(seed), fills=seed % 3 == 0)
 
 
-def test_a_disk_that_lies_is_found_out(tmp_path: Path):
+def test_test_detects_a_disk_that_ignores_fsync(tmp_path: Path):
     """The test above can fail: without the syncs, acknowledged writes are lost."""
     lost = 0
     for seed in range(60):
@@ -218,6 +218,6 @@ def test_every_acknowledgement_follows_a_sync(tmp_path: Path):
     assert syncs[:-1] == sorted(syncs[:-1]) and syncs[groups - 1] - opened >= 50
 
 
-def test_a_commit_whose_sync_fails_is_neither_done_nor_undone(tmp_path: Path) -> None:
+def test_commit_with_a_failed_sync_has_an_unknown_outcome(tmp_path: Path) -> None:
     with pytest.raises(Unanswered, match="the current write may be lost"), unavailable(tmp_path):
         raise apsw.IOError("disk I/O error")

@@ -75,7 +75,7 @@ def test_everything_is_there_after_a_restart(path: Path):
     on(path, after)
 
 
-def test_a_watch_from_before_a_restart_is_replayed(path: Path):
+def test_watch_from_before_a_restart_is_replayed(path: Path):
     async def replay(store):
         stream = store.watch("/pods/", FIRST)
         events = [await anext(stream) for _ in range(1_300)]
@@ -130,7 +130,7 @@ def test_the_file_is_durable_and_gives_space_back(path: Path):
     on(path, scenario)
 
 
-def test_a_key_written_for_ever_does_not_grow_the_file(path: Path):
+def test_repeatedly_written_key_does_not_grow_the_file(path: Path):
     sizes = []
     for _ in range(10):
         on(path, lambda store: fill(store, 1_000, size=4_000), history_revisions=200)
@@ -139,7 +139,7 @@ def test_a_key_written_for_ever_does_not_grow_the_file(path: Path):
     assert max(sizes) < 12 << 20
 
 
-def test_space_of_what_was_deleted_is_given_back(path: Path):
+def test_space_of_deleted_records_is_reclaimed(path: Path):
     async def write(store):
         await asyncio.gather(*(store.commit(Put(f"/pods/{n}", b"x" * 8_000)) for n in range(3_000)))
 
@@ -199,7 +199,7 @@ def test_a_folder_that_cannot_be_made_is_named(tmp_path: Path):
         on(tmp_path / "file" / "state.db", lambda store: fill(store, 1))
 
 
-def test_a_refused_opening_lets_go_of_the_lock(path: Path):
+def test_failed_open_releases_the_lock(path: Path):
     path.parent.mkdir()
     path.write_bytes(b"hello" * 1000)
     for _ in range(2):
@@ -207,7 +207,7 @@ def test_a_refused_opening_lets_go_of_the_lock(path: Path):
             on(path, lambda store: fill(store, 1))
 
 
-def test_a_full_disk_is_told_and_nothing_acknowledged_is_lost(path: Path):
+def test_full_disk_is_reported_and_no_acknowledged_write_is_lost(path: Path):
     async def until_full(store):
         await fill(store, 10)
         pragma = store._writer._connection.pragma
@@ -247,7 +247,7 @@ def test_a_write_that_cannot_be_stored_does_not_stop_the_others(path: Path, capl
     on(path, scenario)
 
 
-def test_a_caller_that_gives_up_does_not_mix_up_the_answers(path: Path):
+def test_cancelled_caller_does_not_mix_up_results(path: Path):
     async def scenario(store):
         calls = [asyncio.ensure_future(store.commit(Put(A, b"%d" % n))) for n in range(20)]
         await asyncio.sleep(0)
@@ -260,7 +260,7 @@ def test_a_caller_that_gives_up_does_not_mix_up_the_answers(path: Path):
     on(path, scenario)
 
 
-def test_whatever_of_the_log_is_torn_a_prefix_of_history_survives(path: Path, tmp_path: Path):
+def test_torn_wal_preserves_a_prefix_of_history(path: Path, tmp_path: Path):
     """A crash may leave any part of the data not yet synced: the store then opens as it was at some moment."""
 
     async def write(store):
@@ -312,7 +312,7 @@ def test_a_fresh_file_is_made_with_its_folder(path: Path):
     assert path.exists()
 
 
-def test_no_write_waits_for_a_long_history_to_be_forgotten(path: Path, monkeypatch: pytest.MonkeyPatch):
+def test_compaction_of_a_long_history_blocks_no_write(path: Path, monkeypatch: pytest.MonkeyPatch):
     """Checked by the order of events, not by the clock: the write is done while most revisions are still to be
     swept."""
 
@@ -333,7 +333,7 @@ def test_no_write_waits_for_a_long_history_to_be_forgotten(path: Path, monkeypat
     on(path, scenario)
 
 
-def test_what_was_not_swept_before_a_restart_is_swept_afterwards(path: Path, monkeypatch: pytest.MonkeyPatch):
+def test_unfinished_compaction_continues_after_a_restart(path: Path, monkeypatch: pytest.MonkeyPatch):
     async def before(store):
         await fill(store, 3_000)
         await store.compact(await store.revision())

@@ -43,7 +43,7 @@ def test_one_key_several_times_in_a_group(connection):
     assert found == {"/a": Record("/a", b"value 6", 6, 6), "/b": Record("/b", b"value 4", 4, 4)}
 
 
-def test_kept_records_are_the_stored_ones_after_any_writes(connection, monkeypatch):
+def test_cached_records_equal_the_stored_ones_after_any_writes(connection, monkeypatch):
     monkeypatch.setattr(sqlite_group, "RECENT_MAX", 3)
     monkeypatch.setattr(sqlite_group, "RECENT_BYTES_MAX", len(b"value 99"))
     statements, rng, stored, revisions = GroupStatements(connection), random.Random(1), {}, count(2)

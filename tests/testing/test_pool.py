@@ -59,7 +59,7 @@ def test_a_cluster_runs_an_application(cluster_pool):
         assert "Scaled up replica set" in "\n".join(cluster.events("web"))
 
 
-def test_clusters_know_nothing_of_each_other(cluster_pool):
+def test_clusters_are_isolated_from_each_other(cluster_pool):
     with cluster_pool.cluster() as one, cluster_pool.cluster() as other:
         one.apply(WEB)
         assert other.all("deployments") == []
@@ -69,7 +69,7 @@ def test_clusters_know_nothing_of_each_other(cluster_pool):
         assert len(set(created)) == 2
 
 
-def test_a_wait_without_success_says_what_was_awaited_and_what_is(cluster_pool):
+def test_wait_timeout_shows_the_expected_and_actual_state(cluster_pool):
     with cluster_pool.cluster() as cluster:
         cluster.apply(WEB)
         cluster.until("deployment", "web", "Available")
@@ -100,7 +100,7 @@ def test_a_wait_for_a_deletion_names_what_holds_it_up(cluster_pool):
             cluster.until("configmap", "held", "deleted", within_s=0)
 
 
-def test_a_wait_in_an_event_loop_says_that_the_loop_stood_still(cluster_pool):
+def test_wait_inside_an_event_loop_reports_the_blocked_loop(cluster_pool):
     async def scenario(cluster):
         cluster.until("pod", "none", "Ready", within_s=0)
 
@@ -108,7 +108,7 @@ def test_a_wait_in_an_event_loop_says_that_the_loop_stood_still(cluster_pool):
         asyncio.run(scenario(cluster))
 
 
-def test_a_file_is_applied_and_what_is_no_manifest_is_named(cluster_pool, tmp_path):
+def test_file_is_applied_and_a_non_manifest_is_reported(cluster_pool, tmp_path):
     (tmp_path / "web.yaml").write_text(WEB)
     with cluster_pool.cluster() as cluster:
         assert len(cluster.apply(tmp_path / "web.yaml")) == 2
@@ -118,7 +118,7 @@ def test_a_file_is_applied_and_what_is_no_manifest_is_named(cluster_pool, tmp_pa
             cluster.apply("web.yaml")
 
 
-def test_an_answer_that_nobody_awaits_any_more_is_not_the_next_cluster(cluster_pool, monkeypatch):
+def test_abandoned_response_is_not_given_to_the_next_cluster_request(cluster_pool, monkeypatch):
     def interrupted():
         raise TimeoutError
 
@@ -208,7 +208,7 @@ def config_map(name):
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
 
 
-def test_a_test_sees_its_faults_and_the_requests_of_others_but_meets_neither(cluster_pool):
+def test_test_observes_faults_and_requests_but_is_not_affected_by_faults(cluster_pool):
     with cluster_pool.cluster() as cluster, closing(BlockingClient(cluster.client.access)) as operator:
         unused = {"on": "^LIST", "answer": 500}
         fault = cluster.inject_faults(*({"on": "^POST", "answer": code, "times": 1} for code in ERRORS), unused)

@@ -31,7 +31,7 @@ def test_a_day_has_all_its_jobs_and_its_nodes_stay_ready():
     asyncio.run(scenario())
 
 
-def test_time_passes_by_the_earlier_name_of_seconds_too():
+def test_former_keyword_for_seconds_still_advances_time():
     async def scenario():
         async with simulated_cluster(nodes=1) as cluster:
             began_s = cluster.clock.now()

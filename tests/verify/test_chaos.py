@@ -20,7 +20,7 @@ ROOT = Path(__file__).parents[2]
 
 
 @pytest.mark.parametrize(("part", "seed"), [*(("loops", seed) for seed in range(8)), *(("node", s) for s in range(4))])
-def test_a_bad_day_ends_well(part: str, seed: int) -> None:
+def test_chaos_run_violates_no_invariant(part: str, seed: int) -> None:
     """This runs in its own process, where the order of sets belongs to the seed."""
     command = [sys.executable, "-m", "verify.chaos", "--part", part, "--seed", str(seed), "--deeds", "10"]
     done = subprocess.run(command, cwd=ROOT, env={**os.environ, "PYTHONHASHSEED": "0"}, capture_output=True, text=True)
@@ -51,7 +51,7 @@ def owned(kind: str, name: str, owner: dict[str, Any], **fields: Any) -> dict[st
 TEMPLATE = {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
 
 
-def test_a_pod_too_many_is_told() -> None:
+def test_excess_pod_is_reported() -> None:
     async def scenario(plane: ControlPlane, laws: Laws) -> None:
         spec = {"replicas": 1, "selector": {"matchLabels": {"app": "web"}}, "template": TEMPLATE}
         meta = {"name": "web", "namespace": PLAY}
@@ -67,7 +67,7 @@ def test_a_pod_too_many_is_told() -> None:
     assert [law.partition(": ")[2] for law in judge(scenario)] == ["replica set web has 2 pods, 1 are allowed"]
 
 
-def test_a_success_too_many_is_told() -> None:
+def test_excess_success_is_reported() -> None:
     async def scenario(plane: ControlPlane, laws: Laws) -> None:
         template = {"spec": {"restartPolicy": "Never", "containers": TEMPLATE["spec"]["containers"]}}
         job = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "work", "namespace": PLAY}}
@@ -79,7 +79,7 @@ def test_a_success_too_many_is_told() -> None:
 
 
 @pytest.mark.parametrize(("completions", "told"), [(0, []), (3, ["job is complete with 0 of 3 successes"])])
-def test_a_complete_job_is_judged_by_the_size_that_it_had_then(completions: int, told: list[str]) -> None:
+def test_complete_job_is_checked_against_its_size_at_completion(completions: int, told: list[str]) -> None:
     async def scenario(plane: ControlPlane, laws: Laws) -> None:
         template = {"spec": {"restartPolicy": "Never", "containers": TEMPLATE["spec"]["containers"]}}
         spec = {"completionMode": "Indexed", "completions": completions, "template": template}
@@ -92,7 +92,7 @@ def test_a_complete_job_is_judged_by_the_size_that_it_had_then(completions: int,
     assert [law.partition(": ")[2] for law in judge(scenario)] == told
 
 
-def test_a_loop_without_rest_is_told() -> None:
+def test_hot_loop_is_reported() -> None:
     async def scenario(plane: ControlPlane, laws: Laws) -> None:
         for _ in range(REQUESTS_PER_MINUTE_MAX):
             laws.asked(Asked(plane.virtual.now(), "POST", "/api/v1/pods"))

@@ -31,7 +31,7 @@ def test_thousands_of_hostile_requests_within_bounded_memory() -> None:
     assert resident_mb() < before_mb + 150
 
 
-def test_a_seed_asks_the_same_again_at_another_time(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_seed_reproduces_the_same_requests_at_another_time(monkeypatch: pytest.MonkeyPatch) -> None:
     times = itertools.count(1_000_000, 60)
     monkeypatch.setattr(time, "time", lambda: next(times))
 
@@ -55,7 +55,7 @@ def test_a_seed_asks_the_same_again_at_another_time(monkeypatch: pytest.MonkeyPa
         (b"", "no answer"),
     ],
 )
-def test_what_counts_as_a_finding(wire: bytes, words: str) -> None:
+def test_responses_that_count_as_findings(wire: bytes, words: str) -> None:
     judge = Judge()
     judge.judge(ASKED, Answer(wire, 0.1, False))
     assert (words in judge.findings[0]) if words else not judge.findings

@@ -20,7 +20,7 @@ def test_a_good_history_has_no_faults() -> None:
     assert faults(GOOD, reads, [watch]) == []
 
 
-def test_an_unsure_write_may_have_happened_or_not() -> None:
+def test_write_with_an_unknown_outcome_may_or_may_not_be_applied() -> None:
     lost, seen = write("lost", 5, 0, UNSURE, 5), write("seen", 5, 0, UNSURE, 5)
     assert faults([*GOOD, lost, seen], [Read("/a", 6, "seen", 6, 7, 8)], []) == []
     assert seen.revision == 6 and not lost.revision

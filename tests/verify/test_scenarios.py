@@ -41,7 +41,7 @@ def _world(uid, template_hash, end, *, phase="Running"):
     return [{"kind": "Deployment", "metadata": {"name": "web", "uid": uid + "d"}}, replica_set, pod, created]
 
 
-def test_what_clusters_choose_freely_is_no_difference():
+def test_generated_values_are_not_differences():
     assert differences(picture(_world("11", "abc", "x7k2v"), {}), picture(_world("22", "def", "p9zzb"), {})) == []
 
 
@@ -53,7 +53,7 @@ def test_a_difference_names_the_object_and_the_field():
     ]
 
 
-def test_events_tell_of_pods_that_are_gone():
+def test_events_of_deleted_pods_are_compared():
     names = {}
     before = picture(_world("11", "abc", "x7k2v"), names)
     *_, event = _world("11", "abc", "x7k2v")
@@ -61,7 +61,7 @@ def test_events_tell_of_pods_that_are_gone():
     assert before[line] == picture([event], names)[line] == 1
 
 
-def test_every_story_can_be_told():
+def test_every_scenario_is_well_formed():
     stories = read_stories("")
     assert len({story["story"] for story in stories}) == len(stories)
     for story in [*stories, *map(story_by_chance, range(50))]:

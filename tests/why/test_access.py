@@ -55,7 +55,7 @@ async def test_a_user_learns_only_about_what_they_may_read(cluster):
 
 
 @in_cluster
-async def test_a_role_that_reads_everything_cannot_take_the_queries(cluster):
+async def test_wildcard_read_role_cannot_receive_the_queries(cluster):
     await cluster.apply(grant("auditor", ["get", "list", "watch"], "*"))
     await cluster.advance(0)
     with pytest.raises(Forbidden, match='cannot create resource "answers"'):

@@ -41,7 +41,7 @@ def core():
 
 
 @pytest.mark.parametrize(("users", "share"), [(1, 0.1), (50, 0.2)])
-def test_incessant_trials_get_their_share_of_the_time(core, users, share):
+def test_continuous_trials_are_limited_to_their_time_share(core, users, share):
     queries, clock = Queries(core), core.clock
     began_s, seconds = clock.now(), 0
     while clock.now() < began_s + 1000:
@@ -73,7 +73,7 @@ def test_a_daemon_set_after_the_limit_is_not_checked(core):
     assert (daemons["complete"], daemons["fitting"]) == (False, 0)
 
 
-def test_a_trial_takes_back_a_pod_whose_attempt_failed_half_way(core):
+def test_trial_undoes_a_partly_failed_attempt(core):
     def fail(_row, pod, sign):
         if sign > 0 and pod.name == "p-1":
             raise ValueError("broken")

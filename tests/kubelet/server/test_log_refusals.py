@@ -21,7 +21,7 @@ HELD = {"name": "main", "image": "app:1", "envFrom": [{"configMapRef": {"name": 
         ({}, "no such host", 2, "is waiting to start: trying and failing to pull image"),
     ],
 )
-def test_the_reason_is_the_one_that_the_pod_shows(spec, pull, after_s, said):
+def test_log_error_uses_the_reason_in_the_pod_status(spec, pull, after_s, said):
     async def story():
         async with fake_node() as node:
             if pull:

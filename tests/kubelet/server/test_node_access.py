@@ -61,13 +61,13 @@ def admitted(access, *arguments):
         (None, 401),
     ],
 )
-def test_the_api_server_and_administrators_are_known_by_their_certificates(shown, status):
+def test_api_server_and_administrators_authenticate_by_certificate(shown, status):
     server = ApiServer()
     assert admitted(Access(server, VirtualClock(), "node-a"), request("/exec/ns/pod/main"), shown) == status
     assert not server.asked
 
 
-def test_a_token_of_somebody_called_like_the_api_server_opens_nothing():
+def test_token_with_the_api_servers_user_name_grants_nothing():
     class Misled(ApiServer):
         async def create(self, resource, review):
             if resource is TOKEN_REVIEW:
@@ -79,7 +79,7 @@ def test_a_token_of_somebody_called_like_the_api_server_opens_nothing():
     assert admitted(access, request("/logs/", "good"), None) == 403
 
 
-def test_a_token_leads_to_its_user_and_the_path_to_a_subresource_of_the_node():
+def test_token_maps_to_a_user_and_path_to_a_node_subresource():
     server = ApiServer("metrics")
     access = Access(server, VirtualClock(), "node-a")
     assert admitted(access, request("/metrics/resource", "good"), None) == 200
@@ -89,13 +89,13 @@ def test_a_token_leads_to_its_user_and_the_path_to_a_subresource_of_the_node():
     assert server.asked == ["token", "get metrics", "token", "get stats", "create proxy"]
 
 
-def test_the_proxy_subresource_opens_what_has_a_finer_one():
+def test_proxy_permission_covers_the_finer_subresources():
     server = ApiServer("proxy")
     assert admitted(Access(server, VirtualClock(), "node-a"), request("/pods", "good"), None) == 200
     assert server.asked == ["token", "get pods", "get proxy"]
 
 
-def test_what_the_agent_says_of_itself_has_subresources_of_its_own():
+def test_statusz_and_flagz_have_their_own_subresources():
     server = ApiServer("statusz", "configz")
     access = Access(server, VirtualClock(), "node-a")
     assert admitted(access, request("/statusz", "good"), None) == 200
@@ -103,7 +103,7 @@ def test_what_the_agent_says_of_itself_has_subresources_of_its_own():
     assert server.asked == ["token", "get statusz", "get configz"]
 
 
-def test_answers_hold_for_a_while():
+def test_review_results_are_cached():
     server, clock = ApiServer("metrics"), VirtualClock()
     access = Access(server, clock, "node-a")
     for _ in range(3):
@@ -121,7 +121,7 @@ def test_answers_hold_for_a_while():
     assert server.asked[5:] == ["token", "get metrics"]
 
 
-def test_a_node_that_cannot_ask_says_so():
+def test_unreachable_api_server_is_reported():
     class Away:
         async def create(self, resource, review):
             raise Disconnected("10.0.0.1: refused")

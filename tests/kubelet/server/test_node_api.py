@@ -48,11 +48,11 @@ def test_a_whole_log(log):
 @pytest.mark.parametrize(
     ("count", "expected"), [(0, ""), (1, "three\n"), (2, "two\nthree\n"), (9, "one\ntwo\nthree\n")]
 )
-def test_its_tail(log, count, expected):
+def test_log_tail(log, count, expected):
     assert shown(log, tail_lines=count) == expected
 
 
-def test_a_long_line_in_parts_is_one_line(log):
+def test_partial_log_lines_are_joined(log):
     log.write_text(lines("one") + f"{STAMP.format(1)} stdout P half-\n{STAMP.format(1)} stdout F whole\n")
     assert shown(log) == "one\nhalf-whole\n"
     assert shown(log, tail_lines=1) == "half-whole\n"
@@ -67,13 +67,13 @@ def test_limits_times_and_streams(log):
     assert shown(log, timestamps=True, tail_lines=1) == f"{STAMP.format(5)} wrong\n"
 
 
-def test_only_what_is_newer(log):
+def test_since_returns_only_newer_lines(log):
     from kajitori.api.times import parse_timestamp
 
     assert shown(log, since_s=parse_timestamp("2026-11-22T10:00:01Z")) == "two\nthree\n"
 
 
-def test_following_shows_what_comes_and_survives_rotation(log):
+def test_follow_streams_new_lines_and_survives_rotation(log):
     over = False
 
     async def follow():
@@ -104,12 +104,12 @@ def test_following_shows_what_comes_and_survives_rotation(log):
     asyncio.run(asyncio.wait_for(follow(), 60))
 
 
-def test_lines_that_are_cut_are_left_out():
+def test_truncated_lines_are_omitted():
     assert parse_line(b"2026-11-22T10:00:00Z std") is None
     assert parse_line(b"2026-11-22T10:00:00Z stdout F ").content == b"\n"
 
 
-def test_nanoseconds_are_cut_to_what_python_reads():
+def test_nanoseconds_are_truncated_to_microseconds():
     assert nanoseconds_trimmed("2026-11-22T10:00:00.123456789+01:00") == "2026-11-22T10:00:00.123456+01:00"
 
 
@@ -149,7 +149,7 @@ def usage(at_s, cpu_ns):
     return [ContainerUsage(container_id="c1", timestamp_s=at_s, cpu_total_ns=cpu_ns, memory_working_set_bytes=7)]
 
 
-def test_the_summary_gives_rates_between_looks():
+def test_summary_computes_rates_between_samples():
     rates = CpuRates()
     summary("n", NODE, [POD], usage(1000.0, 10**9), rates)
     found = summary("n", NODE, [POD], usage(1010.0, 2 * 10**9), rates)
@@ -158,7 +158,7 @@ def test_the_summary_gives_rates_between_looks():
     assert found["node"]["memory"]["availableBytes"] == 60
 
 
-def test_the_summary_of_this_machine_tells_of_all_its_memory(tmp_path):
+def test_summary_reports_the_machines_total_memory(tmp_path):
     found = summary("n", read_node_usage(tmp_path, 1000.0), [], [], CpuRates())["node"]["memory"]
     assert 0 < found["rssBytes"] < found["workingSetBytes"] + found["availableBytes"]
     assert found["pageFaults"] > found["majorPageFaults"] >= 0
@@ -197,7 +197,7 @@ def test_the_summary_has_network_volumes_and_disks():
     assert found["node"]["fs"]["inodesFree"] == found["node"]["runtime"]["imageFs"]["inodesFree"] == 9
 
 
-def test_the_summary_tells_of_swap_and_of_waiting():
+def test_summary_reports_swap_and_pressure():
     stalls = {"cpu": {"some": {"avg10": 1.5, "total": 7}}, "io": {"full": {"avg10": 0.0, "total": 9}}}
     around = Surroundings(stalls={"": stalls, "c1": stalls}, swap={"": Swap(3, 10), "c1": Swap(2)})
     found = summary("n", NODE, [POD], usage(1000.0, 10**9), CpuRates(), around)
@@ -213,7 +213,7 @@ def test_the_summary_tells_of_swap_and_of_waiting():
     assert "swap" not in found["pods"][0]
 
 
-def test_the_agents_own_metrics_name_the_node_and_count_what_runs(tmp_path):
+def test_kubelet_metrics_name_the_node_and_count_running_pods(tmp_path):
     containerd = ContainerdConfig(root=tmp_path, state=tmp_path, cni_conf_dir=tmp_path)
     config = KubeletConfig(node_name="node-a", node_ips=("10.0.0.1",), root_dir=tmp_path, containerd=containerd)
     runs = [ContainerRecord(id="c2", sandbox_id="s", name="main", attempt=1, state=ContainerState.RUNNING)]

@@ -20,7 +20,7 @@ def scenario(story):
 
 
 @pytest.mark.parametrize("old_ends", [False, True])
-def test_a_pod_is_found_while_the_node_still_ends_an_older_one_of_its_name(old_ends):
+def test_pod_is_found_while_an_older_one_of_its_name_terminates(old_ends):
     async def story(node, lookup):
         node.runtime.ignores_sigterm.add("main")
         await node.create(pod_object())

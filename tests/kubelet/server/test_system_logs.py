@@ -28,7 +28,7 @@ def test_a_directory_has_a_slash_at_its_end(root):
     assert (moved.status, moved.headers["Location"]) == (301, "apt/")
 
 
-def test_a_file_is_given_as_it_is_when_asked_for(root):
+def test_log_file_is_served_unchanged(root):
     async def read(file):
         found = []
         async for chunk in chunks(file):
@@ -45,7 +45,7 @@ def test_a_file_is_given_as_it_is_when_asked_for(root):
 
 
 @pytest.mark.parametrize("path", ["/logs/../secret", "/logs/apt/../../secret", "/logs/%2e%2e/secret", "/logs/none"])
-def test_nothing_above_the_logs_is_found(root, path):
+def test_paths_outside_the_log_directory_are_not_found(root, path):
     with pytest.raises(Failure) as refused:
         open_log(root, path)
     assert refused.value.status == 404

@@ -17,7 +17,7 @@ DAMAGES = {
 
 
 @pytest.mark.parametrize("damage", DAMAGES)
-def test_a_difference_counts_unless_the_source_has_changed(tmp_path, damage):
+def test_copy_mismatch_is_an_error_unless_the_source_changed(tmp_path, damage):
     source, copy = tmp_path / "source", tmp_path / "copy"
     (source / "tables").mkdir(parents=True)
     (source / "link").symlink_to("/absent")

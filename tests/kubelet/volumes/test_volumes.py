@@ -55,14 +55,14 @@ def test_an_unchanged_payload_writes_nothing(tmp_path):
     assert (tmp_path / "..data").resolve() == before
 
 
-def test_names_are_put_in_order_before_they_are_written(tmp_path):
+def test_file_names_are_normalized_before_they_are_written(tmp_path):
     odd = {"./a//b": File(b"1", 0o600)}
     assert write_payload(tmp_path, odd, None, NOW_S)
     assert (tmp_path / "a" / "b").read_text() == "1"
     assert not write_payload(tmp_path, odd, None, NOW_S)
 
 
-def test_other_volumes_have_their_places_inside_a_read_only_one(tmp_path):
+def test_read_only_volume_gets_mount_points_for_nested_volumes(tmp_path):
     def mounts(*pairs):
         return {"name": "c", "volumeMounts": [{"name": name, "mountPath": path} for name, path in pairs]}
 
@@ -132,7 +132,7 @@ def test_sub_paths_are_made_and_stay_inside(tmp_path):
         opened(volume, "none", make=False)
 
 
-def test_a_link_put_in_place_of_a_sub_path_meanwhile_is_not_followed(tmp_path, monkeypatch):
+def test_symlink_swapped_in_for_a_sub_path_is_not_followed(tmp_path, monkeypatch):
     (tmp_path / "volume").mkdir()
     (tmp_path / "volume" / "a").symlink_to("/etc")
     # This acts as if the path had still been a directory when it was resolved.
@@ -150,7 +150,7 @@ def test_sub_path_expressions_need_their_variables():
 
 
 @pytest.mark.parametrize("kind", ["Directory", "File", "Socket", "CharDevice", "BlockDevice"])
-def test_host_paths_must_be_what_they_say(tmp_path, kind):
+def test_host_path_must_match_its_type(tmp_path, kind):
     with pytest.raises(WrongHostPath, match="hostPath type check failed"):
         settle_host_path(tmp_path / "none", kind)
 
@@ -165,7 +165,7 @@ def test_host_paths_are_made_when_asked(tmp_path):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="changing owners needs root")
-def test_fs_group_owns_everything_and_may_write(tmp_path):
+def test_fs_group_gets_ownership_and_write_access(tmp_path):
     (tmp_path / "d").mkdir()
     (tmp_path / "d" / "f").touch(mode=0o600)
     (tmp_path / "link").symlink_to("/none")
@@ -214,7 +214,7 @@ def empty_dir(path, group=None, **source):
     make_empty_dir(path, source, POD, group, 0)
 
 
-def test_what_containers_did_to_an_empty_dir_stands_when_it_is_set_up_again(tmp_path):
+def test_empty_dir_changes_survive_a_repeated_setup(tmp_path):
     path = tmp_path / "data"
     empty_dir(path)
     assert path.stat().st_mode & 0o7777 == 0o777
@@ -229,7 +229,7 @@ def test_what_containers_did_to_an_empty_dir_stands_when_it_is_set_up_again(tmp_
     ("own", "of_pod", "size"),
     [(None, None, 1000), ("10", None, 10), ("10", "5", 5), ("2k", None, 1000), (None, "50", 50), ("0", "50", 50)],
 )
-def test_a_volume_in_memory_holds_the_least_of_what_is_allowed(own, of_pod, size):
+def test_memory_volume_size_is_the_smallest_applicable_limit(own, of_pod, size):
     container = {"name": "main", "resources": {"limits": {"memory": of_pod} if of_pod else {}}}
     pod = {"metadata": {}, "spec": {"containers": [container]}}
     assert memory_size({"sizeLimit": own} if own else {}, pod, 1000) == size
@@ -300,7 +300,7 @@ def test_a_projected_volume_joins_its_sources():
         ({"runAsUser": 1000, "fsGroup": 7}, 0o600, 1000),
     ],
 )
-def test_a_token_belongs_to_the_user_of_all_containers_and_is_nobody_elses(security, mode, owner):
+def test_token_file_is_owned_by_the_containers_common_user_and_private(security, mode, owner):
     pod = {**POD, "spec": {**POD["spec"], "securityContext": security}}
     sources = [{"serviceAccountToken": {"path": "token"}}, {"configMap": {"name": "root"}}]
     contents = Contents(Objects(root={"data": {"ca.crt": "CA"}}), VirtualClock(NOW_S))
@@ -375,7 +375,7 @@ def test_an_iscsi_volume_is_rejected_with_the_fix(tmp_path):
         set_up(tmp_path, {"iscsi": {"targetPortal": "storage.example.com", "iqn": "iqn.2026-01.com.example", "lun": 0}})
 
 
-def test_options_of_a_mount_and_the_nodes_of_a_volume_are_heeded(tmp_path):
+def test_mount_options_and_node_affinity_are_honored(tmp_path):
     volume = {"persistentVolumeClaim": {"claimName": "data"}}
     with pytest.raises(VolumeProblem, match="mount options are not supported for this volume type"):
         set_up(tmp_path, volume, **claimed(hostPath={"path": str(tmp_path)}, mountOptions=["noexec"]))
@@ -387,11 +387,11 @@ def test_options_of_a_mount_and_the_nodes_of_a_volume_are_heeded(tmp_path):
         check_affinity(elsewhere, {"metadata": {"name": "n"}})
 
 
-def test_what_no_container_uses_is_not_set_up(tmp_path):
+def test_unused_volume_is_not_set_up(tmp_path):
     assert set_up(tmp_path, {"secret": {"secretName": "none"}}, use="other").paths == {}
 
 
-def test_a_claim_of_somebody_else_is_no_ephemeral_volume(tmp_path):
+def test_claim_with_another_owner_is_rejected_as_an_ephemeral_volume(tmp_path):
     objects = {"web-v": claimed()["data"]}
     with pytest.raises(
         VolumeProblem, match=r"PVC default/web-v was not created for pod default/web \(pod is not owner\)"
@@ -399,7 +399,7 @@ def test_a_claim_of_somebody_else_is_no_ephemeral_volume(tmp_path):
         set_up(tmp_path, {"ephemeral": {}}, **objects)
 
 
-def test_a_claim_that_goes_is_not_used_any_more(tmp_path):
+def test_terminating_claim_is_not_mounted(tmp_path):
     objects = claimed(hostPath={"path": str(tmp_path)})
     objects["data"]["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
     with pytest.raises(VolumeProblem, match="PVC is being deleted"):
@@ -430,7 +430,7 @@ def test_a_claims_files_get_their_group_before_the_first_container_and_not_again
         ({"metadata": {"uid": "c"}, "spec": {}, "status": {"phase": "Pending"}}, "PVC default/data is not bound"),
     ],
 )
-def test_a_claim_that_cannot_be_used_says_why(claim, message):
+def test_unusable_claim_reports_the_reason(claim, message):
     with pytest.raises(MissingPart, match=message):
         asyncio.run(persistent_volume(POD, {"persistentVolumeClaim": {"claimName": "data"}}, Objects(data=claim)))
 

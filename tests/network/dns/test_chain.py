@@ -176,7 +176,7 @@ def test_tls_upstreams_share_a_connection_and_survive_its_end() -> None:
         ("view lan {\n expr true\n}", True),
     ],
 )
-def test_a_broken_restriction_sends_nothing_in_plain_text(rules: str, is_reported: bool) -> None:
+def test_invalid_tls_forward_sends_nothing_in_plain_text(rules: str, is_reported: bool) -> None:
     async def main() -> None:
         async with world(rules) as made:
             assert (await made.ask("x.test"), await made.ask(WEB)) == ("SERVFAIL", WEB_IP)

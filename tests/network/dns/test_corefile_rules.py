@@ -105,7 +105,7 @@ def test_the_files_beside_a_corefile_and_its_snippets_are_read() -> None:
         ("home.test", "NS", ["ns.home.test."]),
     ],
 )
-def test_a_zone_file_answers(asked: str, kind: str, expected: list[str]) -> None:
+def test_zone_file_is_served(asked: str, kind: str, expected: list[str]) -> None:
     rules = coredns(". {\n file home.db home.test\n}", **{"home.db": HOME})
     found = rules.filed(name(asked), dns.rdatatype.from_text(kind))
     assert records(found) == expected
@@ -113,7 +113,7 @@ def test_a_zone_file_answers(asked: str, kind: str, expected: list[str]) -> None
     assert (found.rcode, bool(found.authority)) == (dns.rcode.NOERROR, not expected)
 
 
-def test_a_zone_file_denies_its_other_names_and_leaves_foreign_ones() -> None:
+def test_zone_file_denies_missing_names_and_ignores_other_zones() -> None:
     rules = coredns(". {\n file home.db home.test\n}", **{"home.db": HOME})
     denied = rules.filed(name("gone.home.test"), dns.rdatatype.A)
     assert denied is not None
@@ -124,7 +124,7 @@ def test_a_zone_file_denies_its_other_names_and_leaves_foreign_ones() -> None:
     assert outside.follow == name("example.org")
 
 
-def test_templates_deny_a_type_and_make_up_addresses() -> None:
+def test_templates_deny_a_type_and_synthesize_addresses() -> None:
     made = r"""
 . {
   template IN AAAA corp.test {
@@ -184,7 +184,7 @@ def test_stub_domains_of_kube_dns_hold_until_others_replace_them() -> None:
         ("coredns", {"Corefile": '. {\n template IN A {\n  answer "{{ .Name }} A 192.0.2"\n }\n}'}, "is not a record"),
     ],
 )
-def test_a_mistake_is_told_to_the_owner_of_its_map(source: str, data: dict[str, str], word: str) -> None:
+def test_error_is_reported_on_its_config_map(source: str, data: dict[str, str], word: str) -> None:
     (problem,) = read_custom_rules({source: data}).problems
     assert problem.source == source
     assert word in problem.text

@@ -49,7 +49,7 @@ def test_a_mistake_names_its_line(text: str) -> None:
         parse(text)
 
 
-def test_a_zone_of_its_own_has_its_own_resolvers() -> None:
+def test_zone_has_its_own_forwarders() -> None:
     custom_rules = custom(
         {"corp.server": "corp.test:53 {\n  errors\n  cache 60\n  forward . 10.0.0.53 10.0.0.54:5353\n}"}
     )
@@ -95,7 +95,7 @@ def test_a_block_with_a_domain_and_a_range_serves_the_reverse_names_of_its_hosts
     assert custom_rules.problems == ()
 
 
-def test_own_hosts_are_known_in_both_directions() -> None:
+def test_hosts_entries_resolve_forward_and_reverse() -> None:
     rules = override(
         "hosts {\n 192.0.2.7 nas.home printer.home\n 192.0.2.8 nas.home\n fd00::7 nas.home\n ttl 60\n fallthrough\n}"
     )
@@ -111,7 +111,7 @@ def test_own_hosts_are_known_in_both_directions() -> None:
     assert records("other.home", "A") is None
 
 
-def test_what_makes_no_sense_is_told_and_the_rest_holds() -> None:
+def test_invalid_directive_is_reported_and_the_rest_applies() -> None:
     custom_rules = custom(
         {
             "a.override": "autopath @kubernetes\ndns64 {\n}\nrewrite class CH IN\nforward home.test 10.0.0.1\nhosts",
@@ -131,7 +131,7 @@ def test_what_makes_no_sense_is_told_and_the_rest_holds() -> None:
     assert CustomRules().rules_of(name("x.test")) == ZoneRules()
 
 
-def test_what_is_written_down_is_chosen_by_name_and_outcome() -> None:
+def test_query_log_filters_by_name_and_response_class() -> None:
     text = 'log corp.test {\n  class denial error\n}\nlog . "{name} {rcode}"\nlog home.test {combined}'
     first, second, third = override(text).logs
     assert (first.zone, first.classes) == (name("corp.test."), {"denial", "error"})

@@ -63,5 +63,5 @@ def test_the_first_rule_for_a_name_decides(tmp_path: Path) -> None:
         (answer(dns.rcode.SERVFAIL), "error"),
     ],
 )
-def test_a_name_without_what_was_asked_for_is_a_denial(said: bytes, kind: str) -> None:
+def test_nodata_response_is_logged_as_a_denial(said: bytes, kind: str) -> None:
     assert class_of(said) == kind

@@ -80,7 +80,7 @@ class RandomDirectory:
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_every_question_has_an_answer(seed: int) -> None:
+def test_every_query_gets_a_response(seed: int) -> None:
     directory = RandomDirectory(seed)
     zone, rng = Zone(ZoneConfig(), directory), random.Random(seed)
     for _ in range(300):

@@ -91,7 +91,7 @@ def run(test: Callable[[], Awaitable[None]]) -> None:
     asyncio.run(test())  # type: ignore[arg-type]
 
 
-def test_an_answer_is_worked_out_once_until_something_changes() -> None:
+def test_response_is_cached_until_a_change() -> None:
     async def main() -> None:
         zone = FixedZone("10.96.0.7")
         bench = Bench(zone)
@@ -105,7 +105,7 @@ def test_an_answer_is_worked_out_once_until_something_changes() -> None:
     run(main)
 
 
-def test_a_change_costs_only_the_answers_that_depend_on_it() -> None:
+def test_change_invalidates_only_dependent_responses() -> None:
     async def main() -> None:
         zone, upstream = FixedZone("10.96.0.7"), FixedUpstream(known)
         bench = Bench(zone, upstream)
@@ -127,7 +127,7 @@ def test_a_change_costs_only_the_answers_that_depend_on_it() -> None:
     run(main)
 
 
-def test_several_addresses_take_turns_at_being_first() -> None:
+def test_addresses_are_rotated_round_robin() -> None:
     async def main() -> None:
         bench = Bench(FixedZone("10.0.0.1", "10.0.0.2", "10.0.0.3"))
         firsts = [addresses(await bench.ask("db.cluster.local"))[0] for _ in range(6)]
@@ -136,7 +136,7 @@ def test_several_addresses_take_turns_at_being_first() -> None:
     run(main)
 
 
-def test_what_does_not_fit_is_truncated_over_udp_and_whole_over_tcp() -> None:
+def test_large_response_is_truncated_over_udp_and_complete_over_tcp() -> None:
     async def main() -> None:
         bench = Bench(FixedZone(*(f"10.0.{i // 250}.{i % 250 + 1}" for i in range(300))))
         plain = await bench.ask("db.cluster.local")
@@ -150,7 +150,7 @@ def test_what_does_not_fit_is_truncated_over_udp_and_whole_over_tcp() -> None:
     run(main)
 
 
-def test_an_answer_from_outside_is_kept_as_long_as_it_holds_and_its_ttl_counts_down() -> None:
+def test_upstream_response_is_cached_for_its_ttl_which_counts_down() -> None:
     async def main() -> None:
         upstream = FixedUpstream(known)
         bench = Bench(FixedZone("10.96.0.7"), upstream)
@@ -174,7 +174,7 @@ def denied(query: dns.message.Message, *, soa: bool = True) -> dns.message.Messa
     return response
 
 
-def test_a_denial_is_kept_as_long_as_its_soa_says_and_without_one_not_at_all() -> None:
+def test_negative_response_is_cached_by_its_soa_and_not_without_one() -> None:
     async def main() -> None:
         for soa, asked in ((True, 1), (False, 2)):
             upstream = FixedUpstream(partial(denied, soa=soa))
@@ -189,7 +189,7 @@ def test_a_denial_is_kept_as_long_as_its_soa_says_and_without_one_not_at_all() -
     run(main)
 
 
-def test_the_owners_rules_come_first() -> None:
+def test_custom_rules_take_precedence() -> None:
     async def main() -> None:
         upstream = FixedUpstream(known)
         bench = Bench(FixedZone("10.96.0.7"), upstream)
@@ -211,7 +211,7 @@ def test_the_owners_rules_come_first() -> None:
     run(main)
 
 
-def test_an_alias_with_many_addresses_is_asked_for_again_over_tcp() -> None:
+def test_truncated_alias_target_is_retried_over_tcp() -> None:
     class Long(FixedUpstream):
         async def ask(self, query: bytes, *, tcp: bool = False) -> bytes:
             response = dns.message.make_response(dns.message.from_wire(query))
@@ -233,7 +233,7 @@ def test_an_alias_with_many_addresses_is_asked_for_again_over_tcp() -> None:
     run(main)
 
 
-def test_a_fault_in_one_answer_is_a_failure_for_that_question_alone() -> None:
+def test_exception_fails_only_its_own_query() -> None:
     class Faulty(FixedZone):
         def answer(self, name: dns.name.Name, kind: dns.rdatatype.RdataType) -> Answer | None:
             if name.to_text().startswith("bad."):
@@ -248,7 +248,7 @@ def test_a_fault_in_one_answer_is_a_failure_for_that_question_alone() -> None:
     run(main)
 
 
-def test_without_resolvers_the_answer_is_a_failure_at_once() -> None:
+def test_query_fails_immediately_without_upstream_resolvers() -> None:
     async def main() -> None:
         response = await Bench(FixedZone("10.96.0.7")).ask("example.org")
         assert response.rcode() == dns.rcode.SERVFAIL
@@ -256,7 +256,7 @@ def test_without_resolvers_the_answer_is_a_failure_at_once() -> None:
     run(main)
 
 
-def test_an_alias_is_followed_outside() -> None:
+def test_cname_to_an_external_name_is_resolved() -> None:
     async def main() -> None:
         zone = FixedZone()
         zone.follow = "db.example.org."
@@ -266,7 +266,7 @@ def test_an_alias_is_followed_outside() -> None:
     run(main)
 
 
-def test_the_store_of_ready_answers_is_bounded() -> None:
+def test_response_cache_is_bounded() -> None:
     async def main() -> None:
         zone = FixedZone("10.96.0.7")
         bench = Bench(zone, ready_answers=2)
@@ -277,7 +277,7 @@ def test_the_store_of_ready_answers_is_bounded() -> None:
     run(main)
 
 
-def test_nonsense_is_refused_and_answers_are_ignored() -> None:
+def test_malformed_queries_are_rejected_and_responses_ignored() -> None:
     async def main() -> None:
         responder = Bench(FixedZone("10.96.0.7")).responder
         cut = dns.message.make_query("web.cluster.local", "A").to_wire()[:-3]
@@ -296,7 +296,7 @@ def test_nonsense_is_refused_and_answers_are_ignored() -> None:
     run(main)
 
 
-def test_too_many_questions_outside_are_refused() -> None:
+def test_too_many_forwarded_queries_are_rejected() -> None:
     async def main() -> None:
         upstream = Upstream(UpstreamConfig(concurrency=0), VirtualClock())
         try:

@@ -57,7 +57,7 @@ def server(port: int, cache: FixedCache, **config: Any) -> DnsServer:
     return DnsServer(DnsServerConfig(("127.0.0.1",), port, **config), cache, SystemClock())  # type: ignore[arg-type]
 
 
-def test_questions_are_answered_over_both_transports_and_a_taken_port_is_named() -> None:
+def test_queries_are_served_over_udp_and_tcp_and_a_taken_port_is_reported() -> None:
     async def main() -> None:
         cache, port = FixedCache(), free_port()
         key = ObjectKey("default", "web")
@@ -101,7 +101,7 @@ def test_every_address_is_listened_on() -> None:
     asyncio.run(main())
 
 
-def test_a_client_that_is_not_served_gets_no_answer() -> None:
+def test_disallowed_client_gets_no_response() -> None:
     async def main() -> None:
         port, query = free_port(), dns.message.make_query("web.default.svc.cluster.local", "A")
         made = server(port, FixedCache(), serves=lambda address: address == "127.0.0.1")
@@ -122,7 +122,7 @@ def test_a_client_that_is_not_served_gets_no_answer() -> None:
     asyncio.run(main())
 
 
-def test_the_clients_of_a_joined_machine_are_the_cluster() -> None:
+def test_joined_machine_serves_the_clusters_clients() -> None:
     class Nodes(FixedInformer):
         def subscribe(self, handler: Any) -> Any:
             node = {
@@ -192,7 +192,7 @@ def test_the_hosts_resolvers_are_read_past_the_local_stub(tmp_path: Path) -> Non
     assert read_resolvers(root=tmp_path, loopback="10.89.0.1") == (("10.89.0.1", 53), ("192.0.2.53", 53))
 
 
-def test_the_hosts_resolvers_are_read_anew_when_they_change(tmp_path: Path) -> None:
+def test_host_resolvers_are_reloaded_when_they_change(tmp_path: Path) -> None:
     async def main() -> None:
         (tmp_path / "etc").mkdir()
         clock = VirtualClock()

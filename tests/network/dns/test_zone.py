@@ -129,7 +129,7 @@ def test_names_of_the_cluster(name: str, kind: str, expected: list[str]) -> None
         "nowhere.svc.cluster.local",
     ],
 )
-def test_what_does_not_exist_is_denied_with_the_zones_authority(name: str) -> None:
+def test_nxdomain_has_the_zones_soa(name: str) -> None:
     found = ask(name, "SRV" if name.startswith("_") else "A")
     assert found is not None
     assert found.rcode == dns.rcode.NXDOMAIN
@@ -147,14 +147,14 @@ def test_what_does_not_exist_is_denied_with_the_zones_authority(name: str) -> No
         ("_http._tcp.web.shop.svc.cluster.local", "A"),
     ],
 )
-def test_a_name_without_such_a_record_exists_all_the_same(name: str, kind: str) -> None:
+def test_name_without_the_record_type_returns_nodata(name: str, kind: str) -> None:
     found = ask(name, kind)
     assert found is not None
     assert (found.rcode, found.answers) == (dns.rcode.NOERROR, [])
     assert [rrset.rdtype for rrset in found.authority] == [dns.rdatatype.SOA]
 
 
-def test_an_external_name_is_an_alias_to_be_followed_outside() -> None:
+def test_external_name_is_a_cname_that_is_resolved_upstream() -> None:
     found = ask("away.shop.svc.cluster.local")
     assert texts(found) == ["db.example.org."]
     assert found is not None
@@ -170,7 +170,7 @@ def test_srv_answers_bring_the_addresses_of_their_targets() -> None:
     }
 
 
-def test_other_names_are_not_ours() -> None:
+def test_names_outside_the_cluster_domain_are_not_served() -> None:
     assert ask("example.org") is None
     assert ask("1.2.0.192.in-addr.arpa", "PTR") is None
 
@@ -179,7 +179,7 @@ def test_other_names_are_not_ours() -> None:
     ("address", "zone"),
     [("10.96.9.9", "96.10.in-addr.arpa."), ("fd00:96::9", f"{'0.' * 20}6.9.0.0.0.0.d.f.ip6.arpa.")],
 )
-def test_an_unused_address_of_the_cluster_is_denied_with_its_own_zones_authority(address: str, zone: str) -> None:
+def test_unused_cluster_address_gets_nxdomain_with_the_reverse_zones_soa(address: str, zone: str) -> None:
     found = ask(ip_address(address).reverse_pointer, "PTR")
     assert found is not None
     assert found.rcode == dns.rcode.NXDOMAIN
@@ -194,12 +194,12 @@ def test_an_unused_address_of_the_cluster_is_denied_with_its_own_zones_authority
         ("fd00:10::8", "fd00-10--8.pair.shop.svc.cluster.local."),
     ],
 )
-def test_addresses_of_ipv6_have_names(address: str, name: str) -> None:
+def test_ipv6_addresses_have_ptr_records(address: str, name: str) -> None:
     assert texts(ask(ip_address(address).reverse_pointer, "PTR")) == [name]
 
 
 @pytest.mark.parametrize("name", ["8.b.d.0.1.0.0.2.ip6.arpa", f"{'0.' * 31}2.ip6.arpa", "xy.ip6.arpa", "ip6.arpa"])
-def test_other_reverse_names_are_not_ours(name: str) -> None:
+def test_other_reverse_names_are_not_served(name: str) -> None:
     assert ask(name, "PTR") is None
 
 
@@ -210,7 +210,7 @@ def test_a_service_with_both_families_has_one_srv_record_and_all_addresses() -> 
     assert [record.to_text() for rrset in found.additional for record in rrset] == ["10.96.0.8", "fd00:96::8"]
 
 
-def test_the_owner_sets_how_long_answers_and_denials_are_kept() -> None:
+def test_positive_and_negative_ttls_are_configurable() -> None:
     zone = Zone(ZoneConfig(), FixedDirectory())
     zone.ttl_s = 30
     found, denied = (

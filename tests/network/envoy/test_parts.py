@@ -56,7 +56,7 @@ def test_after_any_change_the_parts_are_those_of_a_new_split(seed: int, monkeypa
     assert sum(map(len, limits)) == len(whole["typed_per_filter_config"]["limits"]["descriptors"]), "each in one part"
 
 
-def test_remembered_routes_are_encoded_as_new_ones() -> None:
+def test_cached_routes_encode_like_fresh_ones() -> None:
     lookup, compiler = Lookup(lambda _: WEB, lambda _: [WEB_SLICE], lambda _: None), Compiler(ListenConfig())
     ingresses = {key_of(one): one for one in (ingress(f"i{number}", f"/{number}") for number in range(20))}
     feed = of(compiler.compile(ingresses, lookup))

@@ -112,7 +112,7 @@ def test_envoy_responds_as_without_parts(envoy_of_module: Served, seed: int, mon
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_after_any_change_the_result_is_that_of_a_new_start(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_incremental_result_equals_a_fresh_computation(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """The new compiler plans each host as a whole. Now and then, an Ingress affects other paths than its own."""
     rng, world, secrets = random.Random(seed), RandomWorld(seed), dict[Any, Object]()
     paths, lookup = [random_path(rng) for _ in range(15)], Lookup(lambda _: WEB, lambda _: [WEB_SLICE], secrets.get)
@@ -160,7 +160,7 @@ def test_a_changed_path_is_planned_alone_and_changes_only_its_parts(monkeypatch:
     assert sum(item.version != before[name].version for name, item in feed.present[ROUTES].items()) == 2
 
 
-def test_a_host_stays_whole_if_its_parts_would_repeat_too_many_routes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_host_is_not_split_if_too_many_routes_would_be_copied(monkeypatch: pytest.MonkeyPatch) -> None:
     limits(monkeypatch, 0, paths=1)
     plain = [site(f"/s{number}", name=f"s{number}") for number in range(20)]
     patterns = at_host("", site(*(f"/p{number}(.*)" for number in range(20)), use_regex="true"))
@@ -169,7 +169,7 @@ def test_a_host_stays_whole_if_its_parts_would_repeat_too_many_routes(monkeypatc
         assert sum(part["virtual_hosts"][0]["name"] == "shop.test" for part in split.parts.values()) == count
 
 
-def test_a_host_stays_whole_if_its_paths_were_chosen_to_be_boundaries() -> None:
+def test_host_is_not_split_if_its_paths_are_crafted_boundaries() -> None:
     paths = [f"/p{number}" for number in range(10_000)]
     chosen = [path for path in paths if zlib.crc32(path.encode()) % path_ranges.PATHS_A_RANGE == 0]
     assert path_ranges.PathRanges().of([{"match": {"path": path}} for path in chosen]) == []

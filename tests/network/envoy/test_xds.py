@@ -37,7 +37,7 @@ OTHER = dataclasses.replace(
 )
 
 
-def test_a_cluster_comes_before_the_routes_to_it_and_goes_after_them() -> None:
+def test_cluster_is_added_before_its_routes_and_removed_after_them() -> None:
     async def scenario() -> None:
         feed = of(ONE)
         agent = connected(feed)
@@ -63,7 +63,7 @@ def test_a_new_agent_sends_only_what_has_changed() -> None:
     asyncio.run(scenario())
 
 
-def test_an_envoy_that_connects_again_keeps_clusters_until_it_asks_for_routes() -> None:
+def test_reconnecting_envoy_keeps_clusters_until_it_requests_routes() -> None:
     """It asks for clusters first. Its routes may still lead to one that has gone meanwhile."""
 
     async def scenario() -> None:
@@ -95,7 +95,7 @@ def test_routes_wait_for_a_cluster_without_endpoints_only_for_a_while() -> None:
     asyncio.run(scenario(VirtualClock()))
 
 
-def test_changes_reach_both_envoys_while_one_takes_the_place_of_the_other() -> None:
+def test_changes_reach_both_envoys_during_a_replacement() -> None:
     async def scenario() -> None:
         feed = of(ONE)
         new, old = connected(feed), connected(feed)
@@ -112,7 +112,7 @@ def test_changes_reach_both_envoys_while_one_takes_the_place_of_the_other() -> N
     asyncio.run(scenario())
 
 
-def test_an_envoy_that_starts_hears_that_there_is_nothing() -> None:
+def test_starting_envoy_gets_an_empty_initial_response() -> None:
     """It would wait for 15 seconds."""
 
     async def scenario() -> None:
@@ -124,7 +124,7 @@ def test_an_envoy_that_starts_hears_that_there_is_nothing() -> None:
     asyncio.run(scenario())
 
 
-def test_a_refused_cluster_holds_up_no_route_and_its_companions_are_sent_again() -> None:
+def test_nacked_cluster_blocks_no_route_and_the_rest_of_its_batch_is_resent() -> None:
     async def scenario() -> None:
         both = dataclasses.replace(ONE, clusters={**ONE.clusters, "bad": {**CLUSTER, "name": "bad"}})
         feed = of(both)
@@ -139,7 +139,7 @@ def test_a_refused_cluster_holds_up_no_route_and_its_companions_are_sent_again()
     asyncio.run(scenario())
 
 
-def test_refused_routes_are_forgotten_with_their_gateway() -> None:
+def test_nacked_routes_are_forgotten_with_their_gateway() -> None:
     async def scenario() -> None:
         feed = of(dataclasses.replace(ONE, more_routes={"gateway": {"@type": ROUTES, "name": "gateway"}}))
         agent = connected(feed)
@@ -153,7 +153,7 @@ def test_refused_routes_are_forgotten_with_their_gateway() -> None:
     asyncio.run(scenario())
 
 
-def test_a_message_is_read_as_it_was_written() -> None:
+def test_message_round_trips() -> None:
     request = {
         "type_url": CLUSTERS,
         "resource_names_subscribe": ["a", "b"],
@@ -164,7 +164,7 @@ def test_a_message_is_read_as_it_was_written() -> None:
     assert decode(kind, encode(kind, request)) == request
 
 
-def test_a_real_envoy_takes_what_random_ingresses_need(tmp_path: Path) -> None:
+def test_real_envoy_accepts_the_resources_of_random_ingresses(tmp_path: Path) -> None:
     world = RandomWorld(1)
     with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as two:
         listen = ListenConfig(("127.0.0.1",), one.getsockname()[1], two.getsockname()[1])
@@ -190,7 +190,7 @@ def test_a_real_envoy_takes_what_random_ingresses_need(tmp_path: Path) -> None:
     asyncio.run(scenario(SystemClock()))
 
 
-def test_what_cannot_be_encoded_keeps_nothing_else_from_envoy() -> None:
+def test_unencodable_resource_does_not_block_the_others() -> None:
     feed = Feed(SystemClock())
     strange = {"name": "strange.test", "domains": ["strange.test"], "unheard_of": 1}
     hosts = [*ONE.routes["virtual_hosts"], strange]

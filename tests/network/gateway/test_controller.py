@@ -93,7 +93,7 @@ async def make(plane: ControlPlane, resource: Resource, document: Object) -> Non
     await plane.virtual.advance(5)
 
 
-def test_a_gateway_that_cannot_be_read_stops_no_ingress(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unreadable_gateway_does_not_affect_ingresses(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(plane: ControlPlane, _: Link) -> None:
         await make(plane, kinds.GATEWAY, gateway(HTTP))
         own = {"metadata": {"name": "k"}, "spec": {"controller": CONTROLLER}}
@@ -153,7 +153,7 @@ def test_a_gateway_comes_and_goes(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     during(tmp_path, monkeypatch, scenario)
 
 
-def test_a_route_that_envoy_refuses_is_left_out_and_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_route_that_envoy_rejects_is_excluded_and_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(plane: ControlPlane, link: Link) -> None:
         await make(plane, kinds.GATEWAY, gateway(HTTP))
         refused = {"matches": [{"path": {"type": "Exact", "value": StillEnvoy.refused}}]}
@@ -249,7 +249,7 @@ def test_a_new_agent_knows_certificates_before_envoy_gets_another_listener(
     during(tmp_path, monkeypatch, scenario, pools=())
 
 
-def test_a_state_that_the_api_refuses_is_not_tried_again() -> None:
+def test_rejected_status_write_is_not_retried() -> None:
     """The pause before another attempt would hold up the states of other objects."""
 
     class Refusing:

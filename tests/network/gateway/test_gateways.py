@@ -34,7 +34,7 @@ def test_a_gateway_gets_an_address_and_is_served() -> None:
     assert status["listeners"][0]["attachedRoutes"] == 1
 
 
-def test_the_state_of_a_gateway_names_no_more_addresses_than_the_api_takes() -> None:
+def test_gateway_status_addresses_are_capped_at_the_api_limit() -> None:
     seen = world(gateway(HTTP), http=[route("web")])
     given = give(seen.gateways, [POOL])
     places = Places(given, tuple(f"192.0.2.{number}" for number in range(20)), given.keys())
@@ -51,7 +51,7 @@ def test_a_gateway_keeps_its_address() -> None:
     assert found == {"a": ("10.89.0.253",), "b": ("10.89.0.254",)}
 
 
-def test_an_older_newcomer_takes_no_address() -> None:
+def test_new_gateway_that_sorts_first_takes_no_assigned_address() -> None:
     first = give([gateway(HTTP, name="b")], [POOL])
     found = {
         key.name: given.addresses for key, given in give([gateway(HTTP, name=n) for n in "ab"], [POOL], first).items()
@@ -59,7 +59,7 @@ def test_an_older_newcomer_takes_no_address() -> None:
     assert found == {"a": ("10.89.0.253",), "b": ("10.89.0.254",)}
 
 
-def test_nobody_takes_the_address_of_another_by_asking_for_it() -> None:
+def test_gateway_cannot_request_the_address_of_another() -> None:
     older, newer = gateway(HTTP, name="a"), gateway(HTTP, name="b")
     first = give([older, newer], [POOL])
     (address,) = first[key_of(newer)].addresses
@@ -72,7 +72,7 @@ def test_nobody_takes_the_address_of_another_by_asking_for_it() -> None:
     assert give([greedy], [POOL], first)[key_of(greedy)].addresses == (address,)
 
 
-def test_an_address_may_be_asked_for() -> None:
+def test_gateway_can_request_an_address() -> None:
     def asking(kind: str, value: str) -> dict[str, tuple[str, str]]:
         return conditions(told(world(gateway(HTTP, addresses=[{"type": kind, "value": value}])))["gate"])
 
@@ -103,7 +103,7 @@ def test_a_gateway_has_an_address_in_each_family_of_the_cluster() -> None:
     ]
 
 
-def test_a_selector_that_cannot_be_read_admits_nobody() -> None:
+def test_invalid_selector_admits_no_routes() -> None:
     wrong = {"from": "Selector", "selector": {"matchExpressions": [{"key": "team", "operator": "Is"}]}}
     bad = gateway(listener("http", "HTTP", 80, allowedRoutes={"namespaces": wrong}))
     good = gateway(HTTP, name="good")
@@ -157,7 +157,7 @@ def test_a_listener_set_adds_listeners_where_it_may() -> None:
     assert opened["gate"]["attachedListenerSets"] == 1
 
 
-def test_a_gateway_that_asks_for_certificates_lets_nobody_in_without_an_authority() -> None:
+def test_client_certificate_validation_without_a_ca_rejects_everyone() -> None:
     def asking(**config_map: Any) -> tuple[Object, list[Object]]:
         reference = {"group": "", "kind": "ConfigMap", "name": "authority"}
         tls = {"frontend": {"default": {"validation": {"caCertificateRefs": [reference]}}}}

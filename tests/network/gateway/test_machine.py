@@ -21,7 +21,7 @@ def sources(found: Shared) -> dict[str, int]:
     return {host["name"]: len(of_rules(host["routes"])) for host in found.resources.routes["virtual_hosts"]}
 
 
-def test_a_gateway_alone_is_served_there_whole() -> None:
+def test_sole_gateway_serves_all_its_hosts_on_the_machines_ports() -> None:
     found = shared(gateway(HTTP), http=[route("web"), route("a", hostnames=["a.test"])])
     assert sources(found) == {"*": 2, "a.test": 2}
     assert found.whole == {ObjectKey("shop", "gate")}

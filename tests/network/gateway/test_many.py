@@ -16,7 +16,7 @@ def bad(number: int) -> Object:
     return route(f"bad-{number}", rule, hostnames=[f"bad-{number}.test"])
 
 
-def test_a_change_costs_one_route_among_ten_thousand_bad_ones(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_change_recomputes_one_route_among_ten_thousand_invalid_ones(monkeypatch: pytest.MonkeyPatch) -> None:
     compiled: list[str] = []
 
     def counted(found: Object, *rest: object) -> route_compiler.Outcome:

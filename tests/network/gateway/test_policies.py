@@ -25,7 +25,7 @@ def of_policy(status: Object) -> dict[str, tuple[str, str]]:
     return conditions(ancestor)
 
 
-def test_the_oldest_policy_of_a_service_says_how_its_pods_are_asked() -> None:
+def test_oldest_backend_tls_policy_of_a_service_wins() -> None:
     policies = [
         policy("new", "2026-01-02T00:00:00Z", wellKnownCACertificates="System"),
         policy("old", "2026-01-01T00:00:00Z", wellKnownCACertificates="System"),
@@ -41,7 +41,7 @@ def test_the_oldest_policy_of_a_service_says_how_its_pods_are_asked() -> None:
     assert of_policy(found["new"])["Accepted"] == ("False", "Conflicted")
 
 
-def test_pods_are_not_asked_without_the_authority_that_their_policy_names() -> None:
+def test_backend_is_not_contacted_if_its_policys_ca_is_missing() -> None:
     def asked(**data: str) -> tuple[Object, Object]:
         meta = {"name": "authority", "namespace": "shop"}
         seen = world(
@@ -59,7 +59,7 @@ def test_pods_are_not_asked_without_the_authority_that_their_policy_names() -> N
     assert len(clusters) == 1
 
 
-def test_the_state_of_a_policy_names_no_more_gateways_than_the_api_takes() -> None:
+def test_policy_status_ancestors_are_capped_at_the_api_limit() -> None:
     names = [f"g{number:02}" for number in range(20)]
     gateways = [gateway(listener("http", "HTTP", 80), name=name) for name in names]
     seen = world(*gateways, http=[route("web", parentRefs=[{"name": name} for name in names])])

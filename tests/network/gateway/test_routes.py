@@ -32,7 +32,7 @@ def only(rule: Object, **more: Any) -> Object:
     return hosts(world(gateway(HTTP), http=[route("web", rule)], **more))["*"][0]
 
 
-def test_the_closest_match_is_tried_first() -> None:
+def test_most_specific_match_is_tried_first() -> None:
     paths = [
         match("/"),
         match("/a"),
@@ -53,7 +53,7 @@ def test_the_closest_match_is_tried_first() -> None:
     ]
 
 
-def test_a_host_belongs_to_the_closest_listener() -> None:
+def test_host_belongs_to_the_most_specific_listener() -> None:
     gate = gateway(HTTP, listener("wild", "HTTP", 80, "*.a.test"))
     routes = [route("every"), route("one", section="http", hostnames=["x.a.test", "b.test"])]
     found = hosts(world(gate, http=routes))
@@ -97,7 +97,7 @@ def test_another_namespace_must_grant_its_services() -> None:
     assert of_route(granted["web"])["ResolvedRefs"] == ("True", "ResolvedRefs")
 
 
-def test_an_external_name_is_no_way_around_a_grant() -> None:
+def test_external_name_cannot_bypass_a_reference_grant() -> None:
     hidden = {"metadata": {"name": "api", "namespace": "else"}, "spec": {"ports": [{"port": 80}]}}
     for target in ("api.else.svc.cluster.local", "10.96.0.7"):
         spec = {"type": "ExternalName", "externalName": target}
@@ -108,7 +108,7 @@ def test_an_external_name_is_no_way_around_a_grant() -> None:
         assert not compiled(seen).clusters
 
 
-def test_redirects_name_a_port_only_where_it_is_unusual() -> None:
+def test_redirect_omits_a_default_port() -> None:
     def redirected(**wanted: Any) -> Object:
         rule = {"filters": [{"type": "RequestRedirect", "requestRedirect": wanted}]}
         return only(rule)["redirect"]  # type: ignore[no-any-return]
@@ -133,7 +133,7 @@ def test_a_replaced_prefix_leaves_one_slash() -> None:
     assert rewritten("/", "/b/") == {"regex_rewrite": {"pattern": {"regex": "^/*"}, "substitution": "/b/"}}
 
 
-def test_what_envoy_refuses_is_told_to_its_owner_alone() -> None:
+def test_envoy_rejection_is_reported_only_on_its_route() -> None:
     seen = world(gateway(HTTP), http=[route("bad", hostnames=["a.test"]), route("good", hostnames=["b.test"])])
     refused = {("HTTPRoute", ("shop", "bad")): "it is too long"}
     found = told(seen, refused=refused)
@@ -147,7 +147,7 @@ def test_a_status_is_written_once() -> None:
     assert "web" not in told(seen)
 
 
-def test_questions_of_browsers_from_elsewhere_do_not_reach_the_pods() -> None:
+def test_cors_preflight_requests_do_not_reach_the_pods() -> None:
     cors = {"allowOrigins": ["https://*.a.test"], "allowMethods": ["GET"], "maxAge": 60}
     found = only({"filters": [{"type": "CORS", "cors": cors}], "backendRefs": TO_WEB})
     policy = found["typed_per_filter_config"]["envoy.filters.http.cors"]

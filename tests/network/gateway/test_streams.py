@@ -48,7 +48,7 @@ def test_datagrams_go_to_the_backend_that_exists() -> None:
     assert action["typed_config"]["cluster"] == "shop/names/53/UDP"
 
 
-def test_pods_share_datagrams_by_the_weight_of_their_service() -> None:
+def test_udp_traffic_is_split_by_backend_weight() -> None:
     def at(name: str, *addresses: str) -> tuple[Upstream, list[Object]]:
         ports, endpoints = [{"name": "", "port": 53}], [{"addresses": [address]} for address in addresses]
         return Upstream(name, "", 53, "UDP", "", ObjectKey("shop", name)), [{"ports": ports, "endpoints": endpoints}]
@@ -62,7 +62,7 @@ def test_pods_share_datagrams_by_the_weight_of_their_service() -> None:
     assert both.keys == slices.keys()
 
 
-def test_several_backends_of_datagrams_are_one_cluster() -> None:
+def test_several_udp_backends_form_one_cluster() -> None:
     rule = {"backendRefs": [{"name": name, "port": 53, "weight": 1} for name in ("a", "b")]}
     services = [names_service("a"), names_service("b")]
     found = compiled(world(gateway(listener("names", "UDP", 53)), others=services, udp=[route("names", rule)]))
@@ -73,7 +73,7 @@ def test_several_backends_of_datagrams_are_one_cluster() -> None:
     assert found.clusters[name]["name"] == found.endpoints[name]["cluster_name"] == name
 
 
-def test_the_server_name_leads_tls_to_its_route() -> None:
+def test_sni_selects_the_tls_route() -> None:
     rule = {"backendRefs": TO_WEB}
     routes = [route("a", rule, hostnames=["a.test"]), route("b", {"backendRefs": [MISSING]}, hostnames=["*.b.test"])]
     found = opened({**listener("tls", "TLS", 443), **PASSING}, tls=routes)

@@ -6,7 +6,7 @@ def ingress_class(name: str, controller: str, **spec: Object) -> Object:
     return {"metadata": {"name": name}, "spec": {"controller": controller, **spec}}
 
 
-def test_parameters_of_our_classes_and_classes_that_do_not_exist_are_told() -> None:
+def test_class_parameters_and_missing_classes_are_reported() -> None:
     parameters = {"apiGroup": "k8s.example.com", "kind": "IngressParameters", "name": "external"}
     classes = [
         ingress_class("ours", "kajitori.io/ingress", parameters=parameters),

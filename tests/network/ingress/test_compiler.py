@@ -16,7 +16,7 @@ from tests.support.network.ingresses import WEB, WEB_SLICE, RandomWorld, ingress
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_after_any_change_it_gives_what_a_new_one_gives(seed: int) -> None:
+def test_incremental_compile_equals_a_fresh_one(seed: int) -> None:
     rng, world, other = random.Random(seed), RandomWorld(seed), RandomWorld(seed + 100)
     services: dict[ObjectKey, Object | None] = {}
     secrets: dict[ObjectKey, Object | None] = {}
@@ -45,7 +45,7 @@ def test_after_any_change_it_gives_what_a_new_one_gives(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_host_by_host_the_rules_are_those_of_all_ingresses_together(seed: int) -> None:
+def test_per_host_rules_equal_those_of_all_ingresses_together(seed: int) -> None:
     """`kajitori why` orders all rules at once."""
     world, known = RandomWorld(seed), readings.Readings()
     lookup = Lookup(world.service, world.slices, world.secret)

@@ -36,9 +36,7 @@ def test_a_new_agent_is_ready_though_nothing_has_changed(tmp_path: Path, monkeyp
     during(tmp_path, monkeypatch, scenario)
 
 
-def test_envoy_keeps_certificates_while_a_new_agent_looks_for_them(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_envoy_keeps_certificates_while_a_new_agent_loads_them(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise each start of a joined machine's agent would end connections."""
 
     async def scenario(bench: Bench) -> None:
@@ -84,7 +82,9 @@ def test_only_services_that_ingresses_name_count(tmp_path: Path, monkeypatch: py
     during(tmp_path, monkeypatch, scenario)
 
 
-def test_whom_envoy_refuses_is_left_out_told_and_taken_back(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ingress_that_envoy_rejects_is_excluded_reported_and_retried(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async def scenario(bench: Bench) -> None:
         await bench.add("one")
         await bench.add("two", "/refused")
@@ -100,7 +100,7 @@ def test_whom_envoy_refuses_is_left_out_told_and_taken_back(tmp_path: Path, monk
     during(tmp_path, monkeypatch, scenario)
 
 
-def test_two_at_fault_at_once_stop_no_third(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_two_rejected_ingresses_do_not_block_a_third(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         await bench.add("one")
         await bench.plane.virtual.advance(10)
@@ -117,7 +117,7 @@ def test_two_at_fault_at_once_stop_no_third(tmp_path: Path, monkeypatch: pytest.
     during(tmp_path, monkeypatch, scenario)
 
 
-def test_a_changed_ingress_is_taken_back_at_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_changed_ingress_is_retried_immediately(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         await bench.add("two", "/refused")
         await bench.plane.virtual.advance(10)
@@ -130,7 +130,7 @@ def test_a_changed_ingress_is_taken_back_at_once(tmp_path: Path, monkeypatch: py
     during(tmp_path, monkeypatch, scenario)
 
 
-def test_a_full_disk_keeps_nothing_from_envoy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_disk_does_not_block_envoy_updates(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         def full(path: Path, content: bytes) -> None:
             raise OSError(28, "No space left on device")
@@ -146,7 +146,7 @@ def test_a_full_disk_keeps_nothing_from_envoy(tmp_path: Path, monkeypatch: pytes
     during(tmp_path, monkeypatch, scenario)
 
 
-def test_an_envoy_that_dies_at_once_is_started_later_each_time(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_crashing_envoy_is_restarted_with_backoff(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         await bench.stop()
         bench.start()
@@ -157,7 +157,7 @@ def test_an_envoy_that_dies_at_once_is_started_later_each_time(tmp_path: Path, m
     during(tmp_path, monkeypatch, scenario)
 
 
-def test_a_large_access_log_is_set_aside(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_large_access_log_is_rotated(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         with (tmp_path / "access.log").open("wb") as log:
             log.truncate(SIZE_MAX + 1)

@@ -52,7 +52,7 @@ def test_longer_paths_come_first_and_exact_before_prefix() -> None:
 
 
 @pytest.mark.parametrize("path", ["/search?x=1", "/a#b", "/?"])
-def test_a_path_that_no_request_can_have_is_no_rule(path: str) -> None:
+def test_unmatchable_path_produces_no_rule(path: str) -> None:
     rules = route([ingress((path, "Prefix", service("api", "http")), ("/", "Prefix", service("web", 80)))]).rules
     assert [rule.path for rule in rules] == ["/"]
     (notice,) = read_ingress(ingress((path, "Prefix", service("api", "http")))).notices
@@ -60,7 +60,7 @@ def test_a_path_that_no_request_can_have_is_no_rule(path: str) -> None:
     assert path in notice.message
 
 
-def test_the_older_ingress_wins_between_equals() -> None:
+def test_older_ingress_wins_a_tie() -> None:
     young = ingress(("/", "Prefix", service("api", "http")), name="a", created="2026-02-01T00:00:00Z")
     old = ingress(("/", "Prefix", service("web", 80)), name="b", created="2026-01-01T00:00:00Z")
     assert [rule.backend for rule in route([young, old]).rules] == [WEB]
@@ -81,7 +81,7 @@ def test_a_default_backend_is_for_the_hosts_of_its_ingress_and_comes_after_every
     assert [(r.path, r.backend) for r in route([mine, other]).rules] == [("/api", API), ("/", API)]
 
 
-def test_an_ingress_of_nothing_but_a_default_backend_is_for_whatever_no_other_serves() -> None:
+def test_default_backend_only_ingress_serves_unmatched_requests() -> None:
     alone = {"metadata": {"namespace": "shop", "name": "a"}, "spec": {"defaultBackend": service("web", 80)}}
     default = route([alone]).default
     assert default is not None
@@ -103,7 +103,7 @@ def test_a_backend_that_is_no_service_is_kept_as_unservable() -> None:
     assert [rule.backend for rule in route([ingress(("/", "Prefix", bucket))]).rules] == [None]
 
 
-def test_only_ingresses_of_our_classes_are_ours() -> None:
+def test_only_ingresses_of_our_classes_are_served() -> None:
     classes = class_names(
         [
             {"metadata": {"name": "kajitori"}, "spec": {"controller": "kajitori.io/ingress"}},

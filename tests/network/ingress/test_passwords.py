@@ -23,12 +23,12 @@ APR1 = "$apr1$abcdefgh$bw9gEObk10asetVLiysIZ0"
         (b"open", "{PLAIN}open"),
     ],
 )
-def test_a_password_fits_its_hash_and_no_other_does(password: bytes, hashed: str) -> None:
+def test_only_the_right_password_matches_its_hash(password: bytes, hashed: str) -> None:
     assert is_password(password, hashed)
     assert not is_password(password + b"x", hashed)
 
 
-def test_a_hash_that_asks_for_years_of_work_fits_nothing() -> None:
+def test_hash_with_an_excessive_cost_matches_nothing() -> None:
     assert not is_password(b"U*U", "$2a$31$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW")
 
 
@@ -36,7 +36,7 @@ def encoded(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-def test_users_stand_in_a_file_or_in_keys() -> None:
+def test_users_are_read_from_an_htpasswd_file_or_a_map() -> None:
     file = {"data": {"auth": encoded(f"# staff\nanna:{APR1}\n\nben:x\n")}}
     assert read_users(file, BasicAuth("s")) == {"anna": APR1, "ben": "x"}
     assert read_users({"data": {"anna": encoded("x")}}, BasicAuth("s", by_user=True)) == {"anna": "x"}
@@ -56,7 +56,7 @@ def test_users_stand_in_a_file_or_in_keys() -> None:
         ("/", "anna:open", "503 Service Unavailable"),
     ],
 )
-def test_envoy_is_told_who_may_pass(path: str, credentials: str, status: str, tmp_path: Path) -> None:
+def test_envoy_gets_the_authentication_result(path: str, credentials: str, status: str, tmp_path: Path) -> None:
     access = {ObjectKey("shop", "web"): Access("Shop", {"anna": "{PLAIN}open"})}
     head = f"GET {path} HTTP/1.1\r\nhost: x\r\nAuthorization: Basic {encoded(credentials)}\r\n\r\n".encode()
 

@@ -15,7 +15,7 @@ from tests.support.network.ingresses import RandomWorld
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_envoy_takes_what_is_made_of_random_ingresses(seed: int, tmp_path: Path) -> None:
+def test_envoy_accepts_the_config_of_random_ingresses(seed: int, tmp_path: Path) -> None:
     world = RandomWorld(seed)
     ingresses = world.ingresses(60)
     resources = compile_ingress(ingresses, Lookup(world.service, world.slices, world.secret), ListenConfig())

@@ -61,7 +61,7 @@ def test_an_auth_url_reaches_only_loopback_of_the_node_and_only_at_the_ingresss_
 
 
 @pytest.mark.parametrize("name", ["2130706433", "0x7f.1", "127.1"])
-def test_other_spellings_of_loopback_lead_nowhere(name: str) -> None:
+def test_other_spellings_of_loopback_are_rejected(name: str) -> None:
     resolver = Resolver(VirtualClock(), lambda _: None, system_lookup)
     resolver.want(compiled(resolver, name).upstreams.values())
     asyncio.run(resolver.resolve_new())

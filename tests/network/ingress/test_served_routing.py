@@ -31,7 +31,7 @@ def test_rewrites(served: Served, path: str, target: str, asked: str, expected: 
     assert served.notices == []
 
 
-def test_the_backend_gets_the_path_as_it_came(served: Served) -> None:
+def test_backend_gets_the_original_path(served: Served) -> None:
     served.serve(site("/photos", "/resize", "/a b", "/a|b^"), site(name="b", service="other"))
     for path in ("/photos//cat.jpg", "/resize/https://a.test/b%2Fc?u=//%20", "//photos", "/a%20b", "/a%7Cb%5E"):
         seen = served.ask(path).seen

@@ -133,7 +133,7 @@ def test_a_host_is_guarded_by_an_ingress_that_serves_no_path(
         assert status(served, tmp_path, ANNA, "/x") == (200 if expected == 400 else 503)
 
 
-def test_a_certificate_for_another_hosts_ca_opens_nothing(served: Served, tmp_path: Path) -> None:
+def test_certificate_from_another_hosts_ca_is_rejected(served: Served, tmp_path: Path) -> None:
     theirs = at_host("evil.test", site(name="b", auth_tls_secret="ca"), "strangers")
     served.serve(site(auth_tls_secret="ca"), theirs, TRUST, secret("ca", {"ca.crt": OTHER_CA.chain}, "strangers"))
     assert status(served, tmp_path, STRANGER, host="evil.test") == 200
@@ -160,7 +160,7 @@ def test_no_path_of_the_host_gets_laxer_settings(served: Served, tmp_path: Path)
     assert status(served, tmp_path, None) == 503
 
 
-def test_a_newcomer_cannot_close_the_host_of_another_namespace(served: Served, tmp_path: Path) -> None:
+def test_newer_ingress_cannot_close_the_host_of_another_namespace(served: Served, tmp_path: Path) -> None:
     for notes in ({"auth_tls_secret": "missing"}, {"server_snippet": "deny all;"}):
         served.serve(site(), at_host("shop.test", site("/x", name="b", **notes), "strangers"))
         assert [status(served, tmp_path, None, path) for path in ("/", "/x")] == [200, 503]

@@ -4,7 +4,7 @@ from kajitori.network.ingress.status import has_status, wanted_status
 from kajitori.network.kernel.default_route import first_address
 
 
-def test_the_address_is_one_that_counts_beyond_the_machine() -> None:
+def test_first_global_address_is_used() -> None:
     link = {"addr_info": [{"local": "127.0.0.2", "scope": "host"}, {"local": "192.0.2.5", "scope": "global"}]}
     assert first_address([{}, link]) == "192.0.2.5"
     assert first_address([]) == ""

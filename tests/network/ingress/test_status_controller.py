@@ -21,7 +21,7 @@ OWN = ("10.89.0.1", "fd00:10:89::1")
         ({4: "", 6: ""}, list(OWN)),
     ],
 )
-def test_an_ingress_shows_where_others_reach_the_machine(
+def test_ingress_status_has_the_machines_external_address(
     monkeypatch: pytest.MonkeyPatch, outside: dict[int, str], shown: list[str]
 ) -> None:
     async def find(family: int) -> str:

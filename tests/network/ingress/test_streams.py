@@ -48,7 +48,7 @@ def compiled(tcp: dict[str, str] | None = None, udp: dict[str, str] | None = Non
         ("a/b:5:proxy:PROXY", True, True),
     ],
 )
-def test_an_entry_names_a_service_and_who_speaks_the_proxy_protocol(target: str, accepts: bool, sends: bool) -> None:
+def test_entry_has_a_service_and_proxy_protocol_flags(target: str, accepts: bool, sends: bool) -> None:
     assert read_stream("TCP", "9000", target) == Stream("TCP", 9000, Backend("a", "b", "5"), accepts, sends)
 
 
@@ -65,7 +65,7 @@ def test_an_entry_names_a_service_and_who_speaks_the_proxy_protocol(target: str,
         ("9000", "a/b:5:TLS", '"TLS" is not known'),
     ],
 )
-def test_an_entry_with_a_mistake_says_which(port: str, target: str, said: str) -> None:
+def test_invalid_entry_reports_its_error(port: str, target: str, said: str) -> None:
     found = read_stream("TCP", port, target)
     assert isinstance(found, str)
     assert said in found
@@ -97,7 +97,7 @@ def test_each_port_is_a_listener_of_its_own() -> None:
     assert found.notices == []
 
 
-def test_a_port_that_cannot_be_served_is_told_and_keeps_no_other_from_being_served() -> None:
+def test_unusable_port_is_reported_and_does_not_affect_others() -> None:
     tcp = {
         "1": "shop/none:5",
         "2": "shop/db:names",
@@ -165,7 +165,7 @@ async def told(bench: Bench) -> list[str]:
     return sorted(event["message"] for event in (await bench.plane.client.list(EVENT)).items)
 
 
-def test_ports_that_are_taken_or_the_ingresss_own_are_refused_until_they_are_free(
+def test_occupied_or_reserved_ports_are_rejected_until_they_are_free(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def scenario(bench: Bench) -> None:
@@ -221,7 +221,7 @@ def test_a_new_agent_keeps_the_ports_of_the_envoy_that_it_finds(
     during(tmp_path, monkeypatch, scenario)
 
 
-def test_a_node_port_of_a_service_is_not_the_ingresss(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_node_port_cannot_be_used_as_a_stream_port(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         taking(monkeypatch)
         spec = {"type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]}
@@ -233,7 +233,7 @@ def test_a_node_port_of_a_service_is_not_the_ingresss(tmp_path: Path, monkeypatc
     during(tmp_path, monkeypatch, scenario)
 
 
-def test_a_port_of_a_load_balancer_is_not_the_ingresss(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_load_balancer_port_cannot_be_used_as_a_stream_port(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         taking(monkeypatch)
         spec = {"type": "LoadBalancer", "ports": [{"port": 9000}]}

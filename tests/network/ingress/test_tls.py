@@ -36,14 +36,14 @@ def test_without_hosts_the_names_in_a_certificate_choose_it() -> None:
     assert resources.notices == []
 
 
-def test_a_certificate_for_other_names_is_told_and_serves_nobody() -> None:
+def test_certificate_for_other_names_is_reported_and_unused() -> None:
     resources = compiled(ingress("one", "/", tls=[{"secretName": "first"}]), secrets=(FIRST,))
     assert hosts(resources) == {}
     (notice,) = resources.notices
     assert "is for first.test" in notice.message
 
 
-def test_nobody_takes_a_host_from_whoever_has_rules_for_it() -> None:
+def test_tls_entry_cannot_take_a_host_from_the_ingress_with_its_rules() -> None:
     thief = older(ingress("thief", "/", host="x.test", tls=[{"hosts": ["first.test"], "secretName": "second"}]))
     catch_all = older({**ingress("all"), "spec": {"defaultBackend": {}, "tls": [{"secretName": "first"}]}})
     owner = newer(ingress("owner", "/", host="first.test", tls=[{"hosts": ["first.test"], "secretName": "first"}]))
@@ -52,7 +52,7 @@ def test_nobody_takes_a_host_from_whoever_has_rules_for_it() -> None:
     assert {notice.owner.name for notice in resources.notices} >= {"thief"}
 
 
-def test_an_ingress_for_every_host_is_served_with_the_names_that_its_certificate_brings() -> None:
+def test_catch_all_ingress_is_served_for_the_names_in_its_certificate() -> None:
     resources = compiled(ingress("all", "/", host="", tls=[{"secretName": "first"}]), secrets=(FIRST,))
     assert hosts(resources) == named("first", "first.test")
 
@@ -80,14 +80,14 @@ def test_a_host_that_is_passed_through_needs_no_certificate_and_gets_no_second_t
     assert resources.certificates == {}
 
 
-def test_nobody_has_the_connections_to_another_ones_host_passed_to_himself() -> None:
+def test_passthrough_cannot_capture_the_host_of_another_ingress() -> None:
     owner = ingress("owner", "/", host="first.test", tls=[{"secretName": "first"}])
     resources = compiled(older(owner), newer(passing("thief")), secrets=(FIRST,))
     assert hosts(resources) == named("first", "first.test")
     assert any("an older Ingress" in notice.message for notice in resources.notices if notice.owner.name == "thief")
 
 
-def test_what_keeps_people_out_holds_for_connections_that_are_passed_through() -> None:
+def test_access_controls_apply_to_passthrough_connections() -> None:
     (chain,) = compiled(passing("a", **{"denylist-source-range": "10.0.0.0/8"})).listeners[1]["filter_chains"]
     (policy,) = chain["filters"][0]["typed_config"]["rules"]["policies"].values()
     assert policy["principals"][0]["and_ids"]["ids"][0]["not_id"]["or_ids"]["ids"][0]["remote_ip"]["prefix_len"] == 8

@@ -18,7 +18,7 @@ RULE = {"rule": {"chain": "a"}}
     ("listing", "is_there"),
     [([{"chain": {"name": "a"}}, RULE], True), ([{"chain": {"name": "a"}}], False), (None, False)],
 )
-def test_a_table_is_written_anew_when_a_part_is_gone(
+def test_table_is_rewritten_when_a_chain_or_set_is_missing(
     monkeypatch: pytest.MonkeyPatch, listing: list[Any] | None, is_there: bool
 ) -> None:
     sent: list[str] = []
@@ -46,7 +46,7 @@ def test_a_table_is_written_anew_when_a_part_is_gone(
     asyncio.run(main())
 
 
-def test_a_comparison_right_after_a_repair_waits_and_is_made_up_for(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_check_right_after_a_repair_is_deferred(monkeypatch: pytest.MonkeyPatch) -> None:
     listing = [{"chain": {"name": "a"}}]
     looks: list[float] = []
 

@@ -14,7 +14,7 @@ TAKE = (
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
-def test_a_host_name_is_taken_from_nobody_else() -> None:
+def test_setting_the_host_name_does_not_affect_the_host() -> None:
     before = socket.gethostname()
     assert subprocess.run([sys.executable, "-c", TAKE], capture_output=True, text=True).stdout == "node-7\n"
     assert socket.gethostname() == before

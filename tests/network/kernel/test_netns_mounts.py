@@ -26,7 +26,7 @@ def test_what_lies_below_the_folder_s_own_mount_is_hidden() -> None:
     assert (found.is_mount, found.hidden, found.in_sight) == (True, ("cni-pod",), {"cni-pod"})
 
 
-def test_below_a_shared_mount_the_first_ends_with_its_copy() -> None:
+def test_mount_below_a_shared_parent_is_removed_with_its_copy() -> None:
     assert read_netns_mounts("\n".join((SHARED_ROOT, POD, OWN, COPY))).follows
 
 
@@ -46,7 +46,7 @@ SCENES = {
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="mounts need root")
 @pytest.mark.parametrize("scene", SCENES.values(), ids=SCENES)
-def test_a_runtime_can_end_its_pod_after(scene: str) -> None:
+def test_runtime_can_remove_its_pod_namespace_afterwards(scene: str) -> None:
     """The script unmounts the namespace and removes the file, as containerd does, on a host whose mounts are
     private."""
     source = Path(__file__).parents[3] / "src"

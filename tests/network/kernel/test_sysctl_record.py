@@ -74,7 +74,7 @@ def test_loopback_is_guarded_before_it_is_routed(host: Host) -> None:
     assert host.localnet_when_guarded == ["0"]
 
 
-def test_a_value_that_somebody_changed_since_stays(host: Host) -> None:
+def test_sysctl_changed_by_somebody_else_is_kept(host: Host) -> None:
     host.up()
     host.set({sysctl.CONNECTIONS_MAX: "2000000"})
     host.purge()

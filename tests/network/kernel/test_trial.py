@@ -41,13 +41,13 @@ def find(rules: Mapping[int, str], tool: Tool) -> dict[int, str]:
 
 @pytest.mark.parametrize("names_lines", [True, False])
 @pytest.mark.parametrize("bad", [[], [0], [7, 400, 999], range(0, 1000, 9)], ids=len)
-def test_the_refused_parts_are_named_whatever_refuses_them(bad: list[int], names_lines: bool) -> None:
+def test_rejected_rulesets_are_identified_for_any_error(bad: list[int], names_lines: bool) -> None:
     words = ("untranslatable", "refused")
     rules = {number: words[number % 2] if number in bad else "accept" for number in range(1000)}
     assert find(rules, Tool(names_lines)).keys() == set(bad)
 
 
-def test_a_thousand_refused_parts_take_few_questions() -> None:
+def test_thousand_rejected_rulesets_need_few_nft_calls() -> None:
     for rule, most in (("refused", 10), ("untranslatable", 100)):
         tool = Tool()
         assert len(find({number: f"{rule} {number}" for number in range(1000)}, tool)) == 1000
@@ -61,12 +61,12 @@ def test_equal_rules_share_their_verdict() -> None:
     assert tool.questions == 1
 
 
-def test_a_key_of_a_map_belongs_to_the_first_part() -> None:
+def test_duplicate_map_key_belongs_to_the_first_ruleset() -> None:
     parts = {"a": Ruleset(maps={"m": {"x": "drop"}}), "b": Ruleset(maps={"m": {"x": "accept", "y": "accept"}})}
     assert without_claimed(parts)["b"].maps == {"m": {"y": "accept"}}
 
 
-def test_a_reason_has_the_words_that_it_is_about() -> None:
+def test_error_reason_quotes_the_offending_token() -> None:
     text = "add table ip t\nadd rule ip t c meta l4proto foo accept\n"
     errors = "/dev/stdin:2:30-32: Error: Could not resolve protocol name\nadd rule ..."
     assert reason_of(errors, text) == "Could not resolve protocol name: foo"
@@ -75,7 +75,7 @@ def test_a_reason_has_the_words_that_it_is_about() -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("nft"), reason="asks the kernel")
-def test_the_real_tool_names_what_it_refuses() -> None:
+def test_real_nft_names_the_rejected_rule() -> None:
     table = KernelTable(form_of(TableConfig(family=IPV4)), VirtualClock())
     rules = {"fine": "accept", "unknown": "meta l4proto foo accept", "lost": "goto nowhere"}
     found = asyncio.run(table.refused({name: Ruleset({name: (rule,)}) for name, rule in rules.items()}))

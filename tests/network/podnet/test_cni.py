@@ -20,7 +20,7 @@ def test_pods_are_held_to_their_bandwidth_where_the_plugin_is_there(tmp_path: Pa
     assert last == {"type": "bandwidth", "capabilities": {"bandwidth": True}}
 
 
-def test_the_file_is_replaced_only_when_it_changes_and_leaves_no_draft(tmp_path: Path) -> None:
+def test_file_is_replaced_only_on_change_and_leaves_no_temporary_file(tmp_path: Path) -> None:
     first, second = conflist(["10.244.0.0/24"], tmp_path, 1500), conflist(["10.244.1.0/24"], tmp_path, 1500)
     assert write_conflist(tmp_path / "net.d", first)
     assert not write_conflist(tmp_path / "net.d", first)

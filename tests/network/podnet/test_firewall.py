@@ -29,17 +29,17 @@ REFUSALS = {
 
 
 @pytest.mark.parametrize("refusal", REFUSALS.values(), ids=REFUSALS)
-def test_a_chain_that_refuses_the_rest_counts_as_dropping(refusal: dict[str, Any]) -> None:
+def test_chain_with_a_final_reject_counts_as_dropping(refusal: dict[str, Any]) -> None:
     assert find_dropping([chain(), refusal], "input") == [INPUT]
 
 
-def test_a_refusal_with_a_condition_does_not() -> None:
+def test_conditional_reject_does_not_count_as_dropping() -> None:
     condition = {"match": {"op": "==", "left": {"meta": {"key": "l4proto"}}, "right": 6}}
     assert find_dropping([chain(), rule(condition, {"drop": None})], "input") == []
     assert find_dropping([chain(), rule(COUNTER, {"xt": {"type": "target", "name": "LOG"}})], "input") == []
 
 
-def test_a_chain_counts_that_sends_all_packets_to_one_that_refuses_them() -> None:
+def test_chain_that_jumps_to_a_rejecting_chain_counts_as_dropping() -> None:
     """Some firewalls keep their last rule in a chain that several hooks share."""
 
     def rest(*expression: dict[str, Any]) -> dict[str, Any]:
@@ -68,12 +68,12 @@ def test_chains_of_the_old_iptables_are_read_too() -> None:
     assert DroppingChain("ip6", "filter", "INPUT", is_legacy=True).tool == "ip6tables-legacy"
 
 
-def test_chains_are_told_apart_by_their_hooks() -> None:
+def test_chains_are_distinguished_by_their_hooks() -> None:
     assert find_dropping([chain("drop")], "input") == [INPUT]
     assert find_dropping([chain("drop")], "forward") == []
 
 
-def test_only_what_no_outsider_can_send_may_come_in() -> None:
+def test_input_is_accepted_by_interface_and_not_by_address() -> None:
     """Addresses can be forged, but bridges cannot."""
     assert wanted("input", NETWORK) == [("-i", "cni-kajitori"), ("-i", "kajitori0"), ("-i", "lo")]
     native = accept_rules(DroppingChain("inet", "mine", "in"), NETWORK, "input")
@@ -82,7 +82,7 @@ def test_only_what_no_outsider_can_send_may_come_in() -> None:
     )
 
 
-def test_what_is_there_is_recognised() -> None:
+def test_existing_rules_are_recognized() -> None:
     printed = "-P INPUT DROP\n-A INPUT -i lo -m comment --comment kajitori -j ACCEPT\n-A INPUT -i lo -j ACCEPT\n"
     assert [rule_of(words) for words in find_inserted(printed)] == [("-i", "lo")]
 

@@ -10,7 +10,7 @@ def test_the_first_node_is_the_host_and_others_have_namespaces() -> None:
     assert (NETWORK.node_ip(3), netns_of(3)) == ("10.89.0.3", "kajitori-node-3")
 
 
-def test_a_bridge_that_stands_is_kept() -> None:
+def test_existing_bridge_is_kept() -> None:
     fresh = plan_bridge({}, NETWORK)
     again = plan_bridge({"kajitori0": frozenset({"10.89.0.1/24"})}, NETWORK)
     assert fresh[0].startswith("link add kajitori0 address 0a:58:0a:59:00:01")
@@ -26,7 +26,7 @@ def test_a_joined_machines_bridge_has_no_address() -> None:
     ]
 
 
-def test_an_uplink_that_stands_is_only_attached() -> None:
+def test_existing_uplink_is_only_attached() -> None:
     assert plan_uplink({"kajitori-n2": frozenset()}, NETWORK, 2) == [
         "link set kajitori-n2 master kajitori0",
         "link set kajitori-n2 type bridge_slave hairpin on",
@@ -42,7 +42,7 @@ def test_an_overlapping_address_of_another_link_is_named() -> None:
     assert find_clash(own, NETWORK) == find_hidden(own, NETWORK) == ""
 
 
-def test_a_network_that_the_cluster_hides_is_named_and_stops_nobody() -> None:
+def test_shadowed_network_is_reported_without_blocking_the_start() -> None:
     links = {"eth0": frozenset({"10.96.3.7/24"})}
     assert "--service-cluster-ip-range" in find_hidden(links, NETWORK)
     assert find_clash(links, NETWORK) == ""
@@ -73,7 +73,7 @@ def test_only_settings_that_differ_are_written_and_strict_filtering_is_loosened(
     }
 
 
-def test_connections_are_followed_as_kube_proxy_has_it() -> None:
+def test_conntrack_settings_match_kube_proxy() -> None:
     prefix = "net/netfilter/nf_conntrack"
     kernel = {f"{prefix}_tcp_timeout_close_wait": "60", f"{prefix}_max": "65536", f"{prefix}_udp_timeout": "30"}
     assert plan_connection_tracking(kernel.get, 2) == {

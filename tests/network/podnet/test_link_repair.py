@@ -25,11 +25,11 @@ ROUTES = {"default 4", "10.96.0.0/16"}
 NOTED = Path("/var/lib/cni/results/kajitori-abc-eth0")
 
 
-def test_a_host_as_it_should_be_misses_nothing() -> None:
+def test_healthy_host_needs_no_repair() -> None:
     assert missing_on_host(HOST, ROUTES, NETWORK, (1, 3)) == []
 
 
-def test_what_is_gone_down_or_elsewhere_is_named() -> None:
+def test_missing_down_or_moved_links_are_named() -> None:
     assert missing_on_host({}, {"default 4"}, NETWORK, (1, 3)) == [
         "kajitori0",
         "the route to 10.96.0.0/16",
@@ -46,7 +46,7 @@ def test_a_joined_machine_needs_only_the_bridge_itself() -> None:
     assert missing_on_host({}, ROUTES, joined, (1,)) == ["kajitori0"]
 
 
-def test_a_node_misses_its_address_and_its_way_out() -> None:
+def test_node_without_its_address_and_default_route_needs_repair() -> None:
     own = Link(is_up=True, addresses=frozenset({"10.89.0.3/24"}), bridge="", translates=False)
     assert missing_in_namespace({"eth0": own}, {"default 4"}, NETWORK, 3) == []
     assert missing_in_namespace({"eth0": own}, (), NETWORK, 3) == ["the default route"]
@@ -74,7 +74,7 @@ def test_links_are_read_as_ip_prints_them() -> None:
     assert links["veth1"] == Link(is_up=False, addresses=frozenset(), bridge="cni-kajitori", translates=False)
 
 
-def test_pods_go_back_on_a_new_bridge() -> None:
+def test_pods_are_reattached_to_a_new_bridge() -> None:
     links = {"veth1": UPLINK, "veth2": replace(UPLINK, bridge="cni-kajitori")}
     assert plan_ports(links, ["veth1", "veth2", "veth3"]) == [
         "link set veth1 master cni-kajitori",
@@ -107,7 +107,7 @@ def test_a_result_names_the_node_and_the_links_of_its_pod() -> None:
     assert found.ipam_dir == Path("/data/nodes/node-1/ipam")
 
 
-def test_host_ports_are_missed_when_their_rules_or_the_way_to_them_are_gone() -> None:
+def test_host_ports_need_repair_when_their_rules_or_jump_are_missing() -> None:
     pod = parse_result(cached("/ipam"), NOTED)
     assert pod
     entry = "-A PREROUTING -m addrtype --dst-type LOCAL -j CNI-HOSTPORT-DNAT\n"

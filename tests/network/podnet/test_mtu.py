@@ -15,7 +15,7 @@ LINK = Link(is_up=True, addresses=frozenset(), bridge="", translates=False, mtu=
 
 
 @pytest.mark.parametrize(("routes", "expected"), [("10.244.2.0/24 via 198.51.100.13 onlink\n", 1450), ("", 1500)])
-def test_the_tunnel_counts_only_where_a_route_uses_it(
+def test_tunnel_overhead_applies_only_where_a_route_uses_it(
     monkeypatch: pytest.MonkeyPatch, routes: str, expected: int
 ) -> None:
     async def run(*_: str) -> str:
@@ -27,7 +27,7 @@ def test_the_tunnel_counts_only_where_a_route_uses_it(
     assert asyncio.run(machine_mtu({}, ClusterNetwork())) == 1500
 
 
-def test_both_ends_change_and_one_that_goes_away_stops_no_other(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_both_ends_are_updated_and_a_vanished_link_blocks_no_other(monkeypatch: pytest.MonkeyPatch) -> None:
     done: list[str] = []
 
     async def ip_batch(lines: Sequence[str], netns: str = "") -> None:

@@ -21,7 +21,7 @@ SIX = ClusterNetwork("fd00:10:244::/56", "fd00:10:96::/112", "fd00:10:89::/64")
         (SIX, (IPV4, IPV6), False),
     ],
 )
-def test_ipv6_is_closed_where_the_cluster_lacks_it_and_the_kernel_does_not(
+def test_ipv6_is_blocked_if_the_kernel_has_it_and_the_cluster_does_not(
     monkeypatch: pytest.MonkeyPatch, network: ClusterNetwork, known: tuple[IPFamily, ...], is_closed: bool
 ) -> None:
     sent = []

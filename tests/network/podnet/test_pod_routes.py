@@ -36,7 +36,7 @@ def test_routes_are_read_as_ip_prints_them() -> None:
     assert parse_routes(printed) == {"10.244.1.0/24": "via 10.89.0.2"}
 
 
-def test_further_ranges_of_services_have_a_way_that_yields_to_the_hosts_own() -> None:
+def test_additional_service_cidrs_get_low_priority_routes() -> None:
     ranges = (["10.96.0.0/16"], ["203.0.113.0/24", "2001:db8::/64"], ["198.51.100.7/32"])
     wanted = service_routes([{"spec": {"cidrs": cidrs}} for cidrs in ranges], ClusterNetwork())
     way = "dev kajitori0 src 10.89.0.1 metric 4096"

@@ -24,7 +24,7 @@ def node(name: str, number: int, ready: str = "True") -> dict[str, Any]:
     }
 
 
-def test_a_node_that_is_alive_but_silent_is_told_until_it_answers() -> None:
+def test_live_but_unreachable_node_is_reported_until_it_responds() -> None:
     async def main() -> None:
         async with ControlPlane() as plane:
             for each in (node("own", 2), node("good", 3), node("walled", 4), node("off", 5, "Unknown")):

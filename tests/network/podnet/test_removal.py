@@ -19,7 +19,7 @@ def jump(source: str, target: str, handle: int) -> dict[str, Any]:
     return {"rule": {"family": "ip", "table": "nat", "chain": source, "handle": handle, "expr": expression}}
 
 
-def test_only_links_with_our_names_go() -> None:
+def test_only_our_links_are_removed() -> None:
     links = [
         "lo",
         "eth0",
@@ -39,18 +39,18 @@ def test_only_links_with_our_names_go() -> None:
     ]
 
 
-def test_only_tables_with_our_names_go() -> None:
+def test_only_our_tables_are_removed() -> None:
     listing = [{"metainfo": {}}, *({"table": {"family": "ip", "name": n}} for n in ("nat", "kajitori-proxy"))]
     assert find_tables(listing) == [("ip", "kajitori-proxy")]
 
 
-def test_the_nat_table_goes_when_only_the_portmap_plugin_used_it() -> None:
+def test_nat_table_is_removed_if_only_the_portmap_plugin_used_it() -> None:
     listing = [nat(), chain("PREROUTING", hook="prerouting"), chain("CNI-HOSTPORT-DNAT")]
     listing.append(jump("PREROUTING", "CNI-HOSTPORT-DNAT", 4))
     assert plan_hostport_removal(listing) == ["delete table ip nat\n"]
 
 
-def test_the_empty_table_for_version_six_goes_too_and_another_s_stays() -> None:
+def test_empty_ipv6_table_is_removed_and_a_foreign_one_kept() -> None:
     empty = [nat("ip6"), chain("OUTPUT", "ip6", hook="output")]
     listing = [nat(), chain("CNI-HOSTPORT-DNAT"), *empty]
     assert plan_hostport_removal(listing) == ["delete table ip nat\n", "delete table ip6 nat\n"]
@@ -81,7 +81,7 @@ def test_a_firewall_that_drops_forwarded_traffic_is_found() -> None:
     assert find_dropping(listing) == [DroppingChain("ip", "filter", "FORWARD")]
 
 
-def test_our_openings_are_found_by_their_comment() -> None:
+def test_our_accept_rules_are_found_by_their_comment() -> None:
     rule = {"family": "inet", "table": "mine", "chain": "fwd", "handle": 9, "expr": []}
     assert find_openings([{"rule": {**rule, "comment": COMMENT}}, {"rule": rule}]) == [("inet", "mine", "fwd", 9)]
     printed = "-P FORWARD DROP\n-A FORWARD -s 10.244.0.0/16 -m comment --comment kajitori -j ACCEPT\n-A FORWARD -j X\n"

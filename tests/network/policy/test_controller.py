@@ -86,7 +86,7 @@ def during(
     asyncio.run(main())
 
 
-def test_there_is_a_table_as_long_as_there_are_policies(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_table_exists_only_while_there_are_policies(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         await bench.pod("web", "10.244.0.2")
         await bench.plane.virtual.advance(1)
@@ -159,7 +159,7 @@ def test_while_the_kernel_refuses_everything_only_pods_with_policies_wait(monkey
     during(monkeypatch, scenario)
 
 
-def test_a_refused_policy_allows_nothing_and_its_owner_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_rejected_policy_allows_nothing_and_gets_an_event(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         bench.kernel.unknown = "192.0.2.0"
         await bench.pod("web", "10.244.0.2", app="web")
@@ -193,7 +193,7 @@ def ports_in_force(bench: Bench) -> int:
     return next(text.count(" : return") for text in reversed(bench.kernel.sent) if "vmap" in text)
 
 
-def test_many_new_policies_are_taken_up_by_and_by(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_many_new_policies_are_applied_in_batches(monkeypatch: pytest.MonkeyPatch) -> None:
     """A search for refused ones among them would hold up all other changes."""
 
     async def scenario(bench: Bench) -> None:
@@ -230,7 +230,7 @@ async def add_pod(bench: Bench, name: str, ip: str, node: str = "elsewhere", *po
     await bench.plane.add(document)
 
 
-def test_a_port_that_no_selected_pod_has_is_told_to_the_owner(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_port_that_no_selected_pod_has_gets_an_event(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         await add_pod(bench, "db", "10.244.0.2", "here")
         for policy, port in (("typo", "htpp"), ("right", "http"), ("number", 80)):
@@ -245,7 +245,7 @@ def test_a_port_that_no_selected_pod_has_is_told_to_the_owner(monkeypatch: pytes
     during(monkeypatch, scenario)
 
 
-def test_a_port_that_no_allowed_pod_has_is_told_to_the_owner(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_port_that_no_allowed_pod_has_gets_an_event(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         await add_pod(bench, "client", "10.244.0.2", "here", "own")
         await add_pod(bench, "web", "10.244.1.2", "elsewhere", "http")
@@ -272,7 +272,7 @@ def test_a_port_that_no_allowed_pod_has_is_told_to_the_owner(monkeypatch: pytest
     during(monkeypatch, scenario)
 
 
-def test_a_range_of_ipv6_is_told_to_the_owner(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unsupported_ipv6_range_gets_an_event(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         await bench.pod("web", "10.244.0.2")
         await bench.policy("six", ingress=[{"from": [{"ipBlock": {"cidr": "2001:db8::/64"}}]}])
@@ -302,7 +302,7 @@ def test_with_two_families_a_pod_has_rules_in_two_tables_before_it_starts(monkey
     during(monkeypatch, scenario, (IPV4, IPV6))
 
 
-def test_pods_do_not_get_past_policies_by_the_addresses_of_links(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_link_local_addresses_do_not_bypass_policies(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         await bench.policy("none")
         await bench.plane.virtual.advance(2)

@@ -34,7 +34,7 @@ def grants_of(count: int, **rule: Any) -> tuple[Grants, Events]:
     return grants, events
 
 
-def test_every_owner_is_told_though_many_policies_are_wrong() -> None:
+def test_every_invalid_policy_is_reported_even_if_there_are_many() -> None:
     count = 2 * TOLD_AT_ONCE + 7
     grants, events = grants_of(count, **{"from": [{"ipBlock": {"cidr": "10.0.0.0/99"}}]})
     rounds = [grants.tell(lambda _: True) for _ in range(3)]
@@ -42,7 +42,7 @@ def test_every_owner_is_told_though_many_policies_are_wrong() -> None:
     assert sorted(map(int, events)) == list(range(count))
 
 
-def test_only_policies_that_the_kernel_has_not_taken_are_suspected() -> None:
+def test_only_policies_not_yet_in_the_kernel_are_suspected() -> None:
     grants, _ = grants_of(10)
     asked: list[Collection[ObjectKey]] = []
 

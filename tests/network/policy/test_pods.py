@@ -19,7 +19,7 @@ def pod(name: str = "web", **spec: object) -> Object:
     return {"metadata": metadata, "spec": {"nodeName": "one", "containers": [container], **spec}, "status": status}
 
 
-def test_a_trimmed_pod_says_the_same_to_policies() -> None:
+def test_trimmed_pod_has_the_same_policy_result() -> None:
     found = Pod("10.244.0.2", "one", {"app": "web"}, {("TCP", "http"): 80})
     assert pod_of(pod()) == pod_of(trim(pod())) == found
     assert pod_of(trim(pod()), family=IPV6) == replace(found, ip="2001:db8::1")

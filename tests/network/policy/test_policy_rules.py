@@ -95,7 +95,7 @@ def test_nothing_is_left_when_the_last_policy_goes() -> None:
     assert plain(rules.rules) == ({}, {}, {}, {})
 
 
-def test_an_address_that_passed_on_to_a_new_pod_has_the_new_pods_rules() -> None:
+def test_reused_address_gets_the_new_pods_rules() -> None:
     rules = PolicyRules("here")
     rules.put_policy(ObjectKey("a", "p"), read_policy(policy("a")))
     old, new = ObjectKey("b", "old"), ObjectKey("a", "new")

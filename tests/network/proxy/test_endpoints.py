@@ -49,16 +49,16 @@ def test_only_the_first_address_of_an_endpoint_counts_and_only_a_real_one() -> N
 
 
 @pytest.mark.parametrize("port", [0, -1, 70000, None])
-def test_a_number_that_is_no_port_belongs_to_nobody(port: int | None) -> None:
+def test_invalid_port_number_is_ignored(port: int | None) -> None:
     ports = [{"name": "http", "port": port, "protocol": "TCP"}]
     assert look(entry("10.0.0.2"), ports=ports) == Backends((), ())
 
 
-def test_a_slice_of_a_headless_service_is_not_looked_at() -> None:
+def test_slice_of_a_headless_service_is_ignored() -> None:
     assert look(entry("10.0.0.2"), metadata={"labels": {"service.kubernetes.io/headless": ""}}) == Backends((), ())
 
 
-def test_hints_say_nothing_when_every_endpoint_is_leaving() -> None:
+def test_hints_are_ignored_when_every_endpoint_is_terminating() -> None:
     here = {"forZones": [{"name": "east"}]}
     there = {"forZones": [{"name": "west"}]}
     leaving = {"ready": False, "serving": True, "terminating": True}
@@ -90,7 +90,7 @@ def test_an_address_in_two_slices_counts_once() -> None:
     assert ips(look(entry("10.0.0.2"), entry("10.0.0.2")).everywhere) == ["10.0.0.2"]
 
 
-def test_an_address_that_a_new_pod_has_is_no_longer_that_of_the_one_before() -> None:
+def test_reused_address_belongs_to_the_new_pod() -> None:
     old = entry("10.0.0.2", ready=False, serving=True, terminating=True)
     new = entry("10.0.0.2", ready=False, serving=False)
     assert look(old, new) == look(new, old) == Backends((), ())

@@ -27,7 +27,7 @@ def ask(health: ProxyHealth, *, of_node: bool) -> Answer:
 
 
 @pytest.mark.parametrize(("node", "healthz"), [(NODE, 200), (LEAVING, 503), (None, 503)])
-def test_a_node_that_is_about_to_go_is_alive_but_wants_no_traffic(node: Any, healthz: int) -> None:
+def test_node_being_deleted_is_live_but_not_ready(node: Any, healthz: int) -> None:
     health = ProxyHealth(VirtualClock(), lambda: node)
     found = ask(health, of_node=True)
     assert found.status == healthz
@@ -35,7 +35,7 @@ def test_a_node_that_is_about_to_go_is_alive_but_wants_no_traffic(node: Any, hea
     assert ask(health, of_node=False).status == HTTPStatus.OK
 
 
-def test_a_change_that_does_not_arrive_is_told() -> None:
+def test_stalled_sync_is_reported_as_unhealthy() -> None:
     async def main() -> None:
         clock = VirtualClock()
         health = ProxyHealth(clock, lambda: NODE)
@@ -51,7 +51,7 @@ def test_a_change_that_does_not_arrive_is_told() -> None:
     asyncio.run(main())
 
 
-def test_a_load_balancer_hears_how_many_pods_of_a_service_are_here() -> None:
+def test_health_check_reports_the_local_endpoint_count() -> None:
     clock = VirtualClock()
     port = _CheckPort(clock, ObjectKey("shop", "web"), ProxyHealth(clock, lambda: NODE))
     assert asyncio.run(port.answer(ASKED)).status == HTTPStatus.SERVICE_UNAVAILABLE
@@ -62,7 +62,7 @@ def test_a_load_balancer_hears_how_many_pods_of_a_service_are_here() -> None:
 
 
 @pytest.mark.parametrize(("policy", "port"), [("Local", 32000), ("Cluster", 0)])
-def test_only_services_that_keep_to_their_nodes_have_such_a_port(policy: str, port: int) -> None:
+def test_only_local_policy_services_have_a_health_check_port(policy: str, port: int) -> None:
     spec = {"type": "LoadBalancer", "externalTrafficPolicy": policy, "healthCheckNodePort": 32000}
     assert health_check_port({"spec": spec}) == port
 

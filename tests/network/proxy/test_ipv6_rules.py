@@ -44,14 +44,14 @@ def test_each_table_holds_the_addresses_and_endpoints_of_its_family() -> None:
     assert compile_service(service(), SLICES[1:], RuleConfig(NodeView("one"))).chains == {}
 
 
-def test_an_address_is_known_however_its_owner_writes_it() -> None:
+def test_addresses_are_normalized() -> None:
     outside = service(externalIPs=["2001:DB8:0::9", "192.0.2.9"])
     found = compile_service(outside, SLICES, CONFIG)
     assert found.maps[SERVICE_IPS].keys() == {"fd00:10:96::7 . tcp . 80", "2001:db8::9 . tcp . 80"}
     assert found.elements[CLUSTER_IPS] == {"fd00:10:96::7"}
 
 
-def test_sets_of_clients_have_names_that_nftables_takes() -> None:
+def test_affinity_set_names_are_valid_in_nftables() -> None:
     rules = compile_service(service(sessionAffinity="ClientIP"), SLICES, CONFIG)
     name = f"{WEB}_fd00-10-244--2/8080"
     assert rules.sets[f"aff-{name}"].startswith("type ipv6_addr;")
@@ -72,7 +72,7 @@ def test_ranges_of_the_other_family_do_not_count() -> None:
     assert service_ranges(cidrs, IPV6) == (ip_network("fd00:10:96::/112"),)
 
 
-def test_no_pod_makes_itself_the_router_of_the_others() -> None:
+def test_router_advertisements_from_pods_are_dropped() -> None:
     assert 'icmpv6 type nd-router-advert iifname "cni-kajitori" drop' in skeleton(TABLE)
     assert "127.0.0.0" not in skeleton(TABLE)
 

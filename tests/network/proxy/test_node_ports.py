@@ -26,7 +26,7 @@ def test_ranges_are_read_as_kube_proxy_reads_them(wanted: tuple[str, ...], range
 @pytest.mark.parametrize(
     "wanted", [("primary", "192.0.2.0/24"), ("192.0.2.0/24", "primary"), ("192.0.2.1",), ("eth0",)]
 )
-def test_what_is_no_range_is_refused(wanted: tuple[str, ...]) -> None:
+def test_invalid_range_is_rejected(wanted: tuple[str, ...]) -> None:
     with pytest.raises(ValueError, match=wanted[0]):
         node_port_ranges(wanted, "10.89.0.2")
 

@@ -95,7 +95,9 @@ def test_endpoints_of_the_nodes_own_zone_are_used_as_soon_as_it_has_one(monkeypa
     during(monkeypatch, scenario)
 
 
-def test_a_service_that_the_kernel_refuses_is_told_and_the_others_have_rules(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_service_that_the_kernel_rejects_is_reported_and_others_keep_their_rules(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     def compiled(service: Object, *rest: Any) -> Ruleset:
         bad = service["metadata"]["name"] == "bad"
         return Ruleset({"svc-bad": ("nonsense",)}) if bad else compile_service(service, *rest)
@@ -117,7 +119,7 @@ def test_a_service_that_the_kernel_refuses_is_told_and_the_others_have_rules(mon
     during(monkeypatch, scenario)
 
 
-def test_a_fault_of_ours_costs_one_service_its_rules(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_exception_affects_the_rules_of_only_one_service(monkeypatch: pytest.MonkeyPatch) -> None:
     def compiled(service: Object, *rest: Any) -> Ruleset:
         if service["metadata"]["name"] == "bad":
             raise KeyError("ports")
@@ -133,7 +135,7 @@ def test_a_fault_of_ours_costs_one_service_its_rules(monkeypatch: pytest.MonkeyP
     during(monkeypatch, scenario)
 
 
-def test_a_kernel_that_takes_nothing_is_asked_ever_less_often(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failing_kernel_updates_are_retried_with_backoff(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         bench.kernel.unknown = "kajitori-proxy"
         await bench.add("web", 7, endpoint("10.244.0.2", "east"))
@@ -148,7 +150,7 @@ def test_a_kernel_that_takes_nothing_is_asked_ever_less_often(monkeypatch: pytes
     during(monkeypatch, scenario)
 
 
-def test_chains_that_nothing_needs_are_deleted_a_second_later(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unused_chains_are_deleted_a_second_later(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         await bench.add("web", 7, endpoint("10.244.0.2", "east"))
         await bench.plane.virtual.advance(5)
@@ -162,7 +164,7 @@ def test_chains_that_nothing_needs_are_deleted_a_second_later(monkeypatch: pytes
     during(monkeypatch, scenario)
 
 
-def test_what_a_further_service_cidr_has_is_no_external_address(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_address_in_an_additional_service_cidr_is_not_an_external_ip(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(bench: Bench) -> None:
         await bench.add("web", 7, endpoint("10.244.0.2", "east"), externalIPs=["203.0.113.7"])
         await bench.plane.virtual.advance(1)

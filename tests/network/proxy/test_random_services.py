@@ -83,7 +83,7 @@ TABLES = {IPV4: TableConfig(), IPV6: TableConfig("2001:db8:1::/56", "2001:db8:2:
 
 @pytest.mark.parametrize("family", TABLES, ids=str)
 @pytest.mark.parametrize("seed", range(6))
-def test_the_kernel_takes_what_is_made_of_random_services(seed: int, family: IPFamily) -> None:
+def test_kernel_accepts_the_rules_of_random_services(seed: int, family: IPFamily) -> None:
     world = RandomServices(seed)
     services = [world.service(number) for number in range(40)]
     slices = [world.slice_of(service) for service in services]
@@ -104,7 +104,7 @@ for text in json.load(sys.stdin):
 
 
 @pytest.mark.parametrize("family", TABLES, ids=str)
-def test_the_kernel_takes_changes_one_by_one(family: IPFamily) -> None:
+def test_kernel_accepts_incremental_changes(family: IPFamily) -> None:
     """`nft` reads the declarations of the table's maps back from the kernel, and has to understand them."""
     world, config = RandomServices(7), RuleConfig(NodeView("one", "east"), TABLES[family], ranges=())
     known, changes = compile_ranges(config), [skeleton(TABLES[family])]

@@ -78,7 +78,7 @@ def test_a_changed_endpoint_changes_elements_alone() -> None:
     ]
 
 
-def test_only_a_pod_of_this_node_can_meet_itself_here() -> None:
+def test_hairpin_applies_only_to_local_pods() -> None:
     entries = slice_of(("10.244.0.2", "one"), ("10.244.1.2", "two"), ("192.0.2.3", ""))
     for spec in ({}, {"externalIPs": ["192.0.2.9"]}):
         found = compiled(entries, **spec).elements[HAIRPIN]
@@ -93,7 +93,7 @@ def test_without_endpoints_every_address_refuses() -> None:
     assert rules.chains == {}
 
 
-def test_a_port_that_a_service_lacks_is_refused_and_an_address_that_nobody_has_is_silent() -> None:
+def test_unknown_service_port_is_rejected_and_an_unallocated_ip_is_dropped() -> None:
     """This is kube-proxy's rule: a missing port is somebody's mistake, a missing address may be a Service still to
     come."""
     assert compiled(externalIPs=["192.0.2.9"]).elements[CLUSTER_IPS] == {"10.96.0.7"}
@@ -114,7 +114,7 @@ def test_a_service_of_another_proxy_has_no_rules(value: str) -> None:
     assert compile_service(labelled, [BOTH], CONFIG) == Ruleset()
 
 
-def test_a_udp_flow_stays_with_an_endpoint_that_serves_while_it_ends() -> None:
+def test_udp_flow_stays_with_a_terminating_serving_endpoint() -> None:
     leaving = slice_of(("10.244.0.2", "one"), ("10.244.1.2", "two"), protocol="UDP")
     leaving["endpoints"][0]["conditions"] = {"ready": False, "serving": True, "terminating": True}
     udp = service(ports=[{"port": 53, "protocol": "UDP"}])
@@ -138,7 +138,7 @@ def test_a_node_port_is_masqueraded_under_the_cluster_policy() -> None:
     assert rules.chains[f"ext-{WEB}"] == ("meta mark set meta mark | 0x4000", f"goto svc-{WEB}")
 
 
-def test_under_the_local_policy_strangers_keep_their_address_and_reach_only_local_endpoints() -> None:
+def test_local_policy_preserves_the_source_ip_and_uses_only_local_endpoints() -> None:
     ports = [{"port": 80, "nodePort": 30080}]
     rules = compiled(type="NodePort", ports=ports, externalTrafficPolicy="Local")
     assert rules.chains[f"ext-{WEB}"] == (
@@ -188,7 +188,7 @@ def test_load_balancer_addresses_count_unless_they_are_proxied_and_may_be_limite
     assert rules.chains[f"lb-{WEB}"] == ("ip saddr != { 198.51.100.0/24 } drop", f"goto ext-{WEB}")
 
 
-def test_a_node_that_may_come_may_also_come_from_the_address_itself() -> None:
+def test_allowed_node_may_also_connect_from_the_load_balancer_ip() -> None:
     balanced = service(type="LoadBalancer", loadBalancerSourceRanges=["198.51.100.0/24", "10.89.0.0/24"])
     balanced["status"] = {"loadBalancer": {"ingress": [{"ip": "192.0.2.7"}]}}
     near, far = (replace(CONFIG, node_ip=ip) for ip in ("10.89.0.2", "10.90.0.2"))
@@ -208,7 +208,7 @@ def test_the_annotation_limits_clients_too_and_closes_the_other_family(ranges: s
     assert compile_service(balanced, [BOTH], replace(CONFIG, node_ip="")).chains[f"lb-{WEB}"][0] == rule
 
 
-def test_a_range_of_everybody_is_no_limit() -> None:
+def test_catch_all_source_range_is_no_restriction() -> None:
     balanced = service(type="LoadBalancer", loadBalancerSourceRanges=["0.0.0.0/0", "10.0.0.0/8"])
     balanced["status"] = {"loadBalancer": {"ingress": [{"ip": "192.0.2.7"}]}}
     assert compile_service(balanced, [BOTH], CONFIG).maps[SERVICE_IPS]["192.0.2.7 . tcp . 80"] == f"goto ext-{WEB}"
@@ -229,7 +229,7 @@ def test_session_affinity_remembers_the_endpoint_of_a_client() -> None:
     )
 
 
-def test_udp_destinations_know_who_may_answer() -> None:
+def test_udp_destinations_list_their_endpoints() -> None:
     dns = service(type="NodePort", ports=[{"port": 80, "protocol": "UDP", "nodePort": 30053}])
     found = udp_endpoints(dns, [slice_of(("10.244.0.2", "one"), protocol="UDP")], CONFIG)
     assert found == {("10.96.0.7", 80): {("10.244.0.2", 8080)}, ("", 30053): {("10.244.0.2", 8080)}}

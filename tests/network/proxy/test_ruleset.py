@@ -30,7 +30,7 @@ def test_only_the_changed_chain_is_written() -> None:
     assert difference("t", OLD, new).splitlines() == ["flush chain ip t svc-a", "add rule ip t svc-a dnat to 3"]
 
 
-def test_what_goes_is_unreferenced_before_it_is_deleted() -> None:
+def test_objects_are_unreferenced_before_they_are_deleted() -> None:
     new = Ruleset({"svc-a": ("dnat to 1",)}, {SERVICE_IPS: {"ip-a": "goto svc-a"}}, {HAIRPIN: frozenset({"p . p"})})
     assert difference("t", OLD, new).splitlines() == [
         f"delete element ip t {SERVICE_IPS} {{ ip-b }}",
@@ -43,7 +43,7 @@ def test_what_goes_is_unreferenced_before_it_is_deleted() -> None:
     ]
 
 
-def test_what_comes_exists_before_anything_refers_to_it() -> None:
+def test_objects_are_created_before_they_are_referenced() -> None:
     lines = difference("t", Ruleset(), OLD).splitlines()
     assert lines[0].startswith("add set ip t aff-b")
     assert lines[1:4] == ["add chain ip t ep-b", "add chain ip t svc-a", "add chain ip t svc-b"]
@@ -106,7 +106,7 @@ def test_a_table_of_this_version_is_read_back() -> None:
     )
 
 
-def test_a_table_without_one_of_its_fixed_rules_is_not_built_upon() -> None:
+def test_table_missing_a_fixed_rule_is_not_reused() -> None:
     names = [version(TableConfig()), *BASE_CHAINS]
     listing = [*({"chain": {"name": name}} for name in names), *({"rule": {"chain": name}} for name in names[2:])]
     assert parse_table(listing, TableConfig()) is None
@@ -118,5 +118,5 @@ def test_a_chain_that_somebody_emptied_is_noticed() -> None:
     assert not emptied.has_shape_of(Ruleset({"a": ("accept",), "b": ("drop",)}))
 
 
-def test_a_table_of_other_settings_is_not_built_upon() -> None:
+def test_table_with_other_settings_is_not_reused() -> None:
     assert parse_table([{"chain": {"name": version(TableConfig(pod_cidr="10.0.0.0/8"))}}], TableConfig()) is None

@@ -32,7 +32,7 @@ def plain(rules: Ruleset) -> tuple[Any, ...]:
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_a_union_is_what_merging_everything_gives(seed: int) -> None:
+def test_union_equals_a_full_merge(seed: int) -> None:
     rng, union, parts = random.Random(seed), Union(), dict[int, Ruleset]()
     applied = Applied(Ruleset())
     for _ in range(60):
@@ -51,7 +51,7 @@ def test_a_union_is_what_merging_everything_gives(seed: int) -> None:
         union.settle()
 
 
-def test_a_change_is_all_that_is_looked_at() -> None:
+def test_update_examines_only_changed_chains() -> None:
     union = Union()
     for owner in range(1000):
         union.put(owner, some_rules(random.Random(owner), owner))
@@ -62,7 +62,7 @@ def test_a_change_is_all_that_is_looked_at() -> None:
     assert "svc-7-0" in union.touched.chains
 
 
-def test_what_an_earlier_process_left_is_compared_whole(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_table_from_an_earlier_process_is_compared_in_full(monkeypatch: pytest.MonkeyPatch) -> None:
     sent: list[str] = []
 
     async def nft(text: str) -> None:

@@ -9,7 +9,7 @@ from kajitori.network.sync.bisect import find_refused
 
 
 @pytest.mark.parametrize("culprits", [[], [0], [499], [3, 4, 250], [7, 100, 200, 300, 400]])
-def test_culprits_are_found_in_few_questions(culprits: list[int]) -> None:
+def test_bad_items_are_found_in_few_trials(culprits: list[int]) -> None:
     questions = 0
 
     async def refusal(parts: Sequence[int]) -> str:
@@ -22,14 +22,14 @@ def test_culprits_are_found_in_few_questions(culprits: list[int]) -> None:
     assert questions <= 1 + 20 * len(culprits)
 
 
-def test_of_two_that_clash_the_later_is_left_out() -> None:
+def test_later_of_two_conflicting_items_is_excluded() -> None:
     async def refusal(parts: Sequence[str]) -> str:
         return "clash" if {"b", "d"} <= set(parts) else ""
 
     assert asyncio.run(find_refused("abcde", refusal)) == {"d": "clash"}
 
 
-def test_none_is_blamed_for_a_fault_of_the_rest() -> None:
+def test_no_item_is_blamed_for_an_unrelated_failure() -> None:
     async def refusal(parts: Sequence[str]) -> str:
         return "a bad default certificate"
 

@@ -11,7 +11,7 @@ from kajitori.network.sync.changes import Changes
 
 
 @pytest.mark.parametrize("failure", [NetworkError("no"), OSError(28, "No space left on device"), KeyError("spec")])
-def test_whatever_fails_is_tried_again_later_each_time(failure: Exception) -> None:
+def test_failed_sync_is_retried_with_backoff(failure: Exception) -> None:
     async def main() -> None:
         clock, tries, told = VirtualClock(), list[float](), list[Exception]()
         changes = Changes(clock, 0.1)
@@ -31,7 +31,7 @@ def test_whatever_fails_is_tried_again_later_each_time(failure: Exception) -> No
     asyncio.run(main())
 
 
-def test_the_earliest_wish_to_be_marked_later_counts() -> None:
+def test_earliest_of_several_delayed_requests_wins() -> None:
     async def main() -> None:
         clock = VirtualClock()
         changes, seen = Changes(clock, 0.0), list[float]()

@@ -9,7 +9,7 @@ from kajitori.network.sync.rejections import Refusals
 KEY = ObjectKey("shop", "a")
 
 
-def test_a_refused_wish_counts_again_when_it_changes() -> None:
+def test_rejected_object_is_retried_when_it_changes() -> None:
     refusals: Refusals[str] = Refusals()
     refusals.blame(KEY, "/", "no", 0)
     assert refusals.left_out({KEY: "/"}) == {KEY}
@@ -18,7 +18,7 @@ def test_a_refused_wish_counts_again_when_it_changes() -> None:
     assert refusals.next_s() is None
 
 
-def test_a_refused_wish_is_tried_again_later_each_time() -> None:
+def test_rejected_object_is_retried_with_backoff() -> None:
     refusals: Refusals[str] = Refusals()
     now_s, pauses = 0.0, []
     for _ in range(10):
@@ -33,7 +33,7 @@ def test_a_refused_wish_is_tried_again_later_each_time() -> None:
     assert pauses[-1] == 3600
 
 
-def test_of_many_refused_for_one_reason_a_single_one_is_tried_again() -> None:
+def test_only_one_of_many_objects_with_the_same_rejection_is_retried() -> None:
     keys = [ObjectKey("shop", str(number)) for number in range(100)]
     refusals: Refusals[str] = Refusals()
     for key in keys:

@@ -9,14 +9,14 @@ from kajitori.network.sync.single_objects import SingleObjects, shared_out
 from kajitori.testing.cluster import ControlPlane
 
 
-def test_a_namespace_with_many_objects_takes_none_from_others() -> None:
+def test_namespace_with_many_objects_does_not_starve_others() -> None:
     greedy = [ObjectKey("a", f"{number:03}") for number in range(300)]
     modest = [ObjectKey("b", "one"), ObjectKey("c", "one"), ObjectKey("c", "two")]
     found = shared_out([*greedy, *modest], 10)
     assert found == {*greedy[:7], *modest}
 
 
-def test_two_parts_that_watch_one_object_do_not_disturb_each_other() -> None:
+def test_two_consumers_of_one_object_are_independent() -> None:
     """An Ingress and a Gateway may name the same Secret."""
     site, told = ObjectKey("default", "site"), list[str]()
 

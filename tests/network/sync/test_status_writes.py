@@ -8,7 +8,7 @@ from kajitori.network.sync.changes import Changes
 from kajitori.network.sync.status_writes import Writes
 
 
-def test_a_refused_write_is_tried_ever_later_and_delays_no_other() -> None:
+def test_rejected_write_backs_off_and_delays_no_other() -> None:
     async def main() -> None:
         clock = VirtualClock()
         changes = Changes(clock, 0.0)

@@ -14,7 +14,7 @@ from kajitori.testing.cluster import ControlPlane
 from tests.support.network.ingresses import WEB, WEB_SLICE, ingress
 
 
-def test_the_owner_of_a_certificate_too_many_is_told_so(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_secret_beyond_the_limit_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kajitori.network.sync.single_objects.OBJECTS_MAX", 1)
     names = ("a", "b")
     ingresses = [ingress(n, "/", host=f"{n}.test", tls=[{"hosts": [f"{n}.test"], "secretName": n}]) for n in names]

@@ -88,7 +88,7 @@ def test_an_envoy_that_is_replaced_finishes_its_requests(tmp_path: Path) -> None
         during(tmp_path, scenario, pod.getsockname()[1])
 
 
-def test_an_envoy_goes_on_when_its_successor_cannot_start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_envoy_keeps_serving_when_its_successor_cannot_start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(first: Envoy, second: Envoy, port: int) -> None:
         monkeypatch.setattr("kajitori.network.envoy.process.envoy.find_envoy", lambda: Path("/bin/false"))
         for _ in range(2):

@@ -6,7 +6,7 @@ from kajitori.network.envoy.process.validation import static_bootstrap
 from tests.support.network.ingresses import compiled, ingress, key_pair, tls_secret
 
 
-def test_a_trial_has_all_routes_once_whatever_the_number_of_certificates() -> None:
+def test_validation_config_has_each_route_once_for_any_number_of_certificates() -> None:
     """It would otherwise grow with their product, beyond the node's memory."""
     hosts = [f"h{number}.test" for number in range(5)]
     key = ec.generate_private_key(ec.SECP256R1())

@@ -36,14 +36,14 @@ def addresses(found: Upstream) -> list[int]:
 
 
 @pytest.mark.parametrize("target", ["web.other.svc.cluster.local", "again.other.svc.cluster.local"])
-def test_a_name_of_this_cluster_leads_to_the_pods_of_that_service(target: str) -> None:
+def test_external_name_inside_the_cluster_resolves_to_the_services_pods(target: str) -> None:
     found = upstream(target)
     assert isinstance(found, Upstream)
     assert (found.key, found.external) == (ObjectKey("other", "web"), "")
     assert addresses(found) == [8080]
 
 
-def test_pods_of_a_headless_service_are_asked_at_the_port_that_is_named() -> None:
+def test_headless_service_pods_use_the_named_port() -> None:
     found = upstream("pods.other.svc.cluster.local", "5000")
     assert isinstance(found, Upstream)
     assert addresses(found) == [5000]
@@ -59,13 +59,13 @@ def test_pods_of_a_headless_service_are_asked_at_the_port_that_is_named() -> Non
         ("169.254.169.254", "the node itself"),
     ],
 )
-def test_a_name_that_leads_nowhere_or_to_the_node_is_refused(target: str, reason: str) -> None:
+def test_unresolvable_or_node_local_external_name_is_rejected(target: str, reason: str) -> None:
     found = upstream(target)
     assert isinstance(found, str)
     assert reason in found
 
 
-def test_a_name_outside_needs_no_port_in_its_service() -> None:
+def test_external_name_needs_no_port_in_its_service() -> None:
     found = upstream("example.org", "8443")
     assert isinstance(found, Upstream)
     assert (found.external, found.number) == ("example.org", 8443)

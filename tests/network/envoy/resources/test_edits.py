@@ -18,7 +18,7 @@ def test_the_edits_turn_one_list_into_the_other():
         assert before == after
 
 
-def test_the_elements_between_two_small_changes_are_left_out():
+def test_unchanged_elements_between_two_edits_are_omitted():
     before, new = [object() for _ in range(1000)], object()
     olds, news = differing(before, [*before[:10], new, *before[10:900], *before[902:]])
     assert (list(olds.values()), list(news.values())) == (before[900:902], [new])

@@ -72,7 +72,7 @@ def test_a_service_port_becomes_a_cluster_with_its_ready_endpoints(port: dict[st
     ]
 
 
-def test_requests_that_may_be_repeated_are_retried_on_a_broken_connection_and_others_only_before_it() -> None:
+def test_idempotent_requests_are_retried_on_reset_and_others_only_on_connect_failure() -> None:
     repeatable, other, fallback = virtual_host(compiled(), "shop.test")["routes"]
     assert repeatable["match"]["headers"][0]["string_match"]["safe_regex"]["regex"] == "GET|HEAD|OPTIONS|PUT|DELETE"
     (header,) = repeatable["request_headers_to_add"]
@@ -82,7 +82,7 @@ def test_requests_that_may_be_repeated_are_retried_on_a_broken_connection_and_ot
     assert fallback["direct_response"]["status"] == 404
 
 
-def test_a_missing_service_or_port_is_said_in_the_answer_and_reported() -> None:
+def test_missing_service_or_port_is_named_in_the_response_and_reported() -> None:
     resources = compiled(port={"number": 81})
     route = virtual_host(resources, "shop.test")["routes"][0]
     assert route["direct_response"]["status"] == 503
@@ -126,9 +126,7 @@ def test_an_unusable_secret_is_reported_and_the_fallback_serves() -> None:
         (ed448.Ed448PrivateKey.generate(), None, "its key type is not supported; use RSA or ECDSA"),
     ],
 )
-def test_a_key_that_cannot_be_served_is_a_problem_of_its_secret_alone(
-    key: Any, passphrase: bytes | None, reason: str
-) -> None:
+def test_unusable_key_affects_only_its_secret(key: Any, passphrase: bytes | None, reason: str) -> None:
     secret = tls_secret(*pair_of(key, passphrase))
     resources = compiled(tls=[{"hosts": ["shop.test"], "secretName": "cert"}], secret=secret)
     assert resources.certificates == {}
@@ -156,12 +154,12 @@ def test_a_host_named_twice_is_served_once() -> None:
     ("data", "reason"),
     [({}, "it has no tls.crt"), ({"tls.crt": "!", "tls.key": "!"}, "its data is not base64")],
 )
-def test_what_is_wrong_with_a_secret_is_said(data: dict[str, str], reason: str) -> None:
+def test_secret_errors_are_reported(data: dict[str, str], reason: str) -> None:
     with pytest.raises(ValueError, match=reason):
         read_pair({"data": data})
 
 
-def test_http2_backends_are_spoken_to_in_http2() -> None:
+def test_http2_backends_use_http2() -> None:
     ports = [{"name": "http", "port": 80, "appProtocol": "kubernetes.io/h2c"}]
     options = compiled(found=service(ports=ports)).clusters["shop/web/80"]["typed_extension_protocol_options"]
     ((_, protocol),) = options.items()

@@ -6,7 +6,7 @@ from kajitori.network.envoy.resources.notices import PATIENCE_S, Notice, Notices
 NOTICE = Notice(ObjectKey("shop", "a"), "BackendUnavailable", "Service shop/web does not exist")
 
 
-def test_what_is_mended_soon_is_never_told_and_what_lasts_is_told_once() -> None:
+def test_transient_problem_is_not_reported_and_a_lasting_one_is_reported_once() -> None:
     notices = Notices()
     assert notices.update([NOTICE], 0) == ([], PATIENCE_S)
     assert notices.update([], 1) == ([], None)

@@ -10,7 +10,7 @@ def read(**annotations: str) -> tuple[Settings, list[str]]:
     return read_settings({PREFIX + name.replace("_", "-"): text for name, text in annotations.items()}, "shop")
 
 
-def test_what_is_not_said_has_its_default() -> None:
+def test_omitted_settings_have_defaults() -> None:
     assert read_settings({"app": "web"}, "shop") == (Settings(), [])
 
 
@@ -30,7 +30,7 @@ def test_sessions_and_passwords_have_settings_of_their_own() -> None:
     assert read(auth_type="basic", auth_secret="shop/users")[0].auth == BasicAuth("users")
 
 
-def test_an_escaped_slash_does_not_lead_around_a_password() -> None:
+def test_escaped_slash_does_not_bypass_basic_auth() -> None:
     users = {"auth-type": "basic", "auth-secret": "users"}
     open_path, guarded = ingress("a", "/"), ingress("b", "/admin", annotations=users)
     (first, *_) = routes_of(compiled(open_path, guarded))
@@ -51,7 +51,7 @@ def test_traefiks_entry_points_separate_the_ports() -> None:
     assert schemes == [{"exact": "http"}, {"exact": "https"}, {"exact": "https"}, None]
 
 
-def test_traefiks_settings_of_a_service_hold_for_its_ingresses() -> None:
+def test_traefik_service_settings_apply_to_its_ingresses() -> None:
     names = {"serversscheme": "https", "sticky.cookie": "true", "sticky.cookie.name": "sid"}
     meta = {
         **WEB["metadata"],
@@ -68,13 +68,13 @@ def test_an_alias_has_the_rules_of_its_host() -> None:
     assert not read(server_alias="a b")[0].aliases
 
 
-def test_an_alias_takes_nobodys_host() -> None:
+def test_alias_does_not_take_over_an_existing_host() -> None:
     older = ingress("a", "/", "/login", annotations={"server-alias": "bank.test"})
     bank = ingress("b", "/", host="bank.test")
     assert routes_of(compiled(older, bank), "bank.test") == routes_of(compiled(bank), "bank.test")
 
 
-def test_ranges_of_everybody_keep_nobody_out() -> None:
+def test_catch_all_source_range_blocks_nobody() -> None:
     """cert-manager writes them for its own path. They must not change how the host's other paths are treated."""
     assert read(whitelist_source_range="0.0.0.0/0,::/0") == (Settings(), [])
     assert read(whitelist_source_range="0.0.0.0/0")[0].allowed == ("0.0.0.0/0",)
@@ -82,12 +82,12 @@ def test_ranges_of_everybody_keep_nobody_out() -> None:
     assert not any("%2" in str(route["match"]) for route in routes_of(compiled(ingress("web", "/"), solver)))
 
 
-def test_a_specific_path_is_compared_letter_by_letter() -> None:
+def test_implementation_specific_path_is_a_character_prefix() -> None:
     for kind, match in (("ImplementationSpecific", {"prefix": "/api"}), ("Prefix", {"path_separated_prefix": "/api"})):
         assert routes_of(compiled(ingress("web", "/api", kind=kind)))[1]["match"] == match
 
 
-def test_a_body_is_measured_while_it_passes() -> None:
+def test_streamed_body_size_is_limited() -> None:
     (first, *_, last, _) = routes_of(compiled(ingress("web", "/", annotations={"proxy-body-size": "1k"})))
     assert first["direct_response"]["status"] == 413
     assert "'max_request_bytes': 1024" in str(last["typed_per_filter_config"])
@@ -105,7 +105,7 @@ def canary(**annotations: str) -> list[Object]:
 NEW: Object = {**WEB, "metadata": {"namespace": "shop", "name": "new"}}
 
 
-def test_a_canary_takes_its_part_of_the_requests() -> None:
+def test_canary_gets_its_weight_of_the_requests() -> None:
     resources = compiled(*canary(canary_weight="20"), services=(NEW,))
     every = routes_of(resources)[-1]
     assert every["route"]["weighted_clusters"]["clusters"] == [
@@ -116,14 +116,14 @@ def test_a_canary_takes_its_part_of_the_requests() -> None:
     assert resources.notices == []
 
 
-def test_a_header_counts_more_than_a_cookie_and_that_more_than_the_weight() -> None:
+def test_canary_precedence_is_header_then_cookie_then_weight() -> None:
     found = routes_of(compiled(*canary(canary_by_header="X-New", canary_by_cookie="new"), services=(NEW,)))
     asked = [(route["match"].get("headers", [{}])[0].get("name"), route["route"]["cluster"]) for route in found[1::2]]
     old, new = "shop/web/80", "shop/new/80"
     assert asked == [("X-New", new), ("X-New", old), ("cookie", new), ("cookie", old), (None, old)]
 
 
-def test_a_canary_that_can_take_nothing_is_told_and_changes_nothing() -> None:
+def test_ineffective_canary_is_reported_and_changes_nothing() -> None:
     main, other = canary(canary_weight="20")
     missing = compiled(main, other)
     assert routes_of(missing) == routes_of(compiled(main))

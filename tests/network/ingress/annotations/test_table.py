@@ -70,7 +70,7 @@ def test_exactly_the_implemented_ones_are_read(monkeypatch: pytest.MonkeyPatch) 
     assert sorted(taken) == sorted(of(Treatment.IMPLEMENTED))
 
 
-def test_the_others_give_an_event_that_names_them() -> None:
+def test_unimplemented_annotations_are_named_in_an_event() -> None:
     for name in of(Treatment.IGNORED):
         said = f"annotation {PREFIX}{name} is ignored: {BY_NAME[name].text}"
         assert read_settings({PREFIX + name: "true"}, "shop") == (Settings(), [said])
