@@ -45,7 +45,7 @@ class LocalEnvoy:
     async def start(self) -> None:
         self._feed.always(fallback_certificate(self._directory, lambda: self_signed(self._clock.now())))
         self._feed.write(self._resources)
-        await self._stack.enter_async_context(serving(self._directory, self._feed.converse))
+        await self._stack.enter_async_context(serving(self._directory, self._feed.open_stream))
         self._stack.callback(asyncio.create_task(PasswordServer(self._directory, self._access_of).run()).cancel)
         self._stack.push_async_callback(self._envoy.stop)
         await self._envoy.start()

@@ -14,12 +14,12 @@ from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
 from kajitori.network.envoy.resources.part_index import PART_PREFIX
 from kajitori.network.envoy.resources.parts import Parts
 from kajitori.network.envoy.resources.routes import ROUTES as INDEX
-from kajitori.network.envoy.xds.conversation import ROUTES, SCOPES, Conversation
 from kajitori.network.envoy.xds.feed import Feed
+from kajitori.network.envoy.xds.stream import ROUTES, SCOPES, DeltaStream
 from kajitori.network.ingress.compiler import Compiler
 from tests.support.network.ingresses import WEB, WEB_SLICE, RandomWorld, compiled, ingress
 from tests.support.network.served import Served, at_host, serving, site
-from tests.support.network.xds import connected, heard, of
+from tests.support.network.xds import connected, exchange, of
 
 
 @pytest.fixture(scope="module")
@@ -68,10 +68,10 @@ def test_cached_routes_encode_like_fresh_ones() -> None:
         assert feed.present[ROUTES] == of(compiled(*ingresses.values())).present[ROUTES]
 
 
-async def in_step(resources: EnvoyResources) -> tuple[Feed, Conversation]:
+async def in_step(resources: EnvoyResources) -> tuple[Feed, DeltaStream]:
     feed = of(resources)
     agent = connected(feed, routes=INDEX)
-    await heard(agent)
+    await exchange(agent)
     assert not feed.pending
     return feed, agent
 
@@ -81,9 +81,9 @@ def test_a_change_sends_one_part_and_the_index_only_for_other_hosts() -> None:
         feed, agent = await in_step(compiled(*ingresses))
         ingresses[7] = at_host("h7.test", site("/b", name="i7"))
         feed.write(compiled(*ingresses))
-        assert short(await heard(agent)) == ["+RouteConfiguration part"]
+        assert short(await exchange(agent)) == ["+RouteConfiguration part"]
         feed.write(compiled(*ingresses, at_host("new.test", site("/a"))))
-        assert short(await heard(agent)) == [
+        assert short(await exchange(agent)) == [
             "+ScopedRouteConfiguration part",
             "+RouteConfiguration part",
             f"+RouteConfiguration {INDEX}",
@@ -99,11 +99,11 @@ def test_envoy_keeps_its_index_and_parts_while_it_rejects_a_new_part() -> None:
         before = set(feed.present[SCOPES])
         for host, removed in (("bad.test", []), ("worse.test", ["-ScopedRouteConfiguration part"])):
             feed.write(compiled(*ingresses, at_host(host, site("/a"))))
-            said = await heard(agent, refuses=list(feed.present[SCOPES].keys() - before), kind=ROUTES)
+            said = await exchange(agent, refuses=list(feed.present[SCOPES].keys() - before), kind=ROUTES)
             assert short(said) == ["+ScopedRouteConfiguration part", "+RouteConfiguration part", *removed]
             assert not before & {line.partition(" ")[2] for line in said}
         feed.write(compiled(*ingresses))
-        await heard(agent)
+        await exchange(agent)
         assert (feed.refused, feed.pending) == ({}, [])
 
     asyncio.run(scenario(many()))

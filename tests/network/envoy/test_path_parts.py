@@ -14,7 +14,7 @@ from kajitori.network.envoy.resources import parts, path_ranges
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.envoy.resources.patterns import fault_in
-from kajitori.network.envoy.xds.conversation import ROUTES
+from kajitori.network.envoy.xds.stream import ROUTES
 from kajitori.network.ingress import host_paths
 from kajitori.network.ingress.compiler import Compiler
 from tests.support.network.ingresses import WEB, WEB_SLICE, RandomWorld, compiled, ingress

@@ -11,13 +11,13 @@ from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig
 from kajitori.network.envoy.resources.certificates import self_signed
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
-from kajitori.network.envoy.xds.conversation import CLUSTERS, ENDPOINTS, KINDS, LISTENERS, ROUTES, SCOPES
 from kajitori.network.envoy.xds.encoding import decode, encode
 from kajitori.network.envoy.xds.feed import Feed
 from kajitori.network.envoy.xds.server import serving
+from kajitori.network.envoy.xds.stream import CLUSTERS, ENDPOINTS, KINDS, LISTENERS, ROUTES, SCOPES
 from kajitori.network.ingress.compiler import compile_ingress
 from tests.support.network.ingresses import RandomWorld
-from tests.support.network.xds import connected, heard, of
+from tests.support.network.xds import connected, exchange, of
 
 CLUSTER = {"@type": CLUSTERS, "type": "EDS"}
 ASSIGNMENT = {"@type": ENDPOINTS}
@@ -42,13 +42,13 @@ def test_cluster_is_added_before_its_routes_and_removed_after_them() -> None:
         feed = of(ONE)
         agent = connected(feed)
         routes = ["+ScopedRouteConfiguration ingress", "+RouteConfiguration ingress"]
-        assert await heard(agent) == ["+Cluster one", "+ClusterLoadAssignment one", *routes, "+Listener http"]
+        assert await exchange(agent) == ["+Cluster one", "+ClusterLoadAssignment one", *routes, "+Listener http"]
         assert feed.write(OTHER)
         change = ["+Cluster other", "+ClusterLoadAssignment other", "+RouteConfiguration ingress", "-Cluster one"]
-        assert await heard(agent) == change
+        assert await exchange(agent) == change
         assert not feed.pending
         assert not feed.write(dataclasses.replace(OTHER, clusters={"other": {**CLUSTER, "name": "other"}}))
-        assert await heard(agent) == [], "an equal resource is sent again"
+        assert await exchange(agent) == [], "an equal resource is sent again"
 
     asyncio.run(scenario())
 
@@ -57,8 +57,8 @@ def test_a_new_agent_sends_only_what_has_changed() -> None:
     async def scenario() -> None:
         before = of(ONE).present
         known = {kind: {name: item.version for name, item in before[kind].items()} for kind in KINDS}
-        assert await heard(connected(of(ONE), known)) == []
-        assert (await heard(connected(of(OTHER), known)))[-1] == "-Cluster one"
+        assert await exchange(connected(of(ONE), known)) == []
+        assert (await exchange(connected(of(OTHER), known)))[-1] == "-Cluster one"
 
     asyncio.run(scenario())
 
@@ -67,12 +67,12 @@ def test_reconnecting_envoy_keeps_clusters_until_it_requests_routes() -> None:
     """It asks for clusters first. Its routes may still lead to one that has gone meanwhile."""
 
     async def scenario() -> None:
-        agent = of(ONE).converse()
+        agent = of(ONE).open_stream()
         known = {"one": of(ONE).present[CLUSTERS]["one"].version, "old": "1"}
-        agent.hear({"type_url": CLUSTERS, "initial_resource_versions": known})
-        assert await heard(agent) == []
-        agent.hear({"type_url": ROUTES, "resource_names_subscribe": ["ingress"]})
-        assert await heard(agent) == ["+RouteConfiguration ingress", "-Cluster old"]
+        agent.receive({"type_url": CLUSTERS, "initial_resource_versions": known})
+        assert await exchange(agent) == []
+        agent.receive({"type_url": ROUTES, "resource_names_subscribe": ["ingress"]})
+        assert await exchange(agent) == ["+RouteConfiguration ingress", "-Cluster old"]
 
     asyncio.run(scenario())
 
@@ -82,13 +82,13 @@ def test_routes_wait_for_a_cluster_without_endpoints_only_for_a_while() -> None:
         feed = Feed(clock)
         feed.write(ONE)
         agent = connected(feed, {SCOPES: {"ingress": feed.present[SCOPES]["ingress"].version}})
-        cluster = await agent.say()
+        cluster = await agent.next_response()
         assert cluster.kind == CLUSTERS
-        agent.hear({"type_url": CLUSTERS, "response_nonce": cluster.nonce})
-        routes = asyncio.ensure_future(agent.say())
+        agent.receive({"type_url": CLUSTERS, "response_nonce": cluster.nonce})
+        routes = asyncio.ensure_future(agent.next_response())
         for _ in range(10):  # other news comes all the time
             await clock.advance(1)
-            agent.note(ENDPOINTS, ["another"])
+            agent.mark_changed(ENDPOINTS, ["another"])
         assert routes.done()
         assert routes.result().kind == ROUTES
 
@@ -99,14 +99,14 @@ def test_changes_reach_both_envoys_during_a_replacement() -> None:
     async def scenario() -> None:
         feed = of(ONE)
         new, old = connected(feed), connected(feed)
-        await heard(new)
-        await heard(old)
+        await exchange(new)
+        await exchange(old)
         feed.write(OTHER)
-        assert await heard(old) == await heard(new) != []
-        old.is_over = True
+        assert await exchange(old) == await exchange(new) != []
+        old.is_closed = True
         feed.write(ONE)
         assert feed.pending
-        await heard(new)
+        await exchange(new)
         assert not feed.pending
 
     asyncio.run(scenario())
@@ -116,9 +116,9 @@ def test_starting_envoy_gets_an_empty_initial_response() -> None:
     """It would wait for 15 seconds."""
 
     async def scenario() -> None:
-        agent = Feed(SystemClock()).converse()
-        agent.hear({"type_url": CLUSTERS})
-        response = await asyncio.wait_for(agent.say(), 1)
+        agent = Feed(SystemClock()).open_stream()
+        agent.receive({"type_url": CLUSTERS})
+        response = await asyncio.wait_for(agent.next_response(), 1)
         assert (response.kind, response.items, response.removed) == (CLUSTERS, {}, [])
 
     asyncio.run(scenario())
@@ -129,11 +129,11 @@ def test_nacked_cluster_blocks_no_route_and_the_rest_of_its_batch_is_resent() ->
         both = dataclasses.replace(ONE, clusters={**ONE.clusters, "bad": {**CLUSTER, "name": "bad"}})
         feed = of(both)
         agent = connected(feed)
-        assert "+RouteConfiguration ingress" in await heard(agent, refuses=["bad"])
+        assert "+RouteConfiguration ingress" in await exchange(agent, refuses=["bad"])
         assert feed.refused == {CLUSTERS: "no"}
-        feed.repeat()
+        feed.resend_nacked()
         feed.write(ONE)
-        assert "+Cluster one" in await heard(agent)
+        assert "+Cluster one" in await exchange(agent)
         assert feed.refused == {}
 
     asyncio.run(scenario())
@@ -143,9 +143,9 @@ def test_nacked_routes_are_forgotten_with_their_gateway() -> None:
     async def scenario() -> None:
         feed = of(dataclasses.replace(ONE, more_routes={"gateway": {"@type": ROUTES, "name": "gateway"}}))
         agent = connected(feed)
-        await heard(agent)
-        agent.hear({"type_url": ROUTES, "resource_names_subscribe": ["gateway"]})
-        await heard(agent, refuses=["gateway"])
+        await exchange(agent)
+        agent.receive({"type_url": ROUTES, "resource_names_subscribe": ["gateway"]})
+        await exchange(agent, refuses=["gateway"])
         assert feed.refused == {ROUTES: "no"}
         feed.write(ONE)
         assert feed.refused == {}
@@ -177,7 +177,7 @@ def test_real_envoy_accepts_the_resources_of_random_ingresses(tmp_path: Path) ->
         feed.always(fallback_certificate(tmp_path, lambda: self_signed(clock.now())))
         feed.write(resources)
         envoy = Envoy(EnvoyConfig(tmp_path, listen, concurrency=1), clock)
-        async with serving(tmp_path, feed.converse):
+        async with serving(tmp_path, feed.open_stream):
             try:
                 await envoy.start()
                 while feed.pending:

@@ -20,7 +20,7 @@ from kajitori.api.resource import Resource
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client
 from kajitori.kit.clock import VirtualClock
-from kajitori.network.envoy.xds.conversation import CERTIFICATES, ENDPOINTS, LISTENERS
+from kajitori.network.envoy.xds.stream import CERTIFICATES, ENDPOINTS, LISTENERS
 from kajitori.network.gateway.addresses import Pool
 from kajitori.network.gateway.controller import GatewayConfig, Gateways
 from kajitori.network.gateway.envoy_listeners import LISTENER_PREFIX
@@ -29,9 +29,9 @@ from kajitori.network.ingress.controller import IngressConfig, IngressController
 from kajitori.network.sync.single_objects import SingleObjects
 from kajitori.testing.cluster import ControlPlane
 from tests.support.apiserver.included_crds import world
+from tests.support.network.fake_envoy import FakeEnvoy, held, hosts, install_fake_envoy
 from tests.support.network.gateways import POOL, conditions, gateway, grant, listener, of_route, route
 from tests.support.network.ingresses import compiled, key_pair, tls_secret
-from tests.support.network.still_envoy import StillEnvoy, held, hosts, put_in_place
 
 HTTP = listener("http", "HTTP", 80)
 BACKEND = {"service": {"name": "web", "port": {"number": 80}}}
@@ -64,7 +64,7 @@ def during(
     scenario: Callable[[ControlPlane, Link], Awaitable[None]],
     pools: tuple[Pool, ...] = (POOL,),
 ) -> None:
-    put_in_place(monkeypatch)
+    install_fake_envoy(monkeypatch)
     link = Link(monkeypatch)
 
     async def main() -> None:
@@ -156,7 +156,7 @@ def test_a_gateway_comes_and_goes(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
 def test_route_that_envoy_rejects_is_excluded_and_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(plane: ControlPlane, link: Link) -> None:
         await make(plane, kinds.GATEWAY, gateway(HTTP))
-        refused = {"matches": [{"path": {"type": "Exact", "value": StillEnvoy.refused}}]}
+        refused = {"matches": [{"path": {"type": "Exact", "value": FakeEnvoy.refused}}]}
         await make(plane, kinds.HTTP_ROUTE, route("bad", refused))
         await make(plane, kinds.HTTP_ROUTE, route("good", {}))
         await plane.virtual.advance(10)

@@ -11,11 +11,11 @@ from kajitori.api.networking import INGRESS
 from kajitori.client.interface import PatchType
 from kajitori.network.envoy.process.log_rotation import SIZE_MAX
 from kajitori.network.envoy.resources.model import EnvoyResources
-from kajitori.network.envoy.xds.conversation import CLUSTERS, LISTENERS
+from kajitori.network.envoy.xds.stream import CLUSTERS, LISTENERS
 from kajitori.network.ingress.compiler import Compiler
+from tests.support.network.fake_envoy import FakeEnvoy
 from tests.support.network.ingress_controller import Bench, during
 from tests.support.network.ingresses import key_pair, tls_secret
-from tests.support.network.still_envoy import StillEnvoy
 
 
 def test_a_new_agent_is_ready_though_nothing_has_changed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -93,7 +93,7 @@ def test_ingress_that_envoy_rejects_is_excluded_reported_and_retried(
         assert bench.envoy.hosts() == {"one.test", "three.test", "*"}
         assert "IngressRefused" in await bench.reasons("two")
         assert "IngressRefused" not in await bench.reasons("one")
-        monkeypatch.setattr(StillEnvoy, "refused", "/never")
+        monkeypatch.setattr(FakeEnvoy, "refused", "/never")
         await bench.plane.virtual.advance(60)
         assert "two.test" in bench.envoy.hosts()
 

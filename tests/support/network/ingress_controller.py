@@ -12,8 +12,8 @@ from kajitori.api.core import EVENT
 from kajitori.client.cache import Cache
 from kajitori.network.ingress.controller import IngressConfig, IngressController
 from kajitori.testing.cluster import ControlPlane
+from tests.support.network.fake_envoy import install_fake_envoy
 from tests.support.network.ingresses import ingress
-from tests.support.network.still_envoy import put_in_place
 
 
 class Bench:
@@ -45,7 +45,7 @@ class Bench:
 
 
 def during(directory: Path, monkeypatch: pytest.MonkeyPatch, scenario: Callable[[Bench], Awaitable[None]]) -> None:
-    put_in_place(monkeypatch)
+    install_fake_envoy(monkeypatch)
 
     @contextlib.asynccontextmanager
     async def bench() -> AsyncIterator[Bench]:

@@ -1,4 +1,4 @@
-"""Envoy's side of a conversation with the node agent, step by step."""
+"""Envoy's side of a delta xDS stream, step by step."""
 
 import asyncio
 import contextlib
@@ -7,8 +7,8 @@ from typing import Any
 
 from kajitori.kit.clock import SystemClock
 from kajitori.network.envoy.resources.model import EnvoyResources
-from kajitori.network.envoy.xds.conversation import CLUSTERS, ENDPOINTS, LISTENERS, ROUTES, SCOPES, Conversation
 from kajitori.network.envoy.xds.feed import Feed
+from kajitori.network.envoy.xds.stream import CLUSTERS, ENDPOINTS, LISTENERS, ROUTES, SCOPES, DeltaStream
 
 
 def of(resources: EnvoyResources) -> Feed:
@@ -17,30 +17,30 @@ def of(resources: EnvoyResources) -> Feed:
     return feed
 
 
-async def heard(agent: Conversation, *, refuses: Sequence[str] = (), kind: str = "") -> list[str]:
+async def exchange(agent: DeltaStream, *, refuses: Sequence[str] = (), kind: str = "") -> list[str]:
     """Answer as Envoy does until nothing more comes: what came, such as "+Cluster one". `kind` narrows `refuses`."""
     found = []
     with contextlib.suppress(TimeoutError):
         while True:
-            response = await asyncio.wait_for(agent.say(), 0.01)
+            response = await asyncio.wait_for(agent.next_response(), 0.01)
             word = response.kind.rpartition(".")[2]
             found += [f"+{word} {name}" for name in response.items] + [f"-{word} {name}" for name in response.removed]
             answer: dict[str, Any] = {"type_url": response.kind, "response_nonce": response.nonce}
             if response.kind == CLUSTERS:
-                agent.hear({"type_url": ENDPOINTS, "resource_names_subscribe": list(response.items)})
+                agent.receive({"type_url": ENDPOINTS, "resource_names_subscribe": list(response.items)})
             if response.kind == SCOPES:
                 wishes = {"resource_names_subscribe": response.items, "resource_names_unsubscribe": response.removed}
-                agent.hear({"type_url": ROUTES, **wishes})
+                agent.receive({"type_url": ROUTES, **wishes})
             if kind in ("", response.kind) and not set(refuses).isdisjoint(response.items):
                 answer["error_detail"] = {"message": "no"}
-            agent.hear(answer)
+            agent.receive(answer)
     return found
 
 
-def connected(feed: Feed, known: dict[str, dict[str, str]] | None = None, routes: str = "ingress") -> Conversation:
-    agent = feed.converse()
+def connected(feed: Feed, known: dict[str, dict[str, str]] | None = None, routes: str = "ingress") -> DeltaStream:
+    agent = feed.open_stream()
     for kind in (CLUSTERS, SCOPES, LISTENERS):
-        agent.hear({"type_url": kind, "initial_resource_versions": (known or {}).get(kind, {})})
+        agent.receive({"type_url": kind, "initial_resource_versions": (known or {}).get(kind, {})})
     versions = (known or {}).get(ROUTES, {})
-    agent.hear({"type_url": ROUTES, "resource_names_subscribe": [routes], "initial_resource_versions": versions})
+    agent.receive({"type_url": ROUTES, "resource_names_subscribe": [routes], "initial_resource_versions": versions})
     return agent

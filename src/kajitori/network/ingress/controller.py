@@ -30,9 +30,9 @@ from kajitori.network.envoy.resources.clusters import moved_endpoints, outside
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
 from kajitori.network.envoy.resources.notices import REFUSED, Notice
-from kajitori.network.envoy.xds.conversation import LISTENERS
 from kajitori.network.envoy.xds.feed import Feed
 from kajitori.network.envoy.xds.server import serving
+from kajitori.network.envoy.xds.stream import LISTENERS
 from kajitori.network.errors import NetworkError
 from kajitori.network.ingress.classes import class_notices
 from kajitori.network.ingress.compiler import Compiler, compile_ingress
@@ -155,7 +155,7 @@ class IngressController:
         try:
             await self._compile_first(opened)
             # An Envoy that still runs asks at once, and drops what it is not told of.
-            async with serving(directory, self._feed.converse), asyncio.TaskGroup() as group:
+            async with serving(directory, self._feed.open_stream), asyncio.TaskGroup() as group:
                 await self._start()
                 if self._gateways is not None:
                     group.create_task(self._gateways.run())
@@ -293,7 +293,7 @@ class IngressController:
         left_out = self._refusals.left_out(wishes)
         kinds = await self._acceptance.refused_kinds()
         if kinds == [LISTENERS] and self._streams.missed(await self.envoy.admin.listeners()):
-            self._feed.repeat()
+            self._feed.resend_nacked()
             self._note()
             return
         if kinds:
@@ -304,7 +304,7 @@ class IngressController:
             found = bool(refused) or (
                 self._gateways is not None and await self._gateways.find_refused(self._acceptance)
             )
-            self._feed.repeat()
+            self._feed.resend_nacked()
             self._note()
             if not found:
                 said = "; ".join(f"{short(kind)}: {reason}" for kind, reason in self._feed.refused.items())

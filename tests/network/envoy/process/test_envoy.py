@@ -41,7 +41,7 @@ def during(directory: Path, scenario: Callable[[Envoy, Envoy, int], Awaitable[No
         first, second = (
             Envoy(EnvoyConfig(directory, listen, concurrency=1, node_name=name), clock) for name in ("one", "two")
         )
-        async with serving(directory, feed.converse):
+        async with serving(directory, feed.open_stream):
             try:
                 await first.start()
                 await scenario(first, second, listen.http_port)

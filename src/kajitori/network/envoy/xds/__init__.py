@@ -1,6 +1,6 @@
 """Envoy's resources, served to it as changes (delta xDS) over a socket that only root can reach.
 
-`feed` has the resources, `conversation` decides what to send and when, `encoding` and `route_encoding` write
+`feed` has the resources, `stream` decides what to send and when, `encoding` and `route_encoding` write
 protobuf, and `server` speaks gRPC.
 """
 

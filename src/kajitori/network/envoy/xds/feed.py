@@ -1,4 +1,4 @@
-"""The resources that Envoy is to have."""
+"""The desired resources of Envoy, encoded and versioned, and the xDS streams that deliver them."""
 
 import hashlib
 import logging
@@ -9,8 +9,9 @@ from kajitori.kit.clock import Clock
 from kajitori.network.envoy.resources.model import EnvoyResources
 from kajitori.network.envoy.resources.parts import Parts
 from kajitori.network.envoy.resources.table import changed_keys, merged
-from kajitori.network.envoy.xds.conversation import (
-    ALL_WANTED,
+from kajitori.network.envoy.xds.encoding import encode_any
+from kajitori.network.envoy.xds.route_encoding import RouteEncoder
+from kajitori.network.envoy.xds.stream import (
     CERTIFICATES,
     CLUSTERS,
     ENDPOINTS,
@@ -18,11 +19,10 @@ from kajitori.network.envoy.xds.conversation import (
     LISTENERS,
     ROUTES,
     SCOPES,
-    Conversation,
+    WILDCARD_KINDS,
+    DeltaStream,
     Item,
 )
-from kajitori.network.envoy.xds.encoding import encode_any
-from kajitori.network.envoy.xds.route_encoding import RouteEncoder
 
 logger = logging.getLogger(__name__)
 
@@ -33,7 +33,7 @@ _NO_PARTS: _Named = {}
 
 
 class Feed:
-    """Resources are never altered: one that is the same object as before costs nothing."""
+    """Callers must not mutate resources: one that is the same object as before is not compared or encoded."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -43,43 +43,43 @@ class Feed:
         """The resources of the last `write`."""
         self._routes = RouteEncoder()
         self._parts = Parts()
-        self._conversations: list[Conversation] = []
-        """The last one counts. There are two while one Envoy takes the place of another."""
-        self._again = False
+        self._streams: list[DeltaStream] = []
+        """The status is that of the newest. There are two while one Envoy replaces another."""
+        self._should_resend = False
 
-    def converse(self) -> Conversation:
-        """A conversation with an Envoy that has just connected."""
-        begun = Conversation(self.present, self._clock)
-        self._conversations = [*self._going_on(), begun]
-        return begun
+    def open_stream(self) -> DeltaStream:
+        """The stream of an Envoy that has just connected."""
+        opened = DeltaStream(self.present, self._clock)
+        self._streams = [*self._open_streams(), opened]
+        return opened
 
-    def _going_on(self) -> list[Conversation]:
-        return [found for found in self._conversations if not found.is_over]
+    def _open_streams(self) -> list[DeltaStream]:
+        return [found for found in self._streams if not found.is_closed]
 
     @property
-    def _conversation(self) -> Conversation | None:
-        return next(reversed(self._going_on()), None)
+    def _stream(self) -> DeltaStream | None:
+        return next(reversed(self._open_streams()), None)
 
     @property
     def refused(self) -> Mapping[str, str]:
         """The kinds of which Envoy rejects something, each with the reason."""
-        return self._conversation.refused if self._conversation else {}
+        return self._stream.refused if self._stream else {}
 
     @property
     def pending(self) -> list[str]:
         """The kinds of which Envoy does not have everything yet."""
-        return self._conversation.pending if self._conversation else list(KINDS)
+        return self._stream.pending if self._stream else list(KINDS)
 
     def always(self, certificate: Resource) -> None:
-        """Let Envoy have this certificate beside those of `write`."""
+        """Serve this certificate in addition to those of `write`."""
         self._always[certificate["name"]] = certificate
 
-    def repeat(self) -> None:
-        """Let the next `write` send again what Envoy has rejected."""
-        self._again = True
+    def resend_nacked(self) -> None:
+        """Make the next `write` resend the resources that Envoy has NACKed."""
+        self._should_resend = True
 
     def write(self, resources: EnvoyResources) -> bool:
-        """Make these the resources that Envoy is to have. Returns whether anything has changed."""
+        """Replace the desired resources. Returns whether anything has changed."""
         index, parts, scopes = self._parts.split(resources.routes)
         routes = {index["name"]: index, **parts, **resources.more_routes}
         self._routes.keep(routes)
@@ -91,10 +91,10 @@ class Feed:
             self._replace(ROUTES, routes, {index["name"]: frozenset(parts)}),
             self._replace(LISTENERS, {listener["name"]: listener for listener in resources.listeners}),
         ]
-        if self._again:
-            for conversation in self._going_on():
-                conversation.repeat()
-        self._again = False
+        if self._should_resend:
+            for stream in self._open_streams():
+                stream.resend_nacked()
+        self._should_resend = False
         return any(changes)
 
     def write_endpoints(self, endpoints: Mapping[str, Resource]) -> None:
@@ -107,8 +107,8 @@ class Feed:
         gone = [name for name in names if name not in resources and name in self.present[kind]]
         for name in gone:
             del self.present[kind][name]
-        if gone and kind in ALL_WANTED:  # Envoy forgets others by itself, once nothing refers to them.
-            self._note(kind, gone)
+        if gone and kind in WILDCARD_KINDS:  # Envoy forgets others by itself, once nothing refers to them.
+            self._mark_changed(kind, gone)
         return self._put(kind, {name: resources[name] for name in names if name in resources}, parts) or bool(gone)
 
     def _put(self, kind: str, resources: Mapping[str, Resource], parts: _Named = _NO_PARTS) -> bool:
@@ -128,9 +128,9 @@ class Feed:
             if before is None or before.version != version:
                 changed.append(name)
         if changed:
-            self._note(kind, changed)
+            self._mark_changed(kind, changed)
         return bool(changed)
 
-    def _note(self, kind: str, names: list[str]) -> None:
-        for conversation in self._going_on():
-            conversation.note(kind, names)
+    def _mark_changed(self, kind: str, names: list[str]) -> None:
+        for stream in self._open_streams():
+            stream.mark_changed(kind, names)

@@ -4,8 +4,8 @@ import logging
 from collections.abc import Collection
 from typing import Any, NamedTuple
 
-from kajitori.network.envoy.xds.conversation import ROUTES
 from kajitori.network.envoy.xds.encoding import TYPE_PREFIX, any_of, encode, field
+from kajitori.network.envoy.xds.stream import ROUTES
 
 logger = logging.getLogger(__name__)
 

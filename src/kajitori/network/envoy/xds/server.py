@@ -1,4 +1,4 @@
-"""Envoy's way to its resources: one stream for all kinds, over a socket in its directory that only root can reach."""
+"""The gRPC server for delta xDS: one aggregated stream per Envoy, on a Unix socket that only root can reach."""
 
 import asyncio
 import contextlib
@@ -8,41 +8,41 @@ from typing import Any
 
 from kajitori.kit import rpc
 from kajitori.network.envoy.xds import SOCKET
-from kajitori.network.envoy.xds.conversation import Conversation, Response
 from kajitori.network.envoy.xds.encoding import decode, encode, field
+from kajitori.network.envoy.xds.stream import DeltaStream, Response
 
 _PACKAGE = "envoy.service.discovery.v3"
 _RESOURCE, _RESPONSE = f"{_PACKAGE}.Resource", f"{_PACKAGE}.DeltaDiscoveryResponse"
 _SERVICE = f"{_PACKAGE}.AggregatedDiscoveryService"
 _MESSAGE_BYTES_MAX = (1 << 31) - 1
-"""Envoy names all that it has in one message."""
+"""A reconnecting Envoy lists all its resources of a kind in one message."""
 
 
 @contextlib.asynccontextmanager
-async def serving(directory: Path, converse: Callable[[], Conversation]) -> AsyncIterator[None]:
-    """`converse` begins a conversation for each stream."""
+async def serving(directory: Path, open_stream: Callable[[], DeltaStream]) -> AsyncIterator[None]:
+    """`open_stream` is called for each connecting Envoy."""
 
     async def handle(requests: AsyncIterator[bytes], context: Any) -> None:
-        conversation = converse()
+        stream = open_stream()
 
-        async def listen() -> None:
+        async def receive() -> None:
             async for request in requests:
-                conversation.hear(decode(f"{_PACKAGE}.DeltaDiscoveryRequest", request))
+                stream.receive(decode(f"{_PACKAGE}.DeltaDiscoveryRequest", request))
 
-        listening = asyncio.ensure_future(listen())
-        saying = asyncio.ensure_future(conversation.say())
+        receiving = asyncio.ensure_future(receive())
+        responding = asyncio.ensure_future(stream.next_response())
         try:
             while True:
-                await asyncio.wait((listening, saying), return_when=asyncio.FIRST_COMPLETED)
-                if listening.done():
-                    listening.result()
+                await asyncio.wait((receiving, responding), return_when=asyncio.FIRST_COMPLETED)
+                if receiving.done():
+                    receiving.result()
                     return
-                await context.write(encode_response(saying.result()))
-                saying = asyncio.ensure_future(conversation.say())
+                await context.write(encode_response(responding.result()))
+                responding = asyncio.ensure_future(stream.next_response())
         finally:
-            conversation.is_over = True
-            listening.cancel()
-            saying.cancel()
+            stream.is_closed = True
+            receiving.cancel()
+            responding.cancel()
 
     methods = {"DeltaAggregatedResources": rpc.bidirectional(handle)}
     async with rpc.serving(directory / SOCKET, _SERVICE, methods, _MESSAGE_BYTES_MAX):

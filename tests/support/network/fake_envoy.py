@@ -1,4 +1,4 @@
-"""An Envoy that takes its resources and serves nobody."""
+"""A fake Envoy that speaks xDS and serves no traffic."""
 
 import asyncio
 import contextlib
@@ -11,14 +11,14 @@ import pytest
 
 from kajitori.api.meta import Object
 from kajitori.network.envoy.resources import routes
-from kajitori.network.envoy.xds.conversation import (
+from kajitori.network.envoy.xds.stream import (
     CERTIFICATES,
     CLUSTERS,
     ENDPOINTS,
     LISTENERS,
     ROUTES,
     SCOPES,
-    Conversation,
+    DeltaStream,
     Item,
     Response,
 )
@@ -32,13 +32,13 @@ _REFERENCES = {
 }
 
 
-class StillEnvoy:
+class FakeEnvoy:
     """Refuses every resource whose text has the word `refused`, and listeners that are `deaf`. One that has run in a
     directory before goes on with what it has."""
 
     refused = "/refused"
-    _agents: dict[Path, Callable[[], Conversation]] = {}
-    _newest: dict[Path, "StillEnvoy"] = {}
+    _agents: dict[Path, Callable[[], DeltaStream]] = {}
+    _newest: dict[Path, "FakeEnvoy"] = {}
     _held: dict[Path, Held] = {}
 
     def __init__(self, config: Any, clock: Any) -> None:
@@ -86,14 +86,14 @@ class StillEnvoy:
     async def listeners(self) -> list[str]:
         return list(self.held.get(LISTENERS, ()))
 
-    async def _listen(self, agent: Conversation) -> None:
+    async def _listen(self, agent: DeltaStream) -> None:
         for kind in (CLUSTERS, LISTENERS, SCOPES):
             known = {name: item.version for name, item in self.held.get(kind, {}).items()}
-            agent.hear({"type_url": kind, "initial_resource_versions": known})
+            agent.receive({"type_url": kind, "initial_resource_versions": known})
         for item in [item for items in self.held.values() for item in items.values()]:
             self._ask(agent, item)
         while True:
-            response = await agent.say()
+            response = await agent.next_response()
             self.taken.append(response)
             held, bad = self.held.setdefault(response.kind, {}), []
             for name in response.removed:
@@ -105,13 +105,13 @@ class StillEnvoy:
                     held[name] = item
                     self._ask(agent, item)
             answer: dict[str, Any] = {"type_url": response.kind, "response_nonce": response.nonce}
-            agent.hear(answer | ({"error_detail": {"message": f"not {bad}"}} if bad else {}))
+            agent.receive(answer | ({"error_detail": {"message": f"not {bad}"}} if bad else {}))
 
-    def _ask(self, agent: Conversation, item: Item) -> None:
+    def _ask(self, agent: DeltaStream, item: Item) -> None:
         for kind, name in set(_referred(item.source, item.source.get("name", ""))):
             known = {name: self.held[kind][name].version} if name in self.held.get(kind, {}) else {}
             request = {"type_url": kind, "resource_names_subscribe": [name], "initial_resource_versions": known}
-            agent.hear(request)
+            agent.receive(request)
 
 
 def _referred(document: Any, owner: str) -> Iterator[tuple[str, str]]:
@@ -130,7 +130,7 @@ def _referred(document: Any, owner: str) -> Iterator[tuple[str, str]]:
 
 def held(directory: Path) -> Held:
     """Returns what the Envoy of a directory has."""
-    return StillEnvoy._held[directory]
+    return FakeEnvoy._held[directory]
 
 
 def hosts(directory: Path) -> set[str]:
@@ -139,15 +139,15 @@ def hosts(directory: Path) -> set[str]:
 
 
 async def judge(envoy: Any, bootstrap: Object, directory: Path) -> str:
-    return "no such path" if StillEnvoy.refused in json.dumps(bootstrap) else ""
+    return "no such path" if FakeEnvoy.refused in json.dumps(bootstrap) else ""
 
 
-def put_in_place(monkeypatch: pytest.MonkeyPatch, kind: type[StillEnvoy] = StillEnvoy) -> None:
-    """Let controllers have such an Envoy."""
+def install_fake_envoy(monkeypatch: pytest.MonkeyPatch, kind: type[FakeEnvoy] = FakeEnvoy) -> None:
+    """Make the Ingress controller use the fake."""
 
     @contextlib.asynccontextmanager
-    async def serving(directory: Path, converse: Callable[[], Conversation]) -> AsyncIterator[None]:
-        kind._agents[directory] = converse
+    async def serving(directory: Path, open_stream: Callable[[], DeltaStream]) -> AsyncIterator[None]:
+        kind._agents[directory] = open_stream
         if kind._newest[directory].running:
             kind._newest[directory].connect()
         yield
