@@ -3,6 +3,16 @@
 The protocol is upstream's "efficient detection of changes": list, then watch from the list's resourceVersion. When a
 watch closes, the next one resumes from the last revision seen, which bookmarks advance. The informer relists only if
 the server does not have that revision (410, or 504 for a future one). There is no periodic resync.
+
+Guarantees for handlers:
+
+- A handler runs synchronously, after the cache and its indexes have the change.
+- For one key, the events are ADDED, any number of MODIFIED, then DELETED. A new uid gives DELETED and ADDED, and an
+  unchanged resourceVersion gives no event.
+- A relist reports only the difference from the cache. Intermediate states are then lost, as is an object that was
+  created and deleted in between, and DELETED carries the last cached state.
+
+While the server is unreachable, reads return stale objects, and `has_synced` stays true.
 """
 
 import asyncio
@@ -38,7 +48,7 @@ BACKOFF = Backoff(initial_s=0.2, max_s=2.0, factor=2.0, jitter=0.5)
 SHORT_WATCH_S = 1.0
 # Smaller than upstream's 500: a page of decoded pods then fits the CPU's cache and causes no garbage collection.
 PAGE = 125
-_AUDIENCES_MAX = 256
+_TRAIT_COMBINATIONS_MAX = 256
 _VERSION = ("uid", "resourceVersion")
 
 
@@ -70,12 +80,16 @@ class Informer:
         self._store = ObjectStore()
         self._handlers: tuple[tuple[Handler, Trait | None], ...] = ()
         self._traits: tuple[Callable[[Object], Hashable], ...] = ()
-        self._audiences: dict[tuple[Hashable, ...], list[Handler]] = {}
+        self._handlers_by_traits: dict[tuple[Hashable, ...], list[Handler]] = {}
         """The handlers of a change, by the values of the traits after and before it."""
         self._resource_version = ""
+        """Where the next watch resumes: the cache has every change up to it. Empty while a list is needed."""
         self._failures = 0
+        """Consecutive failed lists and watches, for the backoff."""
         self._has_failed = False
+        """True from a failure until the next list or event."""
         self._synced = asyncio.Event()
+        """Set after the first complete list, and never cleared."""
 
     @property
     def has_synced(self) -> bool:
@@ -116,7 +130,7 @@ class Informer:
         the subscription. With `only`, a change is skipped unless the object has that trait before or after it."""
         for obj in self._store.list() if existing else ():
             if only is None or only[0](obj) == only[1]:
-                tell((handler,), WatchEventType.ADDED, obj, None)
+                call_handlers((handler,), WatchEventType.ADDED, obj, None)
         entry = (handler, only)
         self._set_handlers((*self._handlers, entry))
         return lambda: self._set_handlers(tuple(each for each in self._handlers if each is not entry))
@@ -124,7 +138,7 @@ class Informer:
     def _set_handlers(self, handlers: tuple[tuple[Handler, Trait | None], ...]) -> None:
         self._handlers = handlers
         self._traits = tuple(dict.fromkeys(trait[0] for _, trait in handlers if trait is not None))
-        self._audiences = {}
+        self._handlers_by_traits = {}
 
     async def run(self) -> None:
         """Keep the cache up to date until cancelled."""
@@ -157,12 +171,12 @@ class Informer:
             following = asyncio.ensure_future(self._page(token))
             try:
                 await asyncio.sleep(0)  # the server works on the next page meanwhile
-                self._take_page(found, None if is_first else current)
+                self._apply_page(found, None if is_first else current)
                 del found
                 found = await following
             finally:
                 following.cancel()
-        self._take_page(found, None if is_first else current)
+        self._apply_page(found, None if is_first else current)
         for key in [] if is_first else [key for key in self._store if key not in current]:
             self._remove(key, None)
         for key, obj in current.items():
@@ -180,7 +194,7 @@ class Informer:
             continue_token=token,
         )
 
-    def _take_page(self, page: ObjectList, collected: dict[ObjectKey, Object] | None) -> None:
+    def _apply_page(self, page: ObjectList, collected: dict[ObjectKey, Object] | None) -> None:
         """Put the objects into `collected`, or else into the cache."""
         for obj in page.items:
             key = key_of(obj)
@@ -198,7 +212,7 @@ class Informer:
     async def _watch(self) -> None:
         """Follow one watch to its end. A watch that brought an event, or lasted a while, ends a series of failures."""
         began_s = self._clock.monotonic()
-        useful = False
+        had_event = False
         stream = self._client.watch(
             self.resource,
             self._namespace,
@@ -208,18 +222,18 @@ class Informer:
         )
         try:
             async for event in stream:
-                useful = useful or event.type is not WatchEventType.BOOKMARK
-                self._take(event)
+                had_event = had_event or event.type is not WatchEventType.BOOKMARK
+                self._apply_event(event)
                 self._has_failed = False
-            if not useful and self._clock.monotonic() - began_s < SHORT_WATCH_S:
+            if not had_event and self._clock.monotonic() - began_s < SHORT_WATCH_S:
                 self._failures += 1
         finally:
-            if useful or self._clock.monotonic() - began_s >= SHORT_WATCH_S:
+            if had_event or self._clock.monotonic() - began_s >= SHORT_WATCH_S:
                 self._failures = 0
             if hasattr(stream, "aclose"):
                 await cast(AsyncGenerator[WatchEvent, None], stream).aclose()
 
-    def _take(self, event: WatchEvent) -> None:
+    def _apply_event(self, event: WatchEvent) -> None:
         obj = event.object
         if event.type is WatchEventType.DELETED:
             self._remove(key_of(obj), obj)
@@ -248,19 +262,19 @@ class Informer:
             self._notify(WatchEventType.DELETED, final or old, old)
 
     def _notify(self, kind: WatchEventType, obj: Object, old: Object | None) -> None:
-        tell(self._audience(obj, old), kind, obj, old)
+        call_handlers(self._matching_handlers(obj, old), kind, obj, old)
 
-    def _audience(self, obj: Object, old: Object | None) -> Sequence[Handler]:
+    def _matching_handlers(self, obj: Object, old: Object | None) -> Sequence[Handler]:
         try:
             values = tuple([function(each) for each in (obj, old) if each for function in self._traits])
-            found = self._audiences.get(values)
+            found = self._handlers_by_traits.get(values)
         except Exception:
             logger.exception("a trait of %s failed; calling all handlers", key_of(obj))
             return [handler for handler, _ in self._handlers]
         if found is None:
             traits = list(zip(self._traits * 2, values, strict=False))
             found = [handler for handler, only in self._handlers if only is None or only in traits]
-            keep(self._audiences, values, found, _AUDIENCES_MAX)
+            keep(self._handlers_by_traits, values, found, _TRAIT_COMBINATIONS_MAX)
         return found
 
 
@@ -276,7 +290,7 @@ def _unknown_revision(error: Exception) -> bool:
     return isinstance(error, Expired | Gone) or (isinstance(error, Timeout) and error.is_too_large)
 
 
-def tell(handlers: Iterable[Handler], kind: WatchEventType, obj: Object, old: Object | None) -> None:
+def call_handlers(handlers: Iterable[Handler], kind: WatchEventType, obj: Object, old: Object | None) -> None:
     """A handler that raises has a bug: the error is logged, and the other handlers are still called."""
     for handler in handlers:
         try:

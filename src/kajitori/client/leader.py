@@ -1,8 +1,19 @@
 """Leader election with a coordination.k8s.io Lease: one replica is active, and the others stand by.
 
-The protocol and the timing match client-go. The holder renews the lease. Another process acquires it only after it has
-observed no change for the lease duration, measured with its local clock. Clock skew is therefore harmless, but clocks
-must run at the same rate.
+The protocol and the timing match client-go. A process is in one of three states:
+
+- candidate: tries to acquire the lease every `retry_s`, with jitter. It may if the lease is missing, has no other
+  holder, or has not changed for its duration.
+- leader: runs its work and renews the lease every `retry_s`. When the work ends, it releases the lease.
+- lost: no renewal succeeded for `renew_s`, or another process holds the lease. The work is cancelled.
+
+Every write is a create or is conditional on the resourceVersion, so only one of several candidates wins. Expiry is
+measured on the local monotonic clock, from when a change was observed, and never from the lease's timestamps. Clock
+skew is therefore harmless, but clocks must run at the same rate.
+
+A lost request or response is a failed attempt; the next one reads the lease first, and so sees a write that did apply.
+As in client-go there is no fencing: a leader that is paused, or whose responses are delayed, for longer than
+`duration_s - renew_s` can overlap with its successor.
 """
 
 import asyncio
@@ -73,14 +84,16 @@ class LeaderElection:
         self._timing = timing or LeaseTiming()
         self._rng = rng or random.Random()
         self._observed: Object | None = None
+        """The lease as last read or written."""
         self._observed_at_s = 0.0
+        """When its spec was first seen, on the monotonic clock."""
         self.leading = False
 
     async def run(self, lead: Callable[[], Awaitable[None]], *, waits: bool = True) -> None:
-        """Wait for the lease, then run `lead` while it is held. The lease is given back when `lead` ends.
+        """Wait for the lease, then run `lead` while it is held. The lease is released when `lead` ends.
 
-        Raises LeadershipLost, after `lead` was cancelled, when the lease could not be renewed. If it `waits` only for a
-        holder that is dead, it raises LeaseHeld as soon as it sees a renewal.
+        Raises LeadershipLost, after `lead` was cancelled, when the lease could not be renewed. With `waits=False`, it
+        only waits for a dead holder's lease to expire, and raises LeaseHeld as soon as it sees a renewal.
         """
         await self._acquire(waits=waits)
         logger.info("%s leads %s/%s", self._identity, self._namespace, self._name)
@@ -107,7 +120,7 @@ class LeaderElection:
 
     async def _acquire(self, *, waits: bool) -> None:
         seen: Object | None = None
-        while not await self._try():
+        while not await self._try_acquire_or_renew():
             if not waits and self._observed is not None and self._held_by_another():
                 spec = self._observed["spec"]
                 if seen is not None and spec != seen:
@@ -122,7 +135,7 @@ class LeaderElection:
             await self._clock.sleep(self._timing.retry_s)
             left_s = renewed_at_s + self._timing.renew_s - self._clock.monotonic()
             try:
-                renewed = left_s > 0 and await within(self._clock, left_s, self._try())
+                renewed = left_s > 0 and await within(self._clock, left_s, self._try_acquire_or_renew())
             except TimeoutError:
                 renewed = False
             if renewed:
@@ -130,7 +143,7 @@ class LeaderElection:
             elif self._held_by_another() or self._clock.monotonic() - renewed_at_s >= self._timing.renew_s:
                 return
 
-    async def _try(self) -> bool:
+    async def _try_acquire_or_renew(self) -> bool:
         """Take the lease if it is free, or renew it if it is ours. Returns whether it is ours now."""
         try:
             lease = await self._read()
@@ -141,7 +154,7 @@ class LeaderElection:
             self._observe(lease)
             if self._held_by_another():
                 return False
-            self._observe(await self._client.update(LEASE, self._taken(lease)))
+            self._observe(await self._client.update(LEASE, self._with_our_claim(lease)))
             return True
         except (StatusError, Disconnected) as error:
             logger.debug("lease %s/%s: %s; retrying", self._namespace, self._name, error)
@@ -183,7 +196,7 @@ class LeaderElection:
             },
         }
 
-    def _taken(self, lease: Object) -> Object:
+    def _with_our_claim(self, lease: Object) -> Object:
         """The lease renewed, or taken over by us. Its resourceVersion makes sure that only one process can take it."""
         now = micro_timestamp(self._clock.now())
         spec = {**lease["spec"], "leaseDurationSeconds": self._timing.duration_s, "renewTime": now}
@@ -194,7 +207,7 @@ class LeaderElection:
         return {**lease, "spec": spec}
 
     async def _release(self) -> None:
-        """Give the lease back, so that another process can lead at once. A failure is harmless: the lease expires."""
+        """Release the lease, so that another process can lead at once. A failure is harmless: the lease expires."""
         if self._observed is None or self._observed["spec"].get("holderIdentity") != self._identity:
             return
         now = micro_timestamp(self._clock.now())

@@ -16,7 +16,7 @@ from kajitori.api.meta import Object, key_of
 from kajitori.api.registry import BUILTIN, Registry
 from kajitori.api.resource import Resource
 from kajitori.client.cache import Cache
-from kajitori.client.informer import Handler, Informer, tell
+from kajitori.client.informer import Handler, Informer, call_handlers
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock, within
 
@@ -107,7 +107,7 @@ class Kinds:
         for informer, cached in sorted(((each, each.list()) for each in self._unreplayed), key=lambda e: len(e[1])):
             for number, listed in enumerate(cached, 1):
                 if (obj := informer.get(key_of(listed))) is not None:
-                    tell((self._unreplayed[informer],), WatchEventType.ADDED, obj, None)
+                    call_handlers((self._unreplayed[informer],), WatchEventType.ADDED, obj, None)
                 if number % REPLAYED_AT_ONCE == 0:
                     await asyncio.sleep(0)
             del self._unreplayed[informer]

@@ -1,4 +1,17 @@
-"""A queue of keys in which a key waits at most once and is never worked on twice at the same time."""
+"""A deduplicating, delaying and rate-limiting queue of keys, like client-go's workqueue.
+
+A key is in one of four states:
+
+    state       after `add`   next
+    absent      queued
+    queued      queued        `get`: processing
+    processing  dirty         `done`: absent
+    dirty       dirty         `done`: queued
+
+So two workers never process one key at the same time, and each `add` is followed by a pass that starts after it.
+Keys are handed out in the order in which they became queued. A worker must call `done` for each `get`, also when it
+fails; otherwise the key is never handed out again. In any state, a key can also have one timer that will `add` it.
+"""
 
 import asyncio
 from collections import deque
@@ -16,22 +29,23 @@ BUCKETS_S = tuple(10.0**power for power in range(-8, 2))
 
 
 class WorkQueue(Generic[K]):
-    """Deduplicating, delaying, rate-limiting. Bounded by the number of distinct keys, because a key is held once.
-
-    A key added while it is being worked on is handed out again after `done`. `workqueue_figures` shows its counts as
-    metrics.
-    """
+    """For one event loop. Bounded by the number of distinct keys. `workqueue_metrics` exports its counters."""
 
     def __init__(self, clock: Clock, backoff: Backoff | None = None) -> None:
         self._clock = clock
         self._backoff = backoff or Backoff(initial_s=0.005, max_s=60.0)
         self._ready: deque[K] = deque()
-        self._waiting: dict[K, float] = {}
-        self._working: dict[K, float] = {}
-        self._again: set[K] = set()
+        self._queued_at_s: dict[K, float] = {}
+        """Exactly the keys of `_ready`."""
+        self._processing: dict[K, float] = {}
+        """The time of each key's `get`. Disjoint from `_ready`."""
+        self._dirty: set[K] = set()
+        """A subset of `_processing`."""
         self._failures: dict[K, int] = {}
+        """Consecutive failures. Only `forget` removes an entry."""
         self._timers: dict[K, tuple[float, Timer]] = {}
-        self._wakeup: deque[asyncio.Future[None]] = deque()
+        self._waiters: deque[asyncio.Future[None]] = deque()
+        """Each newly queued key wakes one. A waiter that is cancelled after its wakeup passes it on."""
         self.added = self.retried = 0
         """How often keys were added, and how often with a delay."""
         self.waits, self.works = Durations(len(BUCKETS_S)), Durations(len(BUCKETS_S))
@@ -41,17 +55,17 @@ class WorkQueue(Generic[K]):
         return len(self._ready)
 
     def add(self, key: K) -> None:
-        if key in self._working:
-            self._again.add(key)
-        elif key not in self._waiting:
+        if key in self._processing:
+            self._dirty.add(key)
+        elif key not in self._queued_at_s:
             self.added += 1
-            self._waiting[key] = self._clock.monotonic()
+            self._queued_at_s[key] = self._clock.monotonic()
             self._ready.append(key)
             self._wake_one()
 
     def _wake_one(self) -> None:
-        while self._wakeup:
-            waiter = self._wakeup.popleft()
+        while self._waiters:
+            waiter = self._waiters.popleft()
             if not waiter.done():
                 waiter.set_result(None)
                 break
@@ -90,7 +104,7 @@ class WorkQueue(Generic[K]):
         """Returns when a key is ready, without taking it."""
         while not self._ready:
             waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-            self._wakeup.append(waiter)
+            self._waiters.append(waiter)
             try:
                 await waiter
             except asyncio.CancelledError:
@@ -103,21 +117,21 @@ class WorkQueue(Generic[K]):
             await self.wait()
         key = self._ready.popleft()
         now_s = self._clock.monotonic()
-        self.waits.add(now_s - self._waiting.pop(key), BUCKETS_S)
-        self._working[key] = now_s
+        self.waits.add(now_s - self._queued_at_s.pop(key), BUCKETS_S)
+        self._processing[key] = now_s
         return key
 
     def done(self, key: K) -> None:
-        if (began_s := self._working.pop(key, None)) is not None:
+        if (began_s := self._processing.pop(key, None)) is not None:
             self.works.add(self._clock.monotonic() - began_s, BUCKETS_S)
-        if key in self._again:
-            self._again.discard(key)
+        if key in self._dirty:
+            self._dirty.discard(key)
             self.add(key)
 
     def unfinished_s(self) -> list[float]:
-        """For each key in work, how long it has been worked on."""
+        """The elapsed time of each key that is being processed."""
         now_s = self._clock.monotonic()
-        return [now_s - began_s for began_s in self._working.values()]
+        return [now_s - began_s for began_s in self._processing.values()]
 
     def close(self) -> None:
         for _, timer in self._timers.values():

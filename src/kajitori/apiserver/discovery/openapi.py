@@ -14,7 +14,7 @@ from kajitori.api.meta import Object
 from kajitori.api.openapi import Document, in_protobuf
 from kajitori.api.openapi import OpenApi as Documents
 from kajitori.api.registry import Registry
-from kajitori.apiserver.requests.conditional import served
+from kajitori.apiserver.requests.conditional import serve_content
 from kajitori.apiserver.requests.response import JSON, Response
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.kit.clock import Clock
@@ -67,7 +67,7 @@ class OpenApi:
         paths = self._documents.v3_index()["paths"] | others
         body = orjson.dumps({"paths": dict(sorted(paths.items()))})
         since_s = self._since_when(context.path, hashlib.sha256(body).hexdigest())
-        return served(context, Response(200, body, _TEXT), "", since_s)
+        return serve_content(context, Response(200, body, _TEXT), "", since_s)
 
     def _v3(self, context: RequestContext, path: str) -> Response:
         media = chosen(context.headers.get("accept", ""), {JSON: JSON})
@@ -89,7 +89,7 @@ class OpenApi:
             expires = formatdate(self._clock.now() + _YEAR_S, usegmt=True)
             headers += (("Cache-Control", "public, immutable"), ("Expires", expires))
         since_s = self._since_when(f"{context.path} {media}", document.etag)
-        return served(context, Response(200, document.body, media, headers), f'"{document.etag}"', since_s)
+        return serve_content(context, Response(200, document.body, media, headers), f'"{document.etag}"', since_s)
 
     def _since_when(self, what: str, tag: str) -> float:
         """Since when the document has this ETag. When there are too many entries, all are forgotten, and a client may

@@ -1,7 +1,11 @@
-"""The unsent bytes of a connection.
+"""The send queue of a connection, with backpressure.
 
-A transport copies and encrypts whatever it is given at once, and TLS keeps its largest buffer for good. So large data
-waits here, uncopied and counted in the memory budget, and reaches the transport in slices as the client reads.
+A transport copies and encrypts whatever it is given at once, and TLS keeps its largest buffer permanently. So large
+data waits here, uncopied and counted in the memory budget, and reaches the transport in slices as the client reads.
+
+Bytes reach the transport in the order of `write`. `write` never blocks or rejects data, so the queue is bounded only if
+producers stop while `writable` is false, and by the memory budget, which evicts stalled connections. `close` flushes
+the queue first; `discard` drops it.
 """
 
 import asyncio
@@ -30,13 +34,16 @@ class Outgoing(asyncio.WriteTransport):
         self._on_change: Callable[[], None] | None = on_change
         """None once the connection is lost."""
         self._queue: deque[bytes] = deque()
+        """Each buffer is counted in the budget until its last slice is sent."""
         self._offset = 0
         """The bytes of the first buffer that have been sent."""
         self._is_scheduled = False
         self._is_closing = False
         self.account = account
         self.is_paused = False
+        """Whether the transport's buffer is above its high-water mark."""
         self.writable = True
+        """True only if the queue is empty, the transport is not paused, and nothing was discarded."""
         self.sent = 0
 
     @property

@@ -3,7 +3,12 @@
 The kubelet's protocol is SPDY draft 3.1: streams are opened by SYN_STREAM with compressed headers, carry DATA both ways
 and are half-closed by FIN. The headers of replies are not needed, so they are never decompressed. DATA is passed on as
 it arrives, whatever length its frame announces; only an incomplete control frame is kept. There are no flow control
-windows: the runtimes' implementation has none, so TCP's back-pressure must do.
+windows: the runtimes' implementation has none, so backpressure comes from TCP, for all streams together.
+
+The parser is either between frames or inside a DATA frame (`_data_left` > 0). It keeps no state per stream: FIN and
+RST_STREAM are reported as `Data.ended`, and the caller must ignore unknown or ended streams. SETTINGS, WINDOW_UPDATE
+and unknown control frames are skipped. After a SpdyError, the connection must be closed. A lost connection produces no
+event, so the caller must treat a stream that has not ended as truncated.
 """
 
 import struct
@@ -37,11 +42,11 @@ _TEXT = (
 )
 
 
-def _counted(text: str) -> bytes:
+def _length_prefixed(text: str) -> bytes:
     return _WORD.pack(len(text)) + text.encode()
 
 
-DICTIONARY = b"".join(_counted(word.replace("_", " ")) for word in _WORDS.split(" ")) + _TEXT.encode()
+DICTIONARY = b"".join(_length_prefixed(word.replace("_", " ")) for word in _WORDS.split(" ")) + _TEXT.encode()
 """The draft's dictionary for the compression of headers (2.6.10.1)."""
 
 
@@ -50,7 +55,7 @@ class SpdyError(Exception):
 
 
 class Data(NamedTuple):
-    """A piece of a stream's data; `ended` marks the last piece, `reset` a stream that broke off."""
+    """A piece of a stream's data; `ended` marks the last piece, `reset` a stream that ended with RST_STREAM."""
 
     stream: int
     payload: bytes
@@ -62,23 +67,28 @@ class SpdySession:
     """The client's half. `replies` collects frames to send back; the owner takes them after each `receive`."""
 
     _OWN_PARITY = 1
-    """A client's numbers of streams and pings are odd, a server's even."""
+    """A client's stream and ping IDs are odd, a server's even."""
 
     def __init__(self) -> None:
         self._compress = zlib.compressobj(zdict=DICTIONARY)
+        """One zlib context covers all header blocks, so frames must be sent in the order in which they were built."""
         self._next_id = 1
-        self._pending = bytearray()
-        self._stream = 0
-        self._left = 0
-        self._fin = False
+        self._buffer = bytearray()
+        """Unparsed bytes. Once `receive` is exhausted, at most an incomplete frame header or control frame."""
+        self._data_stream = 0
+        self._data_left = 0
+        """The payload bytes of the current DATA frame that have not been delivered."""
+        self._data_has_fin = False
         self.replies = bytearray()
         self.gone = False
-        """Whether the other side has said that it opens and answers nothing more (GOAWAY)."""
+        """Whether the peer has sent GOAWAY."""
 
     def open(self, headers: Mapping[str, str]) -> tuple[int, bytes]:
         """Opens a stream: returns its number, and the frame to send."""
         stream, self._next_id = self._next_id, self._next_id + 2
-        block = _WORD.pack(len(headers)) + b"".join(_counted(n) + _counted(v) for n, v in headers.items())
+        block = _WORD.pack(len(headers)) + b"".join(
+            _length_prefixed(n) + _length_prefixed(v) for n, v in headers.items()
+        )
         packed = self._compress.compress(block) + self._compress.flush(zlib.Z_SYNC_FLUSH)
         return stream, _control(_SYN_STREAM, _WORD.pack(stream) + bytes(6) + packed)
 
@@ -93,32 +103,32 @@ class SpdySession:
 
     def receive(self, data: bytes) -> Iterator[Data]:
         """The data in the received bytes. A stream that was reset has ended. Raises SpdyError."""
-        self._pending += data
+        self._buffer += data
         while True:
-            if self._left:
-                if not self._pending:
+            if self._data_left:
+                if not self._buffer:
                     return
-                piece = bytes(self._pending[: self._left])
-                del self._pending[: len(piece)]
-                self._left -= len(piece)
-                yield Data(self._stream, piece, self._fin and not self._left)
+                piece = bytes(self._buffer[: self._data_left])
+                del self._buffer[: len(piece)]
+                self._data_left -= len(piece)
+                yield Data(self._data_stream, piece, self._data_has_fin and not self._data_left)
                 continue
-            if len(self._pending) < 8:
+            if len(self._buffer) < 8:
                 return
-            first, second = _HEAD.unpack_from(self._pending)
+            first, second = _HEAD.unpack_from(self._buffer)
             flags, length = second >> 24, second & _FRAME_BYTES_MAX
             if not first >> 31:
-                del self._pending[:8]
-                self._stream, self._left, self._fin = first, length, bool(flags & _FIN)
-                if not length and self._fin:
+                del self._buffer[:8]
+                self._data_stream, self._data_left, self._data_has_fin = first, length, bool(flags & _FIN)
+                if not length and self._data_has_fin:
                     yield Data(first, b"", True)
                 continue
             if length > CONTROL_BYTES_MAX:
                 raise SpdyError(f"a control frame of {length} bytes exceeds the limit of {CONTROL_BYTES_MAX}")
-            if len(self._pending) < 8 + length:
+            if len(self._buffer) < 8 + length:
                 return
-            body = bytes(self._pending[8 : 8 + length])
-            del self._pending[: 8 + length]
+            body = bytes(self._buffer[8 : 8 + length])
+            del self._buffer[: 8 + length]
             yield from self._control(first, flags, body)
 
     def _control(self, first: int, flags: int, body: bytes) -> Iterator[Data]:

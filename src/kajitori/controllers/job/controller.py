@@ -27,7 +27,7 @@ class JobController(Controller):
         self.pods = context.index_by_controller(POD)
         self.events = context.recorder(self.name)
         self._failures: dict[ObjectKey, tuple[str, Failures]] = {}
-        """Each Job's uid and its failures for the back-off. After a restart the remaining pods tell them."""
+        """Each Job's uid and its failures for the backoff. After a restart they are derived from the remaining pods."""
 
     def sources(self) -> Iterable[Source]:
         return (

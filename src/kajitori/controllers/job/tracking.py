@@ -1,7 +1,23 @@
-"""Counts each of a Job's pods exactly once. Pure.
+"""Counts each of a Job's pods exactly once (KEP-2307). Pure.
 
-A pod that has ended passes three steps: its uid is written to `status.uncountedTerminatedPods`, its finalizer is
-removed, the counter increases. A successful index is recorded by itself, and needs no uid.
+A pod passes through these states, with one API write per transition:
+
+    state       has the finalizer   uid in `status.uncountedTerminatedPods`   in `status.succeeded` or `failed`
+    tracked     yes                 no                                        no
+    recorded    yes                 yes                                       no
+    released    no                  yes                                       no
+    counted     no                  no                                        yes
+
+Invariants:
+
+- The controller removes a finalizer only after the status with that uid is stored, so a finished pod cannot disappear
+  unrecorded. Only a pod with the finalizer is recorded, so a released pod is never recorded again.
+- One status write drops a uid and increments its counter. The write is conditional on the Job's resourceVersion.
+- The state is derived from the Job and its pods in every sync. After a crash or a failed write, the next sync repeats
+  the missing transition.
+
+Some pods are released without being recorded: successful pods of an Indexed Job, which `status.completedIndexes`
+counts; failures that the pod failure policy ignores; and pods whose index is out of range.
 """
 
 from collections.abc import Sequence
@@ -46,19 +62,19 @@ def observe(job: Object, pods: Sequence[Object], past: Failures | None) -> Count
     """Count the pods. `past` are the failures of earlier rounds; if None, they are derived from the pods."""
     status = job.get("status") or {}
     uncounted = status.get("uncountedTerminatedPods") or {}
-    written = {uid for outcome in ("succeeded", "failed") for uid in uncounted.get(outcome) or ()}
-    placed = [pod for pod in pods if is_tracked(pod) and has_place(job, pod)]
-    fresh = [pod for pod in placed if uid_of(pod) not in written]
-    succeeded = [pod for pod in fresh if phase(pod) == "Succeeded"]
-    failed = [pod for pod in fresh if phase(pod) != "Succeeded" and has_failed(job, pod)]
+    recorded = {uid for outcome in ("succeeded", "failed") for uid in uncounted.get(outcome) or ()}
+    countable = [pod for pod in pods if is_tracked(pod) and has_valid_index(job, pod)]
+    unrecorded = [pod for pod in countable if uid_of(pod) not in recorded]
+    succeeded = [pod for pod in unrecorded if phase(pod) == "Succeeded"]
+    failed = [pod for pod in unrecorded if phase(pod) != "Succeeded" and has_failed(job, pod)]
     if past is None:
-        known = {uid_of(pod) for pod in fresh}
+        known = {uid_of(pod) for pod in unrecorded}
         before = [pod for pod in pods if uid_of(pod) not in known]
         past = Failures().after(
             [pod for pod in before if phase(pod) == "Succeeded"], [pod for pod in before if phase(pod) == "Failed"]
         )
     verdicts = [judge_failure(job, pod) for pod in failed]
-    done, failed_indexes = _indexes(job, placed)
+    done, failed_indexes = _indexes(job, countable)
     return Count(
         succeeded=len(done)
         if is_indexed(job)
@@ -68,31 +84,31 @@ def observe(job: Object, pods: Sequence[Object], past: Failures | None) -> Count
         + sum(verdict.action != IGNORE for verdict in verdicts),
         done=done,
         failed_indexes=failed_indexes,
-        held=_held(job, pods, placed, done | failed_indexes),
+        held=_held(job, pods, countable, done | failed_indexes),
         failures=past.after(succeeded, failed),
         fatal=next((verdict.message for verdict in verdicts if verdict.action == FAIL_JOB), ""),
     )
 
 
-def has_place(job: Object, pod: Object) -> bool:
-    """Whether the pod can count: in an indexed Job it needs an index that is still wanted."""
+def has_valid_index(job: Object, pod: Object) -> bool:
+    """Whether the pod can count: in an Indexed Job, its index must be below `completions`."""
     if not is_indexed(job):
         return True
     index = index_of(pod)
     return index is not None and index < (completions_of(job) or 0)
 
 
-def _indexes(job: Object, placed: Sequence[Object]) -> tuple[frozenset[int], frozenset[int]]:
+def _indexes(job: Object, countable: Sequence[Object]) -> tuple[frozenset[int], frozenset[int]]:
     """The indexes that have succeeded, and those that have finally failed."""
     if not is_indexed(job):
         return frozenset(), frozenset()
     status, total = job.get("status") or {}, completions_of(job) or 0
     done = indexes.parse(status.get("completedIndexes") or "", total)
-    done |= {i for pod in placed if phase(pod) == "Succeeded" and (i := index_of(pod)) is not None}
+    done |= {i for pod in countable if phase(pod) == "Succeeded" and (i := index_of(pod)) is not None}
     failed: set[int] = set()
     if job["spec"].get("backoffLimitPerIndex") is not None:
         failed = indexes.parse(status.get("failedIndexes") or "", total)
-        failed |= {i for pod in placed if _fails_index(job, pod) and (i := index_of(pod)) is not None}
+        failed |= {i for pod in countable if _fails_index(job, pod) and (i := index_of(pod)) is not None}
     return frozenset(done), frozenset(failed - done)
 
 
@@ -105,12 +121,14 @@ def _fails_index(job: Object, pod: Object) -> bool:
     )
 
 
-def _held(job: Object, pods: Sequence[Object], placed: Sequence[Object], settled: frozenset[int]) -> dict[int, Object]:
+def _held(
+    job: Object, pods: Sequence[Object], countable: Sequence[Object], finished_indexes: frozenset[int]
+) -> dict[int, Object]:
     if job["spec"].get("backoffLimitPerIndex") is None:
         return {}
-    replaced = settled | {index for pod in pods if is_active(pod) and (index := index_of(pod)) is not None}
+    replaced = finished_indexes | {index for pod in pods if is_active(pod) and (index := index_of(pod)) is not None}
     held: dict[int, Object] = {}
-    for pod in placed:
+    for pod in countable:
         index = index_of(pod)
         if index is None or index in replaced or phase(pod) == "Succeeded" or not has_failed(job, pod):
             continue
@@ -132,37 +150,37 @@ class Tracked:
 
 
 def track(job: Object, pods: Sequence[Object], status: Object, count: Count, *, ending: bool, failing: bool) -> Tracked:
-    """Move every pod one step on, and update `status` accordingly.
+    """Advance every finished pod by one state, and update `status` accordingly.
 
     When the Job ends, pods that still run are released; if the Job fails they count as failed.
     """
     uncounted = status.get("uncountedTerminatedPods") or {}
-    standing = {uid_of(pod) for pod in pods if is_tracked(pod)}
-    waiting: dict[str, list[str]] = {}
+    with_finalizer = {uid_of(pod) for pod in pods if is_tracked(pod)}
+    still_uncounted: dict[str, list[str]] = {}
     for outcome in ("succeeded", "failed"):
         before = uncounted.get(outcome) or ()
-        waiting[outcome] = [uid for uid in before if uid in standing]
-        status[outcome] = (status.get(outcome) or 0) + len(before) - len(waiting[outcome])
-    written = {*waiting["succeeded"], *waiting["failed"]}
+        still_uncounted[outcome] = [uid for uid in before if uid in with_finalizer]
+        status[outcome] = (status.get(outcome) or 0) + len(before) - len(still_uncounted[outcome])
+    recorded = {*still_uncounted["succeeded"], *still_uncounted["failed"]}
     kept = {uid_of(pod) for pod in count.held.values()}
     release: list[Object] = []
     complete = True
     for pod in pods:
         uid, failed = uid_of(pod), has_failed(job, pod)
-        if uid not in standing:
+        if uid not in with_finalizer:
             continue
         if not ending and phase(pod) != "Succeeded" and (not failed or uid in kept):
             continue
-        outcome = _outcome(job, pod, failed=failed or failing) if uid not in written else ""
+        outcome = _outcome(job, pod, failed=failed or failing) if uid not in recorded else ""
         if len(release) >= UNCOUNTED_MAX:
             complete = False
             break
         if outcome:
-            waiting[outcome].append(uid)
+            still_uncounted[outcome].append(uid)
         release.append(pod)
     if is_indexed(job):
         status["succeeded"] = len(count.done)
-    status["uncountedTerminatedPods"] = {outcome: uids for outcome, uids in waiting.items() if uids}
+    status["uncountedTerminatedPods"] = {outcome: uids for outcome, uids in still_uncounted.items() if uids}
     return Tracked(release, complete)
 
 
@@ -170,6 +188,6 @@ def _outcome(job: Object, pod: Object, *, failed: bool) -> str:
     """The counter under which the pod's uid must be recorded; empty for none."""
     if phase(pod) == "Succeeded":
         return "" if is_indexed(job) else "succeeded"
-    if not failed or not has_place(job, pod):
+    if not failed or not has_valid_index(job, pod):
         return ""
     return "" if judge_failure(job, pod).action == IGNORE else "failed"
