@@ -62,7 +62,7 @@ def test_any_input_yields_events_or_an_error_with_bounded_buffering(pieces):
     try:
         for piece in pieces:
             received(session, piece)
-            assert len(session._pending) <= CONTROL_BYTES_MAX + 8
+            assert len(session._buffer) <= CONTROL_BYTES_MAX + 8
     except SpdyError:
         pass
 
