@@ -114,8 +114,11 @@ def test_in_the_foreground_a_signal_stops_everything(plane: ControlPlane) -> Non
         lines = iter(foreground.stderr.readline, "")
         assert any("Ctrl-C" in line for line in lines)
         parts = [part["pid"] for part in plane.status()["parts"]]
+        command = ["kajitori", "restart", "--data-dir", str(plane.data_dir)]
+        restart = subprocess.run(command, env=plane.environment, capture_output=True, text=True)
         foreground.send_signal(signal.SIGINT)
         assert foreground.wait(LIMIT_S) == 0
+    assert "runs in the foreground" in restart.stderr
     assert not any(runs(pid) for pid in parts)
     assert not plane.status()["running"]
 

@@ -24,7 +24,7 @@ from kajitori.app.certificates.node_certificates import CLIENT, SERVING, signed_
 from kajitori.app.certificates.node_renewal import Identity, _present, renew_identity, renew_node
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
-from kajitori.app.supervisor.resting import LOOKED_AT_S
+from kajitori.app.supervisor.renewal_schedule import LOOKED_AT_S
 from kajitori.cli.interface import CommandError
 from kajitori.client.interface import Client
 from kajitori.kit.clock import VirtualClock

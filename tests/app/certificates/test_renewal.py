@@ -13,7 +13,7 @@ from kajitori.app.certificates.renewal import renew
 from kajitori.app.state.known_servers import write_servers
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ETCD, ClusterRecord, require_record, write_record
-from kajitori.app.supervisor.resting import LOOKED_AT_S
+from kajitori.app.supervisor.renewal_schedule import LOOKED_AT_S
 from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
 from kajitori.client.kubeconfig import read_kubeconfig

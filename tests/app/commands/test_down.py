@@ -6,12 +6,13 @@ import os
 import subprocess
 import sys
 import time
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from kajitori.app.commands.down import down
-from kajitori.app.host.processes import PartState, is_part, write_state
+from kajitori.app.host.processes import PartState, is_part, started_now, write_state
 from kajitori.app.state import data_dir
 from kajitori.app.state.data_dir import is_ours, refuse_foreign, refuse_unmountable
 from kajitori.app.state.layout import Layout
@@ -90,15 +91,29 @@ def test_purge_rejects_a_record_of_a_newer_format(layout: Layout) -> None:
     assert layout.kubeconfig.exists()
 
 
-def test_orphaned_components_are_stopped(layout: Layout) -> None:
-    """Their command lines contain the package and the data directory, like those of real parts."""
+def test_orphans_are_recognized_by_their_identity_whatever_their_command_line(layout: Layout) -> None:
+    orphan, of_original, reused = processes = [subprocess.Popen(["sleep", "999"]) for _ in range(3)]
+    try:
+        write_state(layout, "apiserver", started_now(orphan.pid, layout, 0))
+        write_state(layout, "controllers", started_now(of_original.pid, Layout(layout.root / "copied from"), 0))
+        write_state(layout, "simulator", replace(started_now(os.getpid(), layout, 0), pid=reused.pid))
+        down(layout.root, purge=False)
+        assert orphan.wait(10) != 0
+        assert (of_original.poll(), reused.poll()) == (None, None)
+    finally:
+        for process in processes:
+            process.kill()
+            process.wait()
+
+
+def test_orphans_of_release_d4ccf4ad_are_recognized_by_their_command_line(layout: Layout) -> None:
     program = "import signal; signal.pause()"
     orphan = subprocess.Popen([sys.executable, "-c", program, "kajitori", str(layout.root)])
     other = subprocess.Popen([sys.executable, "-c", program, "kajitori", "/elsewhere"])
     try:
         write_state(layout, "apiserver", PartState(orphan.pid, 0.0, 0))
         write_state(layout, "controllers", PartState(other.pid, 0.0, 0))
-        while not is_part(orphan.pid, layout):
+        while not is_part(PartState(orphan.pid, 0.0, 0), layout):
             pass  # Until exec, the child has this process's own command line.
         assert not is_running(layout)
         down(layout.root, purge=False)

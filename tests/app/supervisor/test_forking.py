@@ -14,7 +14,7 @@ CHILD = """
 import fcntl, json, os, sys
 from pathlib import Path
 os.write(int(os.environ["KAJITORI_NOTIFY_FD"]), json.dumps({
-    "command": Path("/proc/self/cmdline").read_text().split("\\0")[:-1],
+    "command": Path("/proc/self/cmdline").read_text().rstrip("\\0 "),
     "arguments": sys.argv[1:],
     "own session": os.getsid(0) == os.getpid(),
     "holds lock": any(path.resolve().name == "lock" for path in Path("/proc/self/fd").iterdir()),
@@ -27,31 +27,28 @@ PARENT = """
 import os, sys
 from kajitori.app.supervisor import forking
 from kajitori.kit.interpreter import module_command
-if sys.argv[1] == "rejects":
-    forking._PR_SET_MM_MAP = 9999
 lock, errors, (reader, writer) = open("lock", "w"), open("errors", "w"), os.pipe()
-process = forking.fork_command(module_command("child", *sys.argv[2:]), errors.fileno(), writer)
+process = forking.fork_command(module_command("child", *sys.argv[1:]), errors.fileno(), writer)
 os.close(writer)
 print(os.read(reader, 9999).decode())
 sys.exit(40 + process.wait())
 """
 
 
-@pytest.mark.parametrize("kernel", ["accepts", "rejects"])
-def test_a_fork_looks_like_its_command(kernel, tmp_path, monkeypatch):
+def test_a_fork_looks_like_its_command(tmp_path, monkeypatch):
     (tmp_path / "child.py").write_text(CHILD)
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     arguments = ["--data-dir", "/with space/" + "long" * 500]
-    command = [sys.executable, "-c", PARENT, kernel, *arguments]
+    command = [sys.executable, "-c", PARENT, *arguments]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
     assert (done.returncode, done.stderr) == (41, "")
     assert json.loads(done.stdout) == {
-        "command": module_command("child", *arguments),
+        "command": " ".join(module_command("child", *arguments)),
         "arguments": arguments,
         "own session": True,
         "holds lock": False,
         "imports from working directory": False,
-        "shares modules": kernel == "accepts",
+        "shares modules": True,
     }
     assert (tmp_path / "errors").read_text().endswith("ValueError: its last words\n")
 
@@ -67,7 +64,7 @@ process = forking.fork_command(module_command("child"), os.dup(2), writer, after
 os.close(writer)
 if sys.argv[1] != "never":
     own = Path(f"/proc/{process.pid}")
-    while b"\\0child\\0" not in (own / "cmdline").read_bytes() or ") S " not in (own / "stat").read_text():
+    while b" -m child" not in (own / "cmdline").read_bytes() or ") S " not in (own / "stat").read_text():
         os.sched_yield()
     Path("released").touch()
     os.write(release, b"ready") if sys.argv[1] == "writes" else os.close(release)

@@ -1,11 +1,15 @@
 """The supervisor's program."""
 
 import os
+import signal
 import subprocess
 import sys
 from pathlib import Path
 
-from kajitori.app.host.processes import NOTIFY
+import pytest
+
+from harness.cluster import eventually
+from kajitori.app.host.processes import NOTIFY, read_state
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, write_record
 
@@ -37,6 +41,41 @@ supervise.Backoff = lambda **_: Backoff(initial_s=0.01, max_s=0.01)
 program.subprocess.run = lambda *_, **__: None
 program.main()
 """
+
+FROM_D4CCF4AD = """
+import json, os, signal, sys
+from kajitori.app.supervisor import program, supervise
+supervise.command_of = lambda part, layout: ["sleep", "999"]
+pids = {name: os.posix_spawnp("sleep", ["sleep", "999"], {}) for name in ("apiserver", "controllers")}
+print(*pids.values(), flush=True)
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM, signal.SIGUSR1, signal.SIGCHLD])
+if sys.argv.pop() == "stop":
+    os.kill(os.getpid(), signal.SIGTERM)
+parts = [[name, [name], [pid, 1.0, 4]] for name, pid in pids.items()]
+kept = {"locks": [os.dup(0)], "nodes": 0, "log_level": "info"}
+state = {"supervisor": {"parts": parts, "stop_limit_s": 15.0}, "addresses": [], "kept": kept}
+program.main(f"{pids['apiserver']},{pids['controllers']} {os.dup(0)} 1.0 2.0 {json.dumps(state)}")
+"""
+
+
+@pytest.mark.parametrize("reason", ["stop", "crash"])
+def test_it_takes_over_from_an_idle_supervisor_of_release_d4ccf4ad(reason: str, tmp_path: Path) -> None:
+    """That release imports `kajitori.app.supervisor.program` by this name, and calls `main`."""
+    layout = Layout(tmp_path)
+    layout.logs.mkdir()
+    command = [sys.executable, "-c", FROM_D4CCF4AD, str(tmp_path), reason]
+    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE) as program:
+        server, controllers = map(int, program.stdout.readline().split())
+        if reason == "crash":
+            try:
+                os.kill(controllers, signal.SIGKILL)
+                eventually(lambda: read_state(layout, "controllers"), "a restart")
+                assert read_state(layout, "controllers").restarts == 5
+                assert Path(f"/proc/{server}").exists()
+            finally:
+                program.terminate()
+    assert program.returncode == 0
+    assert not any(Path(f"/proc/{pid}").exists() for pid in (server, controllers))
 
 
 def test_supervisor_imports_only_the_standard_library() -> None:

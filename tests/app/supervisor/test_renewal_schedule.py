@@ -2,7 +2,11 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from pathlib import Path
 
+from harness.cluster import eventually
+from kajitori.app.state.layout import Layout
+from kajitori.app.supervisor import renewal_schedule
 from kajitori.app.supervisor.renewal_schedule import LOOKED_AT_S, CertificateUpkeep
 from kajitori.kit.clock import VirtualClock
 
@@ -74,3 +78,24 @@ def test_it_renews_for_a_new_address_but_not_for_one_that_comes_back() -> None:
             await machine.clock.advance(LOOKED_AT_S)
 
     assert _run(story) == [60.0, 240.0]
+
+
+def test_a_renewal_does_not_outlive_the_supervisor(tmp_path, monkeypatch):
+    noted = tmp_path / "pid"
+    monkeypatch.setattr(
+        renewal_schedule, "renewal_command", lambda _: ["sh", "-c", f"echo $$ > {noted}; exec sleep 99"]
+    )
+
+    async def main():
+        clock = VirtualClock()
+        renewing = asyncio.create_task(renewal_schedule.renew_in_process(Layout(tmp_path), clock, None))
+        await asyncio.to_thread(eventually, lambda: noted.exists() and noted.read_text(), "its start")
+        await clock.settle()
+        renewing.cancel()
+        await clock.advance(renewal_schedule.FINISHED_WITHIN_S - 1)
+        assert not renewing.done()
+        await clock.advance(1)
+        await asyncio.wait([renewing])
+        assert not Path(f"/proc/{int(noted.read_text())}").exists()
+
+    asyncio.run(main())

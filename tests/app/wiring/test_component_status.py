@@ -25,7 +25,7 @@ def found(folder: Path, record: ClusterRecord) -> dict[str, str]:
 
 def test_running_process_is_healthy(tmp_path: Path, monkeypatch) -> None:
     write_state(Layout(tmp_path), "controllers", PartState(os.getpid(), 0.0, 0))
-    monkeypatch.setattr(components, "is_part", lambda pid, layout: pid == os.getpid())
+    monkeypatch.setattr(components, "is_part", lambda state, layout: state.pid == os.getpid())
     assert found(tmp_path, ClusterRecord()) == {"scheduler": "", "controller-manager": "", "etcd-0": ""}
 
 
@@ -35,7 +35,7 @@ def test_component_that_is_not_running_is_probed_at_upstreams_port(tmp_path: Pat
     refused = 'Get "https://127.0.0.1:1/healthz": dial tcp 127.0.0.1:1: connect: connection refused'
     assert found(tmp_path, ClusterRecord())["scheduler"] == refused
     write_state(Layout(tmp_path), "controllers", PartState(2**22 + 1, 0.0, 0))
-    assert not processes.is_part(2**22 + 1, Layout(tmp_path))
+    assert not processes.is_part(PartState(2**22 + 1, 0.0, 0), Layout(tmp_path))
     says = found(tmp_path, ClusterRecord(disable=("scheduler",)))
     assert says["scheduler"] == refused
     assert says["controller-manager"].startswith("the process controllers (pid 4194305) is not running: see ")

@@ -25,7 +25,7 @@ def restart(data_dir: Path, given: Mapping[str, Any]) -> None:
     record = require_record(layout)
     if not is_running(layout):
         raise CommandError(f"the cluster in {data_dir} is not running: start it with `kajitori up --detach`")
-    if _is_in_foreground(supervisor_of(layout)):
+    if _is_in_foreground(layout):
         raise CommandError(
             f"the cluster in {data_dir} runs in the foreground, where stopping it also stops its containers: restart "
             "it from there"
@@ -39,8 +39,12 @@ def restart(data_dir: Path, given: Mapping[str, Any]) -> None:
     up(UpOptions(data_dir=data_dir, given=given, detach=True, wait=True))
 
 
-def _is_in_foreground(supervisor: int | None) -> bool:
+def _is_in_foreground(layout: Layout) -> bool:
+    supervisor = supervisor_of(layout)
     try:
+        if layout.foreground_pid.exists():
+            return layout.foreground_pid.read_text() == str(supervisor)
+        # Releases up to d4ccf4ad wrote no such file.
         return b"--foreground" in Path(f"/proc/{supervisor}/cmdline").read_bytes().split(b"\0")
     except OSError:
         return False

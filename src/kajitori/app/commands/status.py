@@ -48,7 +48,7 @@ def _part_status(layout: Layout, name: str) -> ComponentStatus:
     state = read_state(layout, name)
     if state is None:
         return ComponentStatus(name, False, 0, 0.0, 0)
-    return ComponentStatus(name, is_part(state.pid, layout), state.pid, state.started, state.restarts)
+    return ComponentStatus(name, is_part(state, layout), state.pid, state.started, state.restarts)
 
 
 async def ask_api(layout: Layout) -> tuple[str, dict[str, str]]:

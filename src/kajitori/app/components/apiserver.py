@@ -125,7 +125,7 @@ async def _leases_given_back(layout: Layout) -> None:
     """All components are told to stop at once. The controllers still give their leases back, so that those of another
     machine take over at once."""
     state = read_state(layout, "controllers")
-    if state is not None and is_part(state.pid, layout):
+    if state is not None and is_part(state, layout):
         await process_end(state.pid, LEASES_S)
 
 

@@ -6,7 +6,6 @@ import os
 import signal
 import socket
 import subprocess
-import time
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from functools import partial
@@ -15,7 +14,7 @@ from pathlib import Path
 from kajitori.apiserver.siblings import end_all_loops, seat_table
 from kajitori.apiserver.workers.acceptor import Acceptor
 from kajitori.apiserver.workers.switchboard import Switchboard
-from kajitori.app.host.processes import NOTIFY, Part, PartState, command_of, process_end, worker_name, write_state
+from kajitori.app.host.processes import NOTIFY, Part, command_of, process_end, started_now, worker_name, write_state
 from kajitori.app.host.worker import Worker
 from kajitori.app.state.failure import last_words, one_line
 from kajitori.app.state.layout import Layout
@@ -146,7 +145,8 @@ class Pool:
         link.handlers["others stopped"] = self._others_stopped
         link.handlers["ready"] = partial(self._take_on, number, link, connections)
         with suppress(OSError):  # a full disk must not stop the server
-            write_state(self._layout, worker_name(number), PartState(process.pid, time.time(), self._restarts[number]))
+            state = started_now(process.pid, self._layout, self._restarts[number])
+            write_state(self._layout, worker_name(number), state)
         try:
             await link.open(calls)
             if self._host is not None and store is not None:

@@ -144,7 +144,7 @@ async def _other_address(record: ClusterRecord, address: str) -> str:
 async def _last_request(layout: Layout, record: ClusterRecord) -> None:
     """All components are told to stop at once, but the API server still finishes requests."""
     state = read_state(layout, "apiserver")
-    if state is not None and is_part(state.pid, layout):
+    if state is not None and is_part(state, layout):
         await process_end(state.pid, stop_limit_s(record) - OWN_STOP_S)
 
 

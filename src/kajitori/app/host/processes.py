@@ -5,6 +5,7 @@ import contextlib
 import json
 import os
 import signal
+import time
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -16,6 +17,7 @@ from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.files import replace_file
 from kajitori.kit.interpreter import module_command
 from kajitori.kit.linux import pidfd_open, pidfd_send_signal
+from kajitori.kit.process_identity import identify
 
 NOTIFY = "KAJITORI_NOTIFY_FD"
 """The variable that names the descriptor on which a process reports to the one that started it."""
@@ -42,6 +44,8 @@ class PartState:
     pid: int
     started: float
     restarts: int
+    identity: str = ""
+    """See `_identity`. Releases up to d4ccf4ad wrote none."""
 
 
 _SHUTDOWN = ("delay-duration", "watch-termination-grace-period")
@@ -52,9 +56,7 @@ def handles(supervisor: int | None, number: signal.Signals) -> bool:
     if supervisor is None:
         return False
     status = Path(f"/proc/{supervisor}/status").read_text()
-    # While a supervisor begins to rest, it has no handlers, and blocks the signals instead.
-    masks = (int(status.partition(name)[2].split()[0], 16) for name in ("SigCgt:", "SigBlk:"))
-    return any(mask >> (number - 1) & 1 for mask in masks)
+    return bool(int(status.partition("SigCgt:")[2].split()[0], 16) >> (number - 1) & 1)
 
 
 def stop_limit_s(record: ClusterRecord) -> float:
@@ -101,6 +103,18 @@ def renewal_command(layout: Layout) -> list[str]:
     return module_command("kajitori.app.certificates.renewal", str(layout.root))
 
 
+def _identity(pid: int, layout: Layout) -> str:
+    """Differs after the pid is reused, after a reboot, and in a copy of the data directory. Empty without a process."""
+    if (process := identify(pid)) is None:
+        return ""
+    boot, folder = Path("/proc/sys/kernel/random/boot_id").read_text().strip(), layout.root.resolve()
+    return f"{boot} {process.start_ticks} {folder}"
+
+
+def started_now(pid: int, layout: Layout, restarts: int) -> PartState:
+    return PartState(pid, time.time(), restarts, _identity(pid, layout))
+
+
 def write_state(layout: Layout, part: str, state: PartState) -> None:
     replace_file(layout.state(part), json.dumps(asdict(state)).encode())
 
@@ -108,7 +122,7 @@ def write_state(layout: Layout, part: str, state: PartState) -> None:
 def read_state(layout: Layout, part: str) -> PartState | None:
     try:
         found = json.loads(layout.state(part).read_text())
-        return PartState(int(found["pid"]), float(found["started"]), int(found["restarts"]))
+        return PartState(int(found["pid"]), float(found["started"]), int(found["restarts"]), found.get("identity", ""))
     except (OSError, ValueError, KeyError, TypeError):
         return None
 
@@ -118,10 +132,12 @@ def noted_parts(layout: Layout) -> list[str]:
     return [path.stem for path in layout.state("any").parent.glob("*.json")]
 
 
-def is_part(pid: int, layout: Layout) -> bool:
+def is_part(state: PartState, layout: Layout) -> bool:
     """Whether the process is still one that we started, not another one with the same pid."""
-    try:
-        command = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
+    if state.identity:
+        return state.identity == _identity(state.pid, layout)
+    try:  # releases up to d4ccf4ad
+        command = Path(f"/proc/{state.pid}/cmdline").read_bytes().split(b"\0")
     except OSError:
         return False
     return b"kajitori" in command and os.fsencode(layout.root) in command
@@ -130,7 +146,7 @@ def is_part(pid: int, layout: Layout) -> bool:
 def end_orphans(layout: Layout) -> None:
     """End the processes that a killed supervisor left running; returns when they have ended."""
     states = (read_state(layout, name) for name in noted_parts(layout))
-    pids = [state.pid for state in states if state is not None and is_part(state.pid, layout)]
+    pids = [state.pid for state in states if state is not None and is_part(state, layout)]
     if pids:
         asyncio.run(_end(pids))
 

@@ -97,6 +97,11 @@ class Layout:
         return self.root / "supervisor.pid"
 
     @property
+    def foreground_pid(self) -> Path:
+        """The supervisor's pid, if it runs in the foreground."""
+        return self.root / "supervisor.foreground"
+
+    @property
     def service_environment(self) -> Path:
         """Environment variables for the systemd service."""
         return self.root / "supervisor.env"

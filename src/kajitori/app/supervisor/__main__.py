@@ -1,29 +1,8 @@
-"""The supervisor's entry point: `python -m kajitori.app.supervisor DATA_DIR`. It imports the program only when there
-is work for it."""
+"""The supervisor's entry point: `python -m kajitori.app.supervisor DATA_DIR`."""
 
 import os
-import sys
 
-from kajitori.app.supervisor.resting import CHECK, NOTES, rest, survive_failed_import
-
-
-def main() -> None:
-    notes = os.environ.pop(NOTES, "")
-    if notes == CHECK:
-        return
-    if notes:
-        rest(notes)
-    loaded = set(sys.modules)
-    while True:
-        try:
-            from kajitori.app.supervisor import program
-        except Exception as error:
-            if not notes:
-                raise
-            survive_failed_import(error, loaded)
-        else:
-            return program.main(notes)
-
+from kajitori.app.supervisor.program import main
 
 if __name__ == "__main__":
-    main()
+    main(os.environ.pop("KAJITORI_SUPERVISOR_NOTES", ""))  # set only by release d4ccf4ad

@@ -1,21 +1,18 @@
 """Runs a `module_command` in a fork of this process, which shares the memory of the modules that are already imported.
 
-To other processes, the fork looks like the command: it has the same command line, name, session and descriptors. Where
-that is impossible, it executes the command. The caller must have no threads, event loop or signal handlers.
+Like the command, the fork has its own session and descriptors, and `ps` shows the command line. The caller must have no
+threads, event loop or signal handlers.
 """
 
-import ctypes
 import logging
 import os
 import runpy
 import selectors
 import signal
-import struct
 import subprocess
 import sys
 import time
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NoReturn, Protocol
@@ -24,9 +21,6 @@ from kajitori.app.host.processes import NOTIFY
 from kajitori.app.host.readiness import end_with_parent
 from kajitori.kit.interpreter import module_command
 
-_PR_SET_MM, _PR_SET_MM_MAP = 35, 14
-_MEMORY_FIELDS = (26, 27, 45, 46, 47, 28, 50, 51)
-"""The fields of /proc/self/stat (proc(5)) with the bounds of code, data, heap, stack and environment."""
 _PREFIX = module_command("")[:-1]
 _LOOK_S, _LOOKS_MAX = 0.002, 50
 HELD_MAX_S = 1.0
@@ -113,10 +107,11 @@ def become(command: Sequence[str], after: int | None = None) -> NoReturn:
 
     With these modules, the command first waits up to `HELD_MAX_S` for data in the pipe `after`, or for its end.
     """
-    if list(command[: len(_PREFIX)]) != _PREFIX or not _show_as(command):
+    if list(command[: len(_PREFIX)]) != _PREFIX:
         for ignored_by_python in (signal.SIGPIPE, signal.SIGXFSZ):
             signal.signal(ignored_by_python, signal.SIG_DFL)
         os.execv(command[0], list(command))
+    _set_title(command)
     if after is not None:
         with selectors.PollSelector() as waiting:
             waiting.register(after, selectors.EVENT_READ)
@@ -143,22 +138,9 @@ def _keep_descriptors(errors: int, notify: int, after: int | None) -> None:
     os.set_inheritable(notify, True)
 
 
-def _show_as(command: Sequence[str]) -> bool:
-    """Replace /proc/self/cmdline, by which `status`, `down` and `ps` recognize a process. Returns whether that worked.
+def _set_title(command: Sequence[str]) -> None:
+    """The title is for people who run `ps`; no command depends on it."""
+    import setproctitle
 
-    PR_SET_MM_MAP (prctl(2)) needs no privileges, but a kernel with CONFIG_CHECKPOINT_RESTORE.
-    """
-    libc = ctypes.CDLL(None)
-    libc.malloc.restype = libc.sbrk.restype = ctypes.c_void_p
-    line = b"".join(os.fsencode(word) + b"\0" for word in command)
-    start = libc.malloc(ctypes.c_size_t(len(line)))  # the kernel reads it until the process ends
-    ctypes.memmove(start, line, len(line))
-    stat = Path("/proc/self/stat").read_bytes().rpartition(b")")[2].split()
-    *below, stack, environment, environment_end = (int(stat[number - 3]) for number in _MEMORY_FIELDS)
-    bounds = (*below, libc.sbrk(ctypes.c_ssize_t(0)), stack, start, start + len(line), environment, environment_end)
-    memory_map = struct.pack("11QPIi", *bounds, 0, 0, -1)  # without a new auxiliary vector or executable
-    if libc.prctl(_PR_SET_MM, ctypes.c_ulong(_PR_SET_MM_MAP), memory_map, *map(ctypes.c_ulong, (len(memory_map), 0))):
-        return False
-    with suppress(OSError):
-        Path("/proc/self/comm").write_text(Path(command[0]).name)
-    return Path("/proc/self/cmdline").read_bytes() == line
+    setproctitle.setproctitle(" ".join(command).encode(errors="replace").decode())
+    setproctitle.setthreadtitle(Path(command[0]).name)

@@ -8,22 +8,22 @@ foreground it reports to the terminal. SIGTERM ends it and all components.
 import argparse
 import asyncio
 import contextlib
+import json
 import logging
 import os
+import signal
 import subprocess
 import sys
 from pathlib import Path
 
 from kajitori.app.host.open_files import open_as_many_files_as_allowed
-from kajitori.app.host.processes import NOTIFY, READ_AGAIN, RENEW_NOW, parts_of
+from kajitori.app.host.processes import NOTIFY, READ_AGAIN, RENEW_NOW, Part, PartState, parts_of
 from kajitori.app.state.failure import one_line
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.locks import lock_data_dir, lock_host
 from kajitori.app.state.record import ClusterRecord, require_record
-from kajitori.app.supervisor.falling_asleep import Sleep
 from kajitori.app.supervisor.first_start import import_shared
 from kajitori.app.supervisor.progress import Event, PipeReporter, Reporter, ServiceReporter, Silent, TerminalReporter
-from kajitori.app.supervisor.resting import STOP_SIGNALS
 from kajitori.app.supervisor.supervise import Patience, Supervisor
 from kajitori.app.supervisor.systemd import STOP_SCOPE, enter_own_scope, machine_is_stopping
 from kajitori.cli.interface import CommandError
@@ -31,13 +31,14 @@ from kajitori.kit import log
 from kajitori.kit.files import replace_file
 from kajitori.kit.interpreter import module_command
 
+STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 OOM_SCORE_ADJ = -997
 """The same value as for the control plane of kubeadm, which follows from the priority of its pods."""
 
 logger = logging.getLogger("kajitori.supervisor")
 
 
-async def _supervise(supervisor: Supervisor, sleep: Sleep, layout: Layout, *, detached: bool) -> None:
+async def _supervise(supervisor: Supervisor, layout: Layout, *, detached: bool) -> None:
     def follow() -> None:
         try:
             supervisor.follow(require_record(layout))
@@ -45,12 +46,10 @@ async def _supervise(supervisor: Supervisor, sleep: Sleep, layout: Layout, *, de
             logger.error("cannot reload the cluster configuration: %s", error)
 
     stops = dict.fromkeys((*STOP_SIGNALS, *([STOP_SCOPE] if detached else [])), supervisor.stop)
-    sleep.handle_signals({**stops, READ_AGAIN: follow, RENEW_NOW: supervisor.certificates.look_now})
-    sleeping = asyncio.ensure_future(sleep.run())
-    try:
-        await supervisor.run()
-    finally:
-        sleeping.cancel()
+    for number, handler in {**stops, READ_AGAIN: follow, RENEW_NOW: supervisor.certificates.look_now}.items():
+        asyncio.get_running_loop().add_signal_handler(number, handler)
+    signal.pthread_sigmask(signal.SIG_SETMASK, ())  # release d4ccf4ad hands over with its signals blocked
+    await supervisor.run()
 
 
 def _reporter(layout: Layout, *, foreground: bool, service: bool) -> Reporter:
@@ -65,8 +64,8 @@ def _reporter(layout: Layout, *, foreground: bool, service: bool) -> Reporter:
     return PipeReporter(int(descriptor))
 
 
-def _start(layout: Layout, report: Reporter, options: argparse.Namespace) -> tuple[Supervisor, Sleep]:
-    """Take the locks and fork the components. Raises SystemExit in each fork."""
+def _start(layout: Layout, report: Reporter, options: argparse.Namespace) -> tuple[Supervisor, list[int]]:
+    """Take the locks and fork the components. Returns the locks too. Raises SystemExit in each fork."""
     if not (options.foreground or options.service):
         enter_own_scope(layout.root)
     record = require_record(layout)
@@ -74,29 +73,40 @@ def _start(layout: Layout, report: Reporter, options: argparse.Namespace) -> tup
     import_shared()
     locks = [lock_data_dir(layout), *([lock_host(layout)] if record.nodes else [])]
     replace_file(layout.supervisor_pid, str(os.getpid()).encode())
+    if options.foreground:
+        replace_file(layout.foreground_pid, str(os.getpid()).encode())
+    else:
+        layout.foreground_pid.unlink(missing_ok=True)
     awaited = {part.name for part in parts_of(record)} if options.wait else {"apiserver", "etcd"}
     supervisor = Supervisor(layout, record, report, Patience(frozenset(awaited)))
     supervisor.fork_parts()
-    return supervisor, Sleep(supervisor, {"locks": locks, "nodes": record.nodes, "log_level": record.log_level})
+    return supervisor, locks
 
 
-def _wake(layout: Layout, report: Reporter, notes: str) -> tuple[Supervisor, Sleep]:
-    """The record is not read: it may be damaged, or meant for the next start."""
+def _take_over(layout: Layout, report: Reporter, notes: str) -> tuple[Supervisor, list[int]]:
+    """Only for release d4ccf4ad, whose idle supervisor unloads its code and later calls `main` of whichever release is
+    installed. `notes` are `PIDS NETLINK_SOCKET RENEWED_S DUE_S JSON`. The record may be meant for the next start."""
+    _, netlink, _, _, text = notes.split(" ", 4)
+    os.close(int(netlink))
+    state = json.loads(text)
+    log.set_level(state["kept"]["log_level"])
     supervisor = Supervisor(layout, ClusterRecord(), report, Patience(frozenset()))
-    sleep = Sleep.ended(supervisor, notes)
-    log.set_level(sleep.kept["log_level"])
-    return supervisor, sleep
+    running = {Part(name, tuple(words)): PartState(*process) for name, words, process in state["supervisor"]["parts"]}
+    supervisor.adopt(running, state["supervisor"]["stop_limit_s"])
+    return supervisor, state["kept"]["locks"]
 
 
-def _run(supervisor: Supervisor, sleep: Sleep, layout: Layout, options: argparse.Namespace) -> str:
+def _run(supervisor: Supervisor, locks: list[int], layout: Layout, options: argparse.Namespace) -> str:
     """Run the cluster. Returns the reason why it did not start; empty when it ran until it was told to stop."""
     try:
-        asyncio.run(_supervise(supervisor, sleep, layout, detached=not (options.foreground or options.service)))
+        asyncio.run(_supervise(supervisor, layout, detached=not (options.foreground or options.service)))
     finally:
         layout.supervisor_pid.unlink(missing_ok=True)
-        for lock in sleep.kept["locks"]:
+        layout.foreground_pid.unlink(missing_ok=True)
+        for lock in locks:
             os.close(lock)
-    if sleep.kept["nodes"] and machine_is_stopping():
+    has_nodes = len(locks) > 1  # the second lock is the host's
+    if has_nodes and machine_is_stopping():
         subprocess.run(module_command("kajitori.app.nodes.power_off", str(layout.root)), check=False)
     elif options.foreground or (supervisor.failure and not (options.adopting or options.service)):
         # Stop what would otherwise keep running without a supervisor: containers, their containerd, Envoy.
@@ -112,7 +122,7 @@ def _outlive_pods() -> None:
 
 
 def main(notes: str = "") -> None:
-    """`notes` are those of a supervisor that has rested."""
+    """See `_take_over` for `notes`."""
     parser = argparse.ArgumentParser(prog="kajitori.app.supervisor")
     parser.add_argument("data_dir", type=Path)
     parser.add_argument("--foreground", action="store_true", help="report to the terminal; stop the containers too")
@@ -130,8 +140,8 @@ def main(notes: str = "") -> None:
         except OSError:
             if not notes:  # a running cluster continues without its log
                 raise
-        supervisor, sleep = _wake(layout, report, notes) if notes else _start(layout, report, options)
-        failure = _run(supervisor, sleep, layout, options)
+        supervisor, locks = _take_over(layout, report, notes) if notes else _start(layout, report, options)
+        failure = _run(supervisor, locks, layout, options)
     except (CommandError, OSError) as error:
         failure = str(error) if isinstance(error, CommandError) else one_line(error)
     if failure:

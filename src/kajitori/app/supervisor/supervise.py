@@ -6,11 +6,11 @@ A component reports that it is ready by writing a line to the descriptor named i
 import asyncio
 import contextlib
 import logging
-import math
 import os
 import signal
 import time
-from dataclasses import astuple, dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from kajitori.app.host.processes import (
@@ -18,6 +18,7 @@ from kajitori.app.host.processes import (
     PartState,
     command_of,
     parts_of,
+    started_now,
     stop_limit_s,
     write_state,
 )
@@ -70,10 +71,7 @@ class Supervisor:
         """Set when no part is left."""
         self._fault: BaseException | None = None
         self._states: dict[str, PartState] = {}
-        self._resumed: dict[str, PartState] = {}
-        self._settled: dict[str, float] = {}
-        """The components whose present process is ready, and the monotonic time from which it counts as stable."""
-        self._unsaved: set[str] = set()
+        self._adopted: dict[str, PartState] = {}
         self._stopping = False
         self._ready: set[str] = set()
         self._backoff = Backoff(initial_s=0.5, max_s=10.0)
@@ -92,35 +90,14 @@ class Supervisor:
         for every restart, they are executed. Raises SystemExit in each fork."""
         self._forked = fork_parts({part.name: command_of(part, self._layout) for part in self._parts}, self._layout)
 
-    @property
-    def is_idle(self) -> bool:
-        """Whether there is nothing to do until a process ends or a signal comes, and `notes` has the whole state."""
-        now_s = time.monotonic()
-        are_stable = all(self._settled.get(name, math.inf) <= now_s for name in self._kept)
-        is_changing = self._unsaved or any(leaving.is_set() for leaving in self._leaving.values())
-        is_whole = bool(self._kept) and self._kept.keys() == {part.name for part in self._parts}
-        return is_whole and are_stable and not is_changing and self.certificates.is_idle
-
-    @property
-    def pids(self) -> list[int]:
-        """The processes of an idle supervisor."""
-        return [self._states[part.name].pid for part in self._parts]
-
-    def notes(self) -> dict[str, Any]:
-        """The state of an idle supervisor, in JSON's types."""
-        parts = [(part.name, part.arguments, astuple(self._states[part.name])) for part in self._parts]
-        return {"parts": parts, "stop_limit_s": self._stop_limit_s}
-
-    def resume(self, notes: dict[str, Any]) -> None:
-        """Take over the components of an earlier object in this process, before `run`."""
-        self._parts = tuple(Part(name, tuple(arguments)) for name, arguments, _ in notes["parts"])
-        self._resumed = {name: PartState(*state) for name, _, state in notes["parts"]}
-        self._ready = set(self._resumed)
-        self._stop_limit_s = notes["stop_limit_s"]
+    def adopt(self, running: Mapping[Part, PartState], limit_s: float) -> None:
+        """Keep these child processes instead of the record's components. Only for release d4ccf4ad; before `run`."""
+        self._parts, self._stop_limit_s = tuple(running), limit_s
+        self._adopted = {part.name: state for part, state in running.items()}
+        self._ready = set(self._adopted)
 
     def stop(self) -> None:
         self._stopping = True
-        self.certificates.stop()
         for leaving in self._leaving.values():
             leaving.set()
 
@@ -147,7 +124,6 @@ class Supervisor:
                 await asyncio.wait({before})
             await self._keep(part, leaving)
             self._ready.discard(part.name)
-            self._unsaved.discard(part.name)
             if not self._stopping:
                 with contextlib.suppress(OSError):
                     self._layout.state(part.name).unlink(missing_ok=True)
@@ -203,9 +179,9 @@ class Supervisor:
         self.stop()
 
     async def _keep(self, part: Part, leaving: asyncio.Event) -> None:
-        failures, restarts = 0, self._resumed[part.name].restarts if part.name in self._resumed else 0
+        failures, restarts = 0, self._adopted[part.name].restarts if part.name in self._adopted else 0
         # A process that already runs must be stopped, even if the signal for that came first.
-        while not leaving.is_set() or part.name in self._resumed:
+        while not leaving.is_set() or part.name in self._adopted or part.name in self._forked:
             started = time.monotonic()
             why = await self._run_once(part, restarts, leaving)
             if leaving.is_set():
@@ -232,18 +208,18 @@ class Supervisor:
         """Run the component's process once; returns the reason why it ended."""
         loop, reader = asyncio.get_running_loop(), None
         process: Process
-        if (resumed := self._resumed.pop(part.name, None)) is not None:
-            process, self._states[part.name], self._settled[part.name] = Child(resumed.pid), resumed, 0.0
+        if (adopted := self._adopted.pop(part.name, None)) is not None:
+            process, self._states[part.name] = Child(adopted.pid), adopted
         else:
             try:
                 process, reader = self._start(part)
             except OSError as error:
                 return f"it could not be started: {one_line(error)}"
-            self._note_state(part, PartState(process.pid, time.time(), restarts))
+            self._note_state(part, started_now(process.pid, self._layout, restarts))
             loop.add_reader(reader, self._on_notice, part, reader)
         exited: asyncio.Future[int] = loop.create_future()
         descriptor = pidfd_open(process.pid)
-        loop.add_reader(descriptor, self._on_exit, part, process, exited)
+        loop.add_reader(descriptor, self._on_exit, process, exited)
         try:
             if not await _ended_before(leaving, exited):
                 process.send_signal(signal.SIGTERM)
@@ -253,7 +229,6 @@ class Supervisor:
                     process.send_signal(signal.SIGKILL)
             return self._cause(part, await exited)
         finally:
-            self._settled.pop(part.name, None)
             for each in (descriptor, reader):
                 if each is not None:
                     loop.remove_reader(each)
@@ -265,9 +240,8 @@ class Supervisor:
         words = last_words(self._layout.errors(part.name))
         return words or (f"killed by {_signal_name(-code)}" if code < 0 else f"exit code {code}")
 
-    def _on_exit(self, part: Part, process: Process, exited: asyncio.Future[int]) -> None:
+    def _on_exit(self, process: Process, exited: asyncio.Future[int]) -> None:
         if not exited.done():
-            self._settled[part.name] = math.inf
             exited.set_result(process.wait())
 
     def _start(self, part: Part) -> Started:
@@ -280,9 +254,6 @@ class Supervisor:
         if not notice:
             asyncio.get_running_loop().remove_reader(reader)
             return
-        # The back-off of a component that keeps failing is not among the notes.
-        stable_s = time.monotonic() + STABLE_AFTER_S if self._states[part.name].restarts else 0.0
-        self._settled.setdefault(part.name, stable_s)
         if part.name not in self._ready:
             self._ready.add(part.name)
             self._report(Event.READY, part.name)
@@ -294,9 +265,7 @@ class Supervisor:
         self._states[part.name] = state
         try:
             write_state(self._layout, part.name, state)
-            self._unsaved.discard(part.name)
         except OSError as error:
-            self._unsaved.add(part.name)
             logger.warning("cannot save the state of %s yet: %s", part.name, one_line(error))
             asyncio.get_running_loop().call_later(NOTE_AGAIN_S, self._note_again, part, state)
 

@@ -29,7 +29,7 @@ def component_checks(layout: Layout, record: ClusterRecord, store: Check, clock:
 def _part(name: str, port: int, layout: Layout, record: ClusterRecord, clock: Clock) -> Check:
     async def check() -> str:
         state = read_state(layout, _PROCESS) if name not in record.disable else None
-        if state is not None and is_part(state.pid, layout):
+        if state is not None and is_part(state, layout):
             return ""
         why = await _asked(port, clock)
         if why and state is not None:
