@@ -60,7 +60,7 @@ def test_error_always_backs_off_but_a_rejection_only_while_others_wait(pod):
         for view in (broken, refused):
             queue.put(view)
         assert await _ready(queue, clock) == ["broken", "refused"]
-        queue.failed_for_now(broken)
+        queue.failed_with_error(broken)
         queue.failed(refused, Change.NODE)
         queue.put(_view(pod, "new"))
         queue.something_changed(Change.NODE)
@@ -115,7 +115,7 @@ def test_failed_pod_is_queued_behind_waiting_ones(pod):
         await clock.advance(0.5)
         queue.put(_view(pod, "second"))
         await clock.advance(0.5)
-        queue.failed_for_now(first)
+        queue.failed_with_error(first)
         await clock.advance(1)
         return await _ready(queue, clock)
 

@@ -27,7 +27,7 @@ from kajitori.kit.clock import SystemClock
 from verify.chaos.history import Outcome, Read, Seen, Write, faults
 
 WORKERS, KEYS, CLIENTS, WATCHERS = 3, 4, 7, 3
-WRITES_A_STEP = 150
+WRITES_PER_STEP = 150
 _NAMESPACE, _LABELS, _SELECTOR = "default", {"history": "checked"}, "history=checked"
 _RETRY_S = 0.05
 
@@ -163,9 +163,9 @@ async def _live(layout: Layout, steps: int, seed: int) -> list[str]:
     observer = connect()
     async with Load(connect, seed) as load:
         for step, name in zip(range(steps), itertools.cycle(names)):
-            await load.more(WRITES_A_STEP)
+            await load.more(WRITES_PER_STEP)
             kill(layout, name)
-            await load.more(WRITES_A_STEP)
+            await load.more(WRITES_PER_STEP)
             await workers_up(observer, WORKERS)
             print(f"step {step}: {name} was killed, and serves again", flush=True)
     await observer.close()

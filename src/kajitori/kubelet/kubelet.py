@@ -307,7 +307,7 @@ class Kubelet:
             return
         self.figures.rejections.add(rejection(refused[0]))
         worker.refuse(*refused)
-        worker.tell("Warning", *refused)
+        worker.record_event("Warning", *refused)
 
     def _is_new(self, pod: Object) -> bool:
         """Whether no node agent has seen the pod yet. A pod seen before is taken on again without a check."""
@@ -391,7 +391,7 @@ class Kubelet:
         others = [other for gone in leaving if (other := self.workers.get(uid_of(gone)))]
         for other in others:
             if other.state.end is None:
-                other.tell("Warning", REASON, MESSAGE)
+                other.record_event("Warning", REASON, MESSAGE)
                 other.stop(PodEnd(REASON, MESSAGE))
                 self.figures.preemptions.add("")
         return others

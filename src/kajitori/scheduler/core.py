@@ -141,7 +141,7 @@ class SchedulingCore(SchedulerState):
         pod, decision, nominated = attempt.pod, attempt.decision, attempt.remedy.node
         if attempt.error:
             self.placements.vacate(pod.uid)
-            self.queue.failed_for_now(pod)
+            self.queue.failed_with_error(pod)
         elif attempt.node:
             self.placements.end_nomination(pod.uid)
         else:

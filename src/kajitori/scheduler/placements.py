@@ -133,7 +133,7 @@ class Placements:
         else:
             pod = PodView(latest)
             self._queue.put(pod)
-            self._queue.failed_for_now(pod)
+            self._queue.failed_with_error(pod)
         self.vacate(uid)
         return True
 
@@ -155,7 +155,7 @@ class Placements:
         before = self._cluster.nominated.of(pod.uid)
         uids = tuple(each.uid for each in victims) or (before.victims if before and before.node == node else ())
         self._cluster.nominated[pod.uid] = Nomination(pod, node, uids)
-        self._queue.single_out(pod.uid)
+        self._queue.separate_from_group(pod.uid)
 
     def displace(self, pod: PodView, node: str) -> tuple[PodView, ...]:
         """End the node's nominations of pods with a lower priority than this one, and return those pods."""

@@ -1,6 +1,20 @@
-"""Pods that wait for a node, by rank, then by age. A pod that did not fit waits for a change, then backs off.
+"""The scheduling queue: pods without a node, by rank and then by age.
 
-While no other pod waits, a pod is tried before its back-off ends; only one that failed by an error must wait.
+A known pod is in exactly one of these states (upstream's names):
+
+- active (`_is_ready`): `pop` returns it in its turn.
+- in flight: it was returned by `pop` or `take`. The caller must call `remove`, `failed` or `failed_with_error`; the
+  queue never returns it on its own.
+- unschedulable (`_unschedulable`): it waits for a change in `wakes_on`, for an update of the pod, or for the timeout.
+  A gated pod is here too, and its gate is checked whenever it would become active.
+- backoff (has a timer, and is not unschedulable): it becomes active at `not_before_s`. While no pod is active, it can
+  be popped earlier, unless its last attempt ended in an error.
+
+Changes that happen during the attempt of the last popped pod are recorded in `_missed`, and requeue it if it fails.
+`UNSCHEDULABLE_MAX_S` is the safety net for any other lost wakeup.
+
+Unschedulable pods that the same events help form a group. A woken group releases one pod at a time, so that capacity
+for one pod does not cause thousands of attempts.
 """
 
 import asyncio
@@ -34,7 +48,7 @@ Alike = Callable[[PodView, tuple[Filter, ...]], Hashable | None]
 
 
 @dataclass(slots=True)
-class _Waiting:
+class _QueuedPod:
     """A waiting pod. It failed `attempts` times, and may be tried again from `not_before_s` (monotonic) on."""
 
     pod: PodView
@@ -52,7 +66,7 @@ class _Waiting:
 
 
 class SchedulingQueue:
-    """Holds each pod once: ready, backing off, unschedulable, or being decided. Bounded by the number of pods."""
+    """Holds each pod once, so it is bounded by the number of pods."""
 
     def __init__(
         self,
@@ -76,25 +90,28 @@ class SchedulingQueue:
         self._tenant = tenant
         self._share = share
         self._unschedulable_max_s = unschedulable_max_s
-        self._known: dict[str, _Waiting] = {}
+        self._known: dict[str, _QueuedPod] = {}
         self._ready: dict[Hashable, list[tuple[Order, str]]] = {}
         """A heap per tenant. Entries of pods that are no longer ready are skipped."""
         self._is_ready: set[str] = set()
         self._backing_off: list[tuple[float, Order, str]] = []
+        """A heap by the end of the backoff. Entries of pods that are not in `_is_backing_off` are skipped."""
         self._is_backing_off: set[str] = set()
+        """The pods in backoff that may be popped early."""
         self._unschedulable: set[str] = set()
         self._groups: dict[Hashable, WaitingGroup] = {}
         """The unschedulable pods, grouped by the events that help them: thousands may wait for the same."""
         self._released: dict[Hashable, str] = {}
         """The pod that each woken group has released, until it is tried."""
         self._timers: dict[str, Timer] = {}
+        """At most one per pod: the end of its backoff, or its timeout as unschedulable."""
         self._sequence = 0
         self._wakeup = asyncio.Event()
         self._deciding = ""
         self._missed = Change(0)
-        """Changes that happened while that pod was being decided."""
+        """The changes since `_deciding` was popped."""
         self.incoming: Counter[tuple[str, str]] = Counter()
-        """Pods that entered a part of the queue, by that part and the reason (upstream's words)."""
+        """Counts of the pods that entered a state, by state and event, with upstream's labels."""
 
     def __len__(self) -> int:
         return len(self._known)
@@ -123,7 +140,7 @@ class SchedulingQueue:
         }
 
     def waiting(self) -> list[PodView]:
-        """All pods of `pending`, without those on their way to a node."""
+        """All pods of `pending`, without those in flight."""
         uids = self._is_ready | self._unschedulable | self._timers.keys()
         return [self._known[uid].pod for uid in uids]
 
@@ -144,27 +161,27 @@ class SchedulingQueue:
         """Add a pod without a node, or take its changed specification."""
         waiting = self._known.get(pod.uid)
         if waiting is None:
-            self._known[pod.uid] = _Waiting(pod, self._last_of(pod), self._clock.monotonic())
+            self._known[pod.uid] = _QueuedPod(pod, self._next_order(pod), self._clock.monotonic())
             self._make_ready(pod.uid, "UnscheduledPodAdd")
             return
-        asks_differently = waiting.gated or waiting.pod.spec != pod.spec
+        spec_changed = waiting.gated or waiting.pod.spec != pod.spec
         if waiting.wakes_on & Change.POD_CAME:
             # The pod's own labels matter only to plugins that look at the labels of pods.
-            asks_differently = asks_differently or waiting.pod.labels != pod.labels
+            spec_changed = spec_changed or waiting.pod.labels != pod.labels
         waiting.pod = pod
-        if asks_differently:
-            self._is_tried(pod.uid)
+        if spec_changed:
+            self._detach_from_wakeup(pod.uid)
             if pod.uid in self._unschedulable:
                 self._retry(pod.uid, "UnscheduledPodUpdate")
 
     def remove(self, uid: str) -> None:
         """Drop a pod that has a node or is gone."""
-        self._leave(uid)
-        self._is_tried(uid)
+        self._dequeue(uid)
+        self._detach_from_wakeup(uid)
         self._known.pop(uid, None)
 
     def something_changed(self, event: Event | Change, but: Container[Hashable] = ()) -> None:
-        """Requeue the pods that wait for such a change, except those in `but`, which must have been singled out."""
+        """Requeue the pods that wait for such a change, except those in `but`, which `separate_from_group` has seen."""
         event = Event(event) if isinstance(event, Change) else event
         if event.change not in self._missed:  # a union of flags is slow
             self._missed |= event.change
@@ -188,9 +205,9 @@ class SchedulingQueue:
             elif key != uid:
                 self._released[key] = uid
 
-    def single_out(self, uid: str) -> None:
+    def separate_from_group(self, uid: str) -> None:
         """Take a pod out of its group: from now on `helps` is asked about this pod itself."""
-        self._is_tried(uid)
+        self._detach_from_wakeup(uid)
         if uid in self._unschedulable:
             self._ungroup(uid)
             self._group(uid, uid)
@@ -211,8 +228,8 @@ class SchedulingQueue:
         uid = self._next()
         if not uid:
             return None
-        self._leave(uid)
-        self._is_tried(uid)
+        self._dequeue(uid)
+        self._detach_from_wakeup(uid)
         self._deciding, self._missed = uid, _NOTHING
         return self._known[uid].pod
 
@@ -222,8 +239,8 @@ class SchedulingQueue:
         if waiting is None or self._gate(waiting.pod) is not None:
             return None
         waiting.gated = False
-        self._leave(uid)
-        self._is_tried(uid)
+        self._dequeue(uid)
+        self._detach_from_wakeup(uid)
         return waiting.pod
 
     def activate(self, uid: str, event: str) -> None:
@@ -254,7 +271,7 @@ class SchedulingQueue:
     def failed(
         self, pod: PodView, wakes_on: Change, refused_by: tuple[Filter, ...] = (), *, for_all: bool = False
     ) -> None:
-        """Put a pod aside that did not fit, and will not before such a change.
+        """Mark a pod as unschedulable until a change in `wakes_on`.
 
         A change that frees capacity for one pod wakes all that wait for the same. With `for_all`, the first pod that
         finds the capacity taken sends the others of its group back to wait.
@@ -270,43 +287,43 @@ class SchedulingQueue:
             waiting.order = before
             if group := self._groups.get(key):
                 group.sleep()
-            self._leave(following)
-            self._set_aside(following, key)
-        self._set_aside(pod.uid, key)
+            self._dequeue(following)
+            self._mark_unschedulable(following, key)
+        self._mark_unschedulable(pod.uid, key)
         self.incoming["unschedulable", "ScheduleAttemptFailure"] += 1
         if missed:
             self._retry(pod.uid, "ScheduleAttemptFailure")
 
-    def failed_for_now(self, pod: PodView) -> None:
+    def failed_with_error(self, pod: PodView) -> None:
         """Retry after the back-off: something else went wrong, such as a binding that the server did not accept."""
         if self._failed(pod, error=True) is not None:
             self._retry(pod.uid, "ScheduleAttemptFailure")
 
-    def _failed(self, pod: PodView, *, error: bool) -> _Waiting | None:
+    def _failed(self, pod: PodView, *, error: bool) -> _QueuedPod | None:
         waiting = self._known.get(pod.uid)
         if waiting is not None:
-            self._is_tried(pod.uid)
+            self._detach_from_wakeup(pod.uid)
             waiting.attempts += 1
             waiting.errors = waiting.errors + 1 if error else 0
             delay_s = self._backoff.delay_s(waiting.errors or waiting.attempts)
             waiting.not_before_s = self._clock.monotonic() + delay_s
-            waiting.order = self._last_of(waiting.pod)
-            self._leave(pod.uid)
+            waiting.order = self._next_order(waiting.pod)
+            self._dequeue(pod.uid)
         return waiting
 
-    def _last_of(self, pod: PodView) -> Order:
+    def _next_order(self, pod: PodView) -> Order:
         self._sequence += 1
         return self._rank(pod), self._clock.monotonic(), self._sequence
 
-    def _is_tried(self, uid: str) -> None:
-        """The pod is tried, asks for something else, or is gone: a result for its group no longer concerns it."""
+    def _detach_from_wakeup(self, uid: str) -> None:
+        """The pod is tried, changed or removed. If a woken group had released it, release the group's next pod."""
         waiting = self._known.get(uid)
         if waiting and self._released.get(waiting.group) == uid:
             del self._released[waiting.group]
             self._release(waiting.group)
 
-    def _leave(self, uid: str) -> None:
-        """Take the pod out of every part of the queue."""
+    def _dequeue(self, uid: str) -> None:
+        """Remove the pod from its state; it stays known."""
         self._is_ready.discard(uid)
         self._is_backing_off.discard(uid)
         if uid in self._unschedulable:
@@ -328,11 +345,11 @@ class SchedulingQueue:
         if not self._groups[key].members:
             del self._groups[key]
 
-    def _key_of(self, waiting: _Waiting) -> Hashable:
+    def _key_of(self, waiting: _QueuedPod) -> Hashable:
         alike = self._alike(waiting.pod, waiting.refused_by)
         return waiting.pod.uid if alike is None else (waiting.wakes_on, self._tenant(waiting.pod), alike)
 
-    def _set_aside(self, uid: str, key: Hashable) -> None:
+    def _mark_unschedulable(self, uid: str, key: Hashable) -> None:
         self._unschedulable.add(uid)
         self._group(uid, key)
         if self._known[uid].wakes_on and self._unschedulable_max_s < inf:
@@ -340,7 +357,7 @@ class SchedulingQueue:
             self._timers[uid] = self._clock.call_later(self._unschedulable_max_s, retry)
 
     def _retry(self, uid: str, event: str) -> None:
-        self._leave(uid)
+        self._dequeue(uid)
         waiting = self._known[uid]
         delay_s = waiting.not_before_s - self._clock.monotonic()
         if delay_s <= 0:
@@ -350,10 +367,10 @@ class SchedulingQueue:
         self._timers[uid] = self._clock.call_later(delay_s, lambda: self._make_ready(uid, "BackoffComplete"))
         if not waiting.errors:
             self._is_backing_off.add(uid)
-            self._may_be_early(uid, waiting)
+            self._push_backoff(uid, waiting)
             self._wakeup.set()
 
-    def _may_be_early(self, uid: str, waiting: _Waiting) -> None:
+    def _push_backoff(self, uid: str, waiting: _QueuedPod) -> None:
         if len(self._backing_off) > 2 * len(self._known) + 64:
             # Drops the entries of pods whose back-off has ended.
             self._backing_off = [entry for entry in self._backing_off if entry[2] in self._is_backing_off]
@@ -361,14 +378,14 @@ class SchedulingQueue:
         heapq.heappush(self._backing_off, (floor(waiting.not_before_s / WINDOW_S), waiting.order, uid))
 
     def _make_ready(self, uid: str, event: str) -> None:
-        self._leave(uid)
+        self._dequeue(uid)
         waiting = self._known[uid]
         held = self._gate(waiting.pod)
         waiting.gated = held is not None
         if held is not None:
             waiting.wakes_on = held
-            self._is_tried(uid)
-            self._set_aside(uid, uid)
+            self._detach_from_wakeup(uid)
+            self._mark_unschedulable(uid, uid)
             self.incoming["gated", event] += 1
             return
         self._is_ready.add(uid)

@@ -1,6 +1,16 @@
-"""The one thread that writes. It puts all waiting commits into one transaction, with one fsync for them all.
+"""Group commit: one writer thread puts all waiting commits into one transaction, with one fsync.
 
-Compaction (`sqlite_compaction`) runs in steps: one after every `WRITES_A_STEP` writes, and more while nobody writes.
+Invariants:
+
+- Every request gets exactly one outcome, in the order of submission. The caller matches them by position.
+- Commits are decided in that order, each against the result of the earlier ones. A conflict fails only its own commit.
+  Each change gets the next revision, without gaps.
+- Outcomes are published only after the transaction is on disk, so no writer or watcher learns of a change that a crash
+  could undo. A crash before that loses the whole group or nothing.
+- If the transaction fails, every commit of the group gets the error, and `newest` is restored. After a failed fsync,
+  that error says that the outcome is unknown: the group may still be in the file at the next start.
+
+Compaction (`sqlite_compaction`) runs in steps: one after every `WRITES_PER_STEP` writes, and more while idle.
 """
 
 import logging
@@ -36,7 +46,7 @@ logger = logging.getLogger(__name__)
 # A larger group would make its first member wait for the last.
 GROUP_MAX = 512
 # Two revisions are swept for each one written, so that a backlog shrinks under any load.
-WRITES_A_STEP = STEP_REVISIONS // 2
+WRITES_PER_STEP = STEP_REVISIONS // 2
 # After this long without a request there is time for a step of compaction.
 QUIET_S = 0.02
 # After this long without a write, the page cache is not worth its 2 MB: the kernel has the same pages.
@@ -82,7 +92,7 @@ class Writer(threading.Thread):
         history_revisions: int,
         checkpoints: Checkpoints | None = None,
     ) -> None:
-        """Without `checkpoints` SQLite makes its own, which hold up the writes."""
+        """Without `checkpoints` SQLite makes its own, which block the writes."""
         super().__init__(name="store-writer", daemon=True)
         self._path = path
         self._connection = connection
@@ -91,7 +101,7 @@ class Writer(threading.Thread):
         self._statements = GroupStatements(connection)
         self._compaction = Compaction(connection, history_revisions)
         self._checkpoints = checkpoints
-        self._resting = False
+        self._compaction_failed = False
         self._written = 0
         self.newest: Revision = read_meta(connection)["revision"]
 
@@ -101,7 +111,7 @@ class Writer(threading.Thread):
     def run(self) -> None:
         while True:
             began_s = time.monotonic()
-            group = self._waiting()
+            group = self._next_group()
             if time.monotonic() - began_s > IDLE_S:
                 self._connection.release_memory()
             commits = [request for request in group if isinstance(request, Commit)]
@@ -110,27 +120,27 @@ class Writer(threading.Thread):
                 self._publish(self._commit(commits))
             for request in rest:
                 if isinstance(request, Compact):
-                    self._publish([self._forget(request.before)])
+                    self._publish([self._compact(request.before)])
                 elif isinstance(request, Stop):
-                    # On a full disk the log stays, and the next opening works it off.
+                    # On a full disk the WAL stays, and the next open replays it.
                     with suppress(apsw.Error):
                         self._close()
                     self._publish([Outcome(self.newest)])
                     return
             if self._checkpoints is not None:
                 self._checkpoints.after_commit()
-            self._tidy(len(commits), quiet=not group)
+            self._compact_step(len(commits), quiet=not group)
 
     def _close(self) -> None:
         if self._checkpoints is not None:
             self._checkpoints.close()
         self._connection.close()
 
-    def _waiting(self) -> list[Request]:
+    def _next_group(self) -> list[Request]:
         """The waiting commits, up to GROUP_MAX. A request of another type ends the group as its last member. Empty when
-        there is time to tidy up."""
+        there is time for compaction."""
         try:
-            pending = self._compaction.pending and not self._resting
+            pending = self._compaction.pending and not self._compaction_failed
             group = [self._queue.get(timeout=QUIET_S if pending else None)]
         except queue.Empty:
             return []
@@ -151,7 +161,7 @@ class Writer(threading.Thread):
                 if events:
                     self._statements.store(events)
         except Exception as error:
-            # Whatever the error was, this thread must live on: all other writes depend on it.
+            # Whatever the error was, this thread must survive: all other writes depend on it.
             self.newest = newest
             if not isinstance(error, Unavailable):
                 logger.exception("a group of %d writes failed", len(commits))
@@ -180,7 +190,7 @@ class Writer(threading.Thread):
         self.newest = revision
         return Outcome(revision, event)
 
-    def _forget(self, before: Revision) -> Outcome:
+    def _compact(self, before: Revision) -> Outcome:
         try:
             with unavailable(self._path):
                 self._compaction.forget(before)
@@ -188,19 +198,19 @@ class Writer(threading.Thread):
             return Outcome(error)
         return Outcome(self._compaction.oldest)
 
-    def _tidy(self, written: int, *, quiet: bool) -> None:
+    def _compact_step(self, written: int, *, quiet: bool) -> None:
         """Run the compaction that is due. An error is not raised: the next write meets a full disk itself, and this is
         tried again after it."""
         self._written += written
         try:
             with unavailable(self._path):
                 self._compaction.bound(self.newest)
-                while self._compaction.pending and (quiet or self._written >= WRITES_A_STEP):
+                while self._compaction.pending and (quiet or self._written >= WRITES_PER_STEP):
                     self._compaction.step()
-                    self._written -= WRITES_A_STEP
+                    self._written -= WRITES_PER_STEP
                     quiet = False
         except Unavailable:
-            self._resting = True
+            self._compaction_failed = True
         else:
-            self._resting = False
-        self._written = max(0, min(self._written, WRITES_A_STEP))
+            self._compaction_failed = False
+        self._written = max(0, min(self._written, WRITES_PER_STEP))

@@ -4,16 +4,16 @@ between."""
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from kajitori.apiserver.watch_cache.dispatch import BUSY_S, MANY, REST_S, RESTS_MAX, TOLD_A_TURN, Outbox
+from kajitori.apiserver.watch_cache.dispatch import BUSY_S, MANY, PAUSE_S, PAUSES_MAX, WATCHERS_PER_TURN, Outbox
 from kajitori.kit.clock import VirtualClock
 
 
 class Crowd:
     """A sender with this number of watchers."""
 
-    def __init__(self, size: int, *, lone: bool = True) -> None:
+    def __init__(self, size: int, *, has_single_line: bool = True) -> None:
         self._left = size
-        self.lone = lone
+        self.has_single_line = has_single_line
         self.told = 0
 
     def send(self, room: int) -> int:
@@ -43,17 +43,21 @@ async def tell_many(outbox: Outbox) -> None:
 async def tell(outbox: Outbox, size: int) -> None:
     crowd = Crowd(size)
     outbox.add(crowd)
-    for _ in range(size // TOLD_A_TURN + 2):
+    for _ in range(size // WATCHERS_PER_TURN + 2):
         await turn()
     assert crowd.told == size
 
 
 def test_large_fan_out_is_spread_over_loop_iterations() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
-        first, second = Crowd(TOLD_A_TURN + 1), Crowd(TOLD_A_TURN)
+        first, second = Crowd(WATCHERS_PER_TURN + 1), Crowd(WATCHERS_PER_TURN)
         outbox.add(first)
         outbox.add(second)
-        for told in ((TOLD_A_TURN, 0), (TOLD_A_TURN + 1, TOLD_A_TURN - 1), (TOLD_A_TURN + 1, TOLD_A_TURN)):
+        for told in (
+            (WATCHERS_PER_TURN, 0),
+            (WATCHERS_PER_TURN + 1, WATCHERS_PER_TURN - 1),
+            (WATCHERS_PER_TURN + 1, WATCHERS_PER_TURN),
+        ):
             await turn()
             assert (first.told, second.told) == told
 
@@ -62,12 +66,12 @@ def test_large_fan_out_is_spread_over_loop_iterations() -> None:
 
 def test_watcher_added_during_a_round_is_served_in_the_next() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
-        crowd, late = Crowd(TOLD_A_TURN + 1), Crowd(1)
+        crowd, late = Crowd(WATCHERS_PER_TURN + 1), Crowd(1)
         outbox.add(crowd)
         await turn()
         outbox.add(late)
         await turn()
-        assert (crowd.told, late.told) == (TOLD_A_TURN + 1, 0)
+        assert (crowd.told, late.told) == (WATCHERS_PER_TURN + 1, 0)
         for _ in range(2):
             await turn()
         assert late.told == 1
@@ -78,17 +82,17 @@ def test_watcher_added_during_a_round_is_served_in_the_next() -> None:
 def test_round_after_a_large_round_pauses_a_bounded_number_of_times() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
         await tell_many(outbox)
-        crowd = Crowd((RESTS_MAX + 3) * TOLD_A_TURN)
+        crowd = Crowd((PAUSES_MAX + 3) * WATCHERS_PER_TURN)
         outbox.add(crowd)
         await turn()
-        for rests in range(RESTS_MAX):
-            assert crowd.told == (rests + 1) * TOLD_A_TURN
-            await clock.advance(REST_S * 0.9)
-            assert crowd.told == (rests + 1) * TOLD_A_TURN
-            await clock.advance(REST_S * 0.11)
+        for rests in range(PAUSES_MAX):
+            assert crowd.told == (rests + 1) * WATCHERS_PER_TURN
+            await clock.advance(PAUSE_S * 0.9)
+            assert crowd.told == (rests + 1) * WATCHERS_PER_TURN
+            await clock.advance(PAUSE_S * 0.11)
         for _ in range(2):
             await turn()
-        assert crowd.told == (RESTS_MAX + 3) * TOLD_A_TURN
+        assert crowd.told == (PAUSES_MAX + 3) * WATCHERS_PER_TURN
 
     run(test)
 
@@ -96,17 +100,17 @@ def test_round_after_a_large_round_pauses_a_bounded_number_of_times() -> None:
 def test_paused_round_resumes_when_more_events_are_pending() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
         await tell_many(outbox)
-        crowd = Crowd(5 * TOLD_A_TURN, lone=False)
+        crowd = Crowd(5 * WATCHERS_PER_TURN, has_single_line=False)
         outbox.add(crowd)
         for turns in range(3):
             await turn()
-            assert crowd.told == (turns + 1) * TOLD_A_TURN
-        crowd.lone = True
+            assert crowd.told == (turns + 1) * WATCHERS_PER_TURN
+        crowd.has_single_line = True
         for _ in range(3):
             await turn()
-        assert crowd.told == 4 * TOLD_A_TURN
-        await clock.advance(REST_S)
-        assert crowd.told == 5 * TOLD_A_TURN
+        assert crowd.told == 4 * WATCHERS_PER_TURN
+        await clock.advance(PAUSE_S)
+        assert crowd.told == 5 * WATCHERS_PER_TURN
 
     run(test)
 
@@ -115,11 +119,11 @@ def test_infrequent_changes_are_delivered_without_pauses() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
         await tell_many(outbox)
         await clock.advance(BUSY_S)
-        crowd = Crowd(3 * TOLD_A_TURN)
+        crowd = Crowd(3 * WATCHERS_PER_TURN)
         outbox.add(crowd)
         for _ in range(3):
             await turn()
-        assert crowd.told == 3 * TOLD_A_TURN
+        assert crowd.told == 3 * WATCHERS_PER_TURN
 
     run(test)
 
@@ -135,9 +139,9 @@ def test_small_round_does_not_delay_the_next() -> None:
 def test_few_watchers_are_served_without_delay() -> None:
     async def test(clock: VirtualClock, outbox: Outbox) -> None:
         for _ in range(5):
-            few = Crowd(TOLD_A_TURN - 1)
-            outbox.add(few)
+            small = Crowd(WATCHERS_PER_TURN - 1)
+            outbox.add(small)
             await turn()
-            assert few.told == TOLD_A_TURN - 1
+            assert small.told == WATCHERS_PER_TURN - 1
 
     run(test)

@@ -52,7 +52,7 @@ def test_write_from_another_server_is_decoded(tmp_path: Path) -> None:
 
     async def scenario(world: World) -> None:
         cache, key = world.server.cache, "/registry/core/configmaps/other/x"
-        cache.under_way[key] = (
+        cache.pending_writes[key] = (
             b'{"metadata":{"name":"x","labels":{"of":"ours"}}}',
             {"metadata": {"labels": {"of": "ours"}}},
         )
@@ -68,13 +68,13 @@ def test_write_from_another_server_is_decoded(tmp_path: Path) -> None:
 def test_pending_writes_are_bounded_while_the_datastore_watch_stalls(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kajitori.apiserver.watch_cache.cache.UNDER_WAY_MAX", 2)
+    monkeypatch.setattr("kajitori.apiserver.watch_cache.cache.PENDING_WRITES_MAX", 2)
 
     async def scenario(world: World) -> None:
         await world.server.cache.close()
         for name in "xyz":
             await world.make("/api/v1/namespaces/other/configmaps", {"metadata": {"name": name}})
-        assert len(world.server.cache.under_way) == 2
+        assert len(world.server.cache.pending_writes) == 2
 
     within(tmp_path, scenario)
 

@@ -20,7 +20,7 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.server import ApiServerConfig
 from kajitori.apiserver.siblings import Siblings, committed, shared_memory
-from kajitori.apiserver.workers.switchboard import Switchboard
+from kajitori.apiserver.workers.call_router import CallRouter
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.link import Link
 from tests.support.apiserver.kms import Plugin
@@ -51,15 +51,15 @@ class Worker:
 
 
 async def start(stack, folder, clock):
-    memory, switchboard, workers = shared_memory(2), Switchboard(clock, lambda path: ()), []
+    memory, router, workers = shared_memory(2), CallRouter(clock, lambda path: ()), []
     host = await stack.enter_async_context(hosted(folder / "db", committed(memory)))
     for number in (1, 2):
-        links = Link(switchboard.handlers), Link({})
+        links = Link(router.handlers), Link({})
         for link, end in zip(links, socket.socketpair(), strict=True):
             await link.open(end)
             stack.callback(link.close)
         links[0].handlers["others stopped"] = lambda: asyncio.sleep(0)
-        switchboard.add(number, links[0])
+        router.add(number, links[0])
         siblings, replica = Siblings(number, "server", memory, links[1], clock), await host.replica()
         secured = secured_server(
             folder / "pki",

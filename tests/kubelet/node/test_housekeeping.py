@@ -118,7 +118,7 @@ def test_pod_above_its_storage_limit_is_evicted_at_the_next_check(tmp_path):
     told, stopped = [], []
     worker = SimpleNamespace(
         state=PodState(writer(size_limit="1Mi")),
-        tell=lambda *words: told.append(words),
+        record_event=lambda *words: told.append(words),
         stop=stopped.append,
     )
     clock = VirtualClock()

@@ -100,7 +100,7 @@ async def put(
         note = backend.notes.of(origin) if backend.notes is not None else b""
         return await backend.storage.commit(Put(key, value, note), expect)
     except BaseException:
-        backend.cache.under_way.pop(key, None)
+        backend.cache.pending_writes.pop(key, None)
         raise
 
 

@@ -424,7 +424,7 @@ async def open_watch(
         if after > backend.cache.revision:
             await backend.cache.reached(after)
         if not everything:
-            await backend.cache.reach_back(kind, after)
+            await backend.cache.load_history(kind, after)
         backlog = _existing(kind, selection) if everything else _missed(kind, selection, after)
     except (TooOld, Timeout) as error:
         too_old = str(error)

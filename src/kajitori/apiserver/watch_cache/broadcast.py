@@ -2,6 +2,9 @@
 
 An event costs the same for one watcher as for hundreds until it is written to their connections. A slow watcher stays
 behind in the log without a copy of its own; one that falls too far behind must list again.
+
+Invariant: `end - len(_lines) <= member.at <= end` for every member. A line is dropped only when all members have it, so
+each member gets every line after it joined exactly once and in order, or is expired.
 """
 
 import logging
@@ -14,13 +17,13 @@ from kajitori.apiserver.watch_cache.selection import Selection
 
 log = logging.getLogger(__name__)
 
-FEW = 8
+SMALL_GROUP_MAX = 8
 """Groups up to this size are never queued behind a large one."""
 LINES_MAX = 4096
 LINES_BYTES = 64 << 20
 """How far a watcher may fall behind, beyond what its connection buffers. All watchers share the bytes of the log."""
 WRITE_BYTES = 64 * 1024
-"""Bytes that are written to a connection before it is asked whether it takes more."""
+"""Bytes that are written to a connection between two checks for backpressure."""
 
 Line = Callable[[CachedEvent, str], bytes]
 """Encodes an event of a type as one line of the stream, including the newline."""
@@ -31,7 +34,7 @@ def plain_line(event: CachedEvent, type: str) -> bytes:
 
 
 class _Deferred:
-    """Stands for a line that is encoded only when a member takes it. Until then, all audiences share the event."""
+    """A line that is encoded only when a member needs it. Until then, all groups share the event."""
 
     __slots__ = ("event", "type")
 
@@ -46,8 +49,8 @@ class _Deferred:
 class Member(Protocol):
     at: int
     """The member's position in the log: the number of lines that it has received, or that came before it joined."""
-    flowing: bool
-    """Whether the audience's lines can be written to it."""
+    is_live: bool
+    """Whether it has sent its backlog and has not ended, so that the group's lines can be written to it."""
 
     def catch_up(self) -> None: ...
 
@@ -57,13 +60,13 @@ class Member(Protocol):
 
 
 class Outboxes(NamedTuple):
-    """Large groups have their own outbox, so that a lone controller never waits until hundreds of others are served."""
+    """Large groups have their own outbox, so that a single watcher never waits behind hundreds of others."""
 
-    few: Outbox
-    crowds: Outbox
+    small: Outbox
+    large: Outbox
 
 
-class Audience:
+class WatchGroup:
     """A single `Watcher` of a kind that stands for all its members. `on_empty` is called when the last one has left."""
 
     def __init__(self, selection: Selection, line: Line, outboxes: Outboxes, on_empty: Callable[[], None]) -> None:
@@ -77,8 +80,10 @@ class Audience:
         self._lines: list[bytes | _Deferred] = []
         self._bytes = 0
         self._round: list[Member] | None = None
+        """The members that the current round has yet to serve. None between rounds."""
         self._round_until = 0
-        self._waits = False
+        self._is_scheduled = False
+        """Whether the group is in an outbox."""
         self._cut: Sequence[bytes] = ()
         self._cut_at = self._cut_end = 0
 
@@ -133,10 +138,10 @@ class Audience:
         self._lines.append(line)
         self._bytes += len(line)
         self.end += 1
-        if not self._waits:
+        if not self._is_scheduled:
             self._wait()
         if len(self._lines) > LINES_MAX or self._bytes > LINES_BYTES:
-            self._leave_behind()
+            self._expire_laggards()
 
     def expire(self, message: str) -> None:
         for member in list(self._members):
@@ -147,11 +152,11 @@ class Audience:
             member.close()
 
     def _wait(self) -> None:
-        self._waits = True
-        (self._outboxes.few if len(self._members) <= FEW else self._outboxes.crowds).add(self)
+        self._is_scheduled = True
+        (self._outboxes.small if len(self._members) <= SMALL_GROUP_MAX else self._outboxes.large).add(self)
 
-    def _leave_behind(self) -> None:
-        self._forget_told()
+    def _expire_laggards(self) -> None:
+        self._drop_delivered()
         kept, kept_bytes = 0, 0
         for line in reversed(self._lines):
             kept_bytes += len(line)
@@ -160,33 +165,33 @@ class Audience:
             kept += 1
         for member in [member for member in self._members if member.at < self.end - kept]:
             member.expire(f"the watch fell {kept} events behind and was closed: list again")
-        self._forget_told()
+        self._drop_delivered()
 
     # Called by the outbox
 
     @property
-    def lone(self) -> bool:
+    def has_single_line(self) -> bool:
         if self._round is None:
             return self.end - self._round_until == 1
         return bool(self._round) and self.end - self._round[-1].at == 1
 
-    def send(self, room: int) -> int:
+    def send(self, limit: int) -> int:
         if self._round is None:
             self._round = list(self._members)
             self._round.reverse()  # members are taken from the end, in the order in which they joined
             self._round_until = self.end
-        round, told = self._round, 0
-        while round and told < room:
+        round, served = self._round, 0
+        while round and served < limit:
             member = round.pop()
-            if member.flowing:
-                self._tell(member)
-                told += 1
-        if told < room:
+            if member.is_live:
+                self._deliver(member)
+                served += 1
+        if served < limit:
             self._end_round()
-        return told
+        return served
 
     @staticmethod
-    def _tell(member: Member) -> None:
+    def _deliver(member: Member) -> None:
         try:
             member.catch_up()
         except Exception:
@@ -195,15 +200,15 @@ class Audience:
 
     def _end_round(self) -> None:
         self._round = None
-        self._forget_told()
-        self._waits = False
+        self._drop_delivered()
+        self._is_scheduled = False
         if self.end > self._round_until:
             self._wait()
 
-    def _forget_told(self) -> None:
+    def _drop_delivered(self) -> None:
         first = self.end - len(self._lines)
-        told = min((member.at for member in self._members), default=self.end) - first
-        if told > 0:
-            self._bytes -= sum(map(len, self._lines[:told]))
-            del self._lines[:told]
+        served = min((member.at for member in self._members), default=self.end) - first
+        if served > 0:
+            self._bytes -= sum(map(len, self._lines[:served]))
+            del self._lines[:served]
             self._cut, self._cut_end = (), 0

@@ -1,7 +1,17 @@
 """The whole cache: passes the events of one watch of the store to the kinds, and waits for revisions.
 
-A single watch for everything, rather than one for each kind, makes the cache's revision comparable with the store's:
-when the cache has seen revision N, no kind lacks anything up to N.
+Invariants:
+
+- Every kind has all changes up to `revision`, which a single watch for all kinds makes possible. During a rebuild the
+  objects are replaced without yielding, so no reader sees a mixture.
+- Reads and in-process subscribers see a change when it is applied. Watchers get it in a later iteration of the event
+  loop, in revision order. `deliver` flushes such events before a watcher joins and before a bookmark is sent, so a
+  watcher gets no event twice, and a bookmark never overtakes an event.
+
+The cache is either following the store's watch or rebuilding. A failed watch resumes from `revision` and loses nothing.
+If that revision is compacted, or an event cannot be applied, the cache rebuilds: it reads all objects, gives the
+differences to subscribers, and ends every watch with 410. Until then it serves its last state, and reads that need a
+newer revision time out after `FRESH_WAIT_S`.
 """
 
 import asyncio
@@ -15,7 +25,7 @@ from kajitori.api.errors import Timeout
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.apiserver.store.documents import ROOT, prefix_of, stored_resource
-from kajitori.apiserver.watch_cache.broadcast import Audience, Line, Outboxes
+from kajitori.apiserver.watch_cache.broadcast import Line, Outboxes, WatchGroup
 from kajitori.apiserver.watch_cache.dispatch import Outbox
 from kajitori.apiserver.watch_cache.entry import CachedEvent
 from kajitori.apiserver.watch_cache.events_before_start import EarlierEvents
@@ -32,9 +42,9 @@ FRESH_WAIT_S = 3.0
 """How long a read waits for the cache to reach a revision (upstream's limit)."""
 BOOKMARK_S = 60.0
 PAGE = 5000
-UNDER_WAY_MAX = 10_000
-"""Writes that are remembered until the watch shows them. There are more only while the store takes writes, but its
-watch stands still; they are decoded."""
+PENDING_WRITES_MAX = 10_000
+"""Writes that are remembered until the watch shows them. The limit is reached only if the store accepts writes while
+its watch is stalled; further writes are then decoded from their events."""
 
 
 class Recorder(Protocol):
@@ -55,15 +65,17 @@ class WatchCache:
         self._bookmark_s = bookmark_s
         self._kinds: dict[str, KindCache] = {}
         self._waiting: list[tuple[int, int, asyncio.Future[None]]] = []
+        """A heap of the reads that wait for a revision."""
         self._sequence = 0
         self._follower: asyncio.Task[None] | None = None
         self._bookmark_timer: Timer | None = None
         self._bookmarks: dict[Callable[[], None], None] = {}
-        self._untold: list[tuple[KindCache, CachedEvent]] = []
+        self._undelivered: list[tuple[KindCache, CachedEvent]] = []
+        """Applied events that watchers have not been given, in order. If there is one, `deliver` is scheduled."""
         self._earlier = EarlierEvents(storage, clock)
         self._outboxes = Outboxes(Outbox(clock), Outbox(clock))
         self.revision = 0
-        self.under_way: dict[str, tuple[bytes, Object]] = {}
+        self.pending_writes: dict[str, tuple[bytes, Object]] = {}
         """This server's writes that the watch has not shown yet, by key: their bytes, and the objects that they mean,
         so that nobody decodes them. The server's parts share the objects, which must not change any more."""
         self.pending_pods = PendingPods()
@@ -72,8 +84,8 @@ class WatchCache:
 
     def expect(self, key: str, value: bytes, document: Object) -> None:
         """Remember a write that is about to begin."""
-        if len(self.under_way) < UNDER_WAY_MAX:
-            self.under_way[key] = value, document
+        if len(self.pending_writes) < PENDING_WRITES_MAX:
+            self.pending_writes[key] = value, document
 
     async def start(self) -> None:
         """Reads the store page by page, so that its objects are never in memory twice."""
@@ -126,25 +138,25 @@ class WatchCache:
                 kind.bind(stored)
         return kind
 
-    def audience(self, kind: KindCache, selection: Selection, line: Line) -> Audience:
-        """The audience for a watcher that begins now and knows everything up to now."""
-        self.tell()
-        return kind.audience(selection, line, self._outboxes)
+    def group(self, kind: KindCache, selection: Selection, line: Line) -> WatchGroup:
+        """The group for a watcher that starts at the current revision."""
+        self.deliver()
+        return kind.group(selection, line, self._outboxes)
 
     def kinds(self) -> list[KindCache]:
         return list(self._kinds.values())
 
-    async def reach_back(self, kind: KindCache, after: int) -> None:
+    async def load_history(self, kind: KindCache, after: int) -> None:
         """Call this before a watch begins at a revision: the store may still have events from before the cache was
         filled."""
         if after < kind.oldest:
-            await self._earlier.reach_back(kind, after)
+            await self._earlier.load_history(kind, after)
 
     # Following the store
 
     async def _follow(self) -> None:
-        """Follow the store until `close`. After every failure this begins again, because reads wait in vain for a cache
-        that stands still."""
+        """Follow the store until `close`. Every failure is retried, because a stalled cache blocks consistent
+        reads."""
         backoff, failures, behind = Backoff(initial_s=0.1, max_s=1.0), 0, False
         while True:
             try:
@@ -155,7 +167,7 @@ class WatchCache:
                     failures = 0
                     kind = self._of_key(event.key)
                     self.revision = event.revision
-                    self._take_in(kind, event.key[len(kind.prefix) :], event.record, event.revision)
+                    self._apply(kind, event.key[len(kind.prefix) :], event.record, event.revision)
                     if self.recorder is not None:
                         self.recorder.take(event)
                     self.on_change()
@@ -180,7 +192,7 @@ class WatchCache:
             if failures:
                 await self._clock.sleep(backoff.delay_s(failures))
 
-    def _take_in(self, kind: KindCache, key: str, record: Record | None, revision: int) -> None:
+    def _apply(self, kind: KindCache, key: str, record: Record | None, revision: int) -> None:
         """Reads see a change at once. Watchers get it in the next turn of the event loop, together with all others that
         have arrived: the client that wrote gets its response before hundreds of watchers get the event."""
         document = self._written(record) if record is not None else None
@@ -189,30 +201,30 @@ class WatchCache:
             return
         if kind.resource is POD:
             self.pending_pods.follow(event, document)
-        if not self._untold:
-            asyncio.get_running_loop().call_soon(self.tell)
-        self._untold.append((kind, event))
+        if not self._undelivered:
+            asyncio.get_running_loop().call_soon(self.deliver)
+        self._undelivered.append((kind, event))
 
     def _written(self, record: Record) -> Object | None:
         """The decoded record, if it was written here just now."""
-        value, document = self.under_way.get(record.key, (b"", {}))
+        value, document = self.pending_writes.get(record.key, (b"", {}))
         if value != record.value:
             return None
-        del self.under_way[record.key]
+        del self.pending_writes[record.key]
         return {**document, "metadata": {**document["metadata"], "resourceVersion": str(record.modified)}}
 
-    def tell(self) -> None:
+    def deliver(self) -> None:
         """Sends all known changes to the watchers at once. This must precede a bookmark, which promises that they have
         them."""
-        untold, self._untold = self._untold, []
-        for kind, event in untold:
-            kind.tell(event)
+        undelivered, self._undelivered = self._undelivered, []
+        for kind, event in undelivered:
+            kind.deliver(event)
 
     async def _rebuild(self) -> None:
         """The cache is too far behind to follow the watch: reads everything and applies the differences."""
         records, revision = await self._everything()
-        self.tell()
-        self.under_way.clear()
+        self.deliver()
+        self.pending_writes.clear()
         seen: dict[KindCache, set[str]] = {kind: set() for kind in self._kinds.values()}
         for kind in self._kinds.values():
             kind.forget_history(revision)
@@ -222,11 +234,11 @@ class WatchCache:
             seen.setdefault(kind, set()).add(key)
             held = kind.get(key)
             if held is None or held.revision != record.modified:
-                self._take_in(kind, key, record, revision)
+                self._apply(kind, key, record, revision)
         for kind, kept in seen.items():
             for key in kind.held_keys():
                 if key not in kept:
-                    self._take_in(kind, key, None, revision)
+                    self._apply(kind, key, None, revision)
             kind.forget_history(revision)
         self.revision = revision
         if self.recorder is not None:
@@ -277,7 +289,7 @@ class WatchCache:
 
     # Bookmarks: one timer for all watchers, which runs only while some of them want bookmarks
 
-    def every_minute(self, send: Callable[[], None]) -> Callable[[], None]:
+    def subscribe_bookmarks(self, send: Callable[[], None]) -> Callable[[], None]:
         self._bookmarks[send] = None
         if self._bookmark_timer is None:
             self._bookmark_timer = self._clock.call_later(self._bookmark_s, self._send_bookmarks)
@@ -289,7 +301,7 @@ class WatchCache:
 
     def _send_bookmarks(self) -> None:
         self._bookmark_timer = None
-        self.tell()
+        self.deliver()
         for send in list(self._bookmarks):
             send()
         now_s = self._clock.monotonic()

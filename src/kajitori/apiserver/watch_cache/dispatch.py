@@ -1,14 +1,13 @@
-"""Sends events to watchers: a few watchers in each turn of the event loop, and several changes at once if there are
-many.
+"""Paces the delivery of events: a few watchers per iteration ("turn") of the event loop, with batching under load.
 
-One change may concern hundreds of watchers, and each costs a TLS record and a system call, 15 us together. Sent in one
-go, they would block every request for milliseconds, and take the whole processor when there are many changes. So
-requests are served in between, and changes that arrive meanwhile share the records of the watchers that are served
-later. The busier the server, the less an event costs; with few watchers or few changes, none waits.
+One change can affect hundreds of watchers, and each costs a TLS record and a system call, 15 us together. Serving them
+at once would block every request for milliseconds. So requests run between the turns of a round, and changes that
+arrive meanwhile are batched into the records of the remaining watchers. The busier the server, the less an event costs;
+with few watchers or few changes, no event is delayed.
 
-A round pauses ("rests") when only a single line would be sent next. It does so only a few times, so that its last
-watchers do not wait for both rests and requests. It rests in the middle rather than at the end: a client with many
-watches then gets its events in portions, and answers in between.
+A round pauses when the next watcher would get only one line. It pauses at most `PAUSES_MAX` times, which bounds the
+delay of its last watchers. It pauses in the middle rather than at the end, so that a client with many watches gets its
+events in portions and can react in between.
 """
 
 import asyncio
@@ -17,26 +16,26 @@ from typing import Protocol
 
 from kajitori.kit.clock import Clock
 
-TOLD_A_TURN = 12
+WATCHERS_PER_TURN = 12
 """Watchers that are served in one turn. A request passes through the event loop four times before its response, and
 waits for such a turn each time."""
 MANY = 50
-"""Only a round that follows one with more watchers than this may rest. With fewer, a rest saves nothing: most of them
+"""Only a round that follows one with more watchers than this may pause. With fewer, a pause saves nothing: most of them
 get different changes."""
-REST_S = 0.001
-RESTS_MAX = 6
-"""Most rests in a round. With fewer, few changes are sent together; with more, a change is sent later for little gain
+PAUSE_S = 0.001
+PAUSES_MAX = 6
+"""With fewer pauses per round, few changes are batched; with more, a change is delayed for little gain
 (docs/performance.md)."""
 BUSY_S = 0.005
-"""A round may rest if it begins this soon after one with more than `MANY` watchers."""
+"""A round may pause if it begins this soon after one with more than `MANY` watchers."""
 
 
 class Sender(Protocol):
-    def send(self, room: int) -> int:
-        """Serves at most `room` watchers; returns how many. If there are fewer, the sender is done."""
+    def send(self, limit: int) -> int:
+        """Serves at most `limit` watchers; returns how many. If there are fewer, the sender is done."""
 
     @property
-    def lone(self) -> bool:
+    def has_single_line(self) -> bool:
         """Whether only a single line waits for the next watcher."""
 
 
@@ -47,7 +46,7 @@ class Outbox:
         self._clock = clock
         self._waiting: list[Sender] = []
         self._round: deque[Sender] = deque()
-        self._told = self._rests = 0
+        self._served = self._pauses = 0
         self._busy_until_s = 0.0
         self._scheduled = False
 
@@ -61,31 +60,31 @@ class Outbox:
     def _begin(self) -> None:
         self._round.extend(self._waiting)
         self._waiting.clear()
-        self._told, self._rests = 0, RESTS_MAX if self._clock.monotonic() < self._busy_until_s else 0
+        self._served, self._pauses = 0, PAUSES_MAX if self._clock.monotonic() < self._busy_until_s else 0
         self._turn()
 
     def _turn(self) -> None:
-        senders, room = self._round, TOLD_A_TURN
-        while senders and room:
-            told = senders[0].send(room)
-            if told < room:
+        senders, limit = self._round, WATCHERS_PER_TURN
+        while senders and limit:
+            served = senders[0].send(limit)
+            if served < limit:
                 senders.popleft()
-            room -= told
-            self._told += told
+            limit -= served
+            self._served += served
         if senders:
-            self._pause(rest=self._rests > 0 and senders[0].lone)
+            self._yield(with_delay=self._pauses > 0 and senders[0].has_single_line)
         else:
             self._end_round()
 
-    def _pause(self, *, rest: bool) -> None:
-        if rest:
-            self._rests -= 1
-            self._clock.call_later(REST_S, self._turn)
+    def _yield(self, *, with_delay: bool) -> None:
+        if with_delay:
+            self._pauses -= 1
+            self._clock.call_later(PAUSE_S, self._turn)
         else:
             asyncio.get_running_loop().call_soon(self._turn)
 
     def _end_round(self) -> None:
-        if self._told > MANY:
+        if self._served > MANY:
             self._busy_until_s = self._clock.monotonic() + BUSY_S
         self._scheduled = bool(self._waiting)
         if self._scheduled:

@@ -39,7 +39,7 @@ class EarlierEvents:
         self._clock = clock
         self._turns: WeakKeyDictionary[KindCache, _Turn] = WeakKeyDictionary()
 
-    async def reach_back(self, kind: KindCache, after: Revision) -> None:
+    async def load_history(self, kind: KindCache, after: Revision) -> None:
         """Extends the kind's history back to a revision, if that is possible."""
         try:
             await within(self._clock, PATIENCE_S, self._reach_back(kind, after))
@@ -51,11 +51,11 @@ class EarlierEvents:
     async def _reach_back(self, kind: KindCache, after: Revision) -> None:
         turn = self._turns.setdefault(kind, _Turn())
         async with turn.lock:
-            oldest, room = kind.oldest, kind.earlier_events_max
-            if after >= oldest or after <= turn.too_far or not room:
+            oldest, limit = kind.oldest, kind.earlier_events_max
+            if after >= oldest or after <= turn.too_far or not limit:
                 return
-            events = await self._storage.history(kind.prefix, after, oldest, room + 1)
-            if len(events) > room:
+            events = await self._storage.history(kind.prefix, after, oldest, limit + 1)
+            if len(events) > limit:
                 turn.too_far = after
                 return
             cached = await self._cached(kind, events)

@@ -8,7 +8,7 @@ from typing import Protocol
 
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
-from kajitori.apiserver.watch_cache.broadcast import Audience, Line, Outboxes
+from kajitori.apiserver.watch_cache.broadcast import Line, Outboxes, WatchGroup
 from kajitori.apiserver.watch_cache.entry import ADDED, CachedEvent, Entry
 from kajitori.apiserver.watch_cache.key_order import KeyOrder
 from kajitori.apiserver.watch_cache.selection import TRIGGER_FIELDS, Selection, Trigger
@@ -85,7 +85,7 @@ class KindCache:
         self._trimmed = False
         self._broad: _BySelection = {}
         self._triggered: dict[Trigger, _BySelection] = {}
-        self._audiences: dict[tuple[Selection, Line], Audience] = {}
+        self._groups: dict[tuple[Selection, Line], WatchGroup] = {}
         self._subscribers: list[Subscriber] = []
         self._replaced_bytes = 0
         self.size_bytes = 0
@@ -177,7 +177,7 @@ class KindCache:
         self, key: str, record: Record | None, revision: int, now_s: float, document: Object | None = None
     ) -> CachedEvent | None:
         """Applies one change from the store; `record` None is a deletion, and `document` the decoded record, if the
-        caller has it. Subscribers are called at once, watchers by `tell`."""
+        caller has it. Subscribers are called at once, watchers by `deliver`."""
         previous = self._entries.get(key)
         if record is None:
             if previous is None:
@@ -202,7 +202,7 @@ class KindCache:
             self._call_subscribers(event, document)
         return event
 
-    def tell(self, event: CachedEvent) -> None:
+    def deliver(self, event: CachedEvent) -> None:
         """Sends an event to every watcher that it concerns."""
         size = event.size
         for by_selection in self._concerned(event):
@@ -276,18 +276,18 @@ class KindCache:
     def watcher_count(self) -> int:
         return sum(watcher.count for watcher in self.watchers())
 
-    def audience(self, selection: Selection, line: Line, outboxes: Outboxes) -> Audience:
-        """The audience of all watchers that get the same changes in the same form."""
+    def group(self, selection: Selection, line: Line, outboxes: Outboxes) -> WatchGroup:
+        """The group of all watchers that get the same changes in the same form."""
         asked = (selection, line)
-        audience = self._audiences.get(asked)
-        if audience is None:
+        group = self._groups.get(asked)
+        if group is None:
 
-            def dismiss() -> None:
-                self.remove_watcher(self._audiences.pop(asked))
+            def remove() -> None:
+                self.remove_watcher(self._groups.pop(asked))
 
-            audience = self._audiences[asked] = Audience(selection, line, outboxes, dismiss)
-            self.add_watcher(audience)
-        return audience
+            group = self._groups[asked] = WatchGroup(selection, line, outboxes, remove)
+            self.add_watcher(group)
+        return group
 
     def add_watcher(self, watcher: Watcher) -> None:
         selection = watcher.selection

@@ -1,4 +1,16 @@
-"""Sends a watch over a connection."""
+"""Sends a watch over a connection.
+
+A watch is in one of these states:
+
+- backlog: it sends the existing objects or past events. Newer events accumulate in its group's log.
+- live (`is_live`): it sends its group's lines. A bookmark is sent only when no line is pending.
+- expired (`_error`): it has left the group and dropped what was unsent. It sends the 410 event when the sink is
+  writable.
+- ended: it holds nothing and writes nothing.
+
+Nothing is written while the sink is not writable; the connection calls `resume` when it is again. Events that are lost
+with a connection need no handling here, because the client resumes from the last revision that it received.
+"""
 
 from collections import deque
 from collections.abc import Callable, Iterable
@@ -20,7 +32,7 @@ LAST_BOOKMARK_S = 2.0
 
 
 class WatchStream:
-    """First sends `backlog`, which has all events up to now, as fast as the peer reads; then the lines of its audience.
+    """First sends `backlog`, which has all events up to now, as fast as the peer reads; then the lines of its group.
     An entry in the backlog is sent as ADDED. With `initial_end`, a bookmark marks the end of the backlog."""
 
     def __init__(
@@ -39,7 +51,7 @@ class WatchStream:
         bookmark_line: Callable[[bytes], bytes] | None = None,
     ) -> None:
         self.at = 0
-        self.flowing = False
+        self.is_live = False
         self._cache = cache
         self._resource = resource
         self._clock = clock
@@ -56,8 +68,8 @@ class WatchStream:
         self._stop_bookmarks: Callable[[], None] | None = None
         self._error = b""
         self._ended = False
-        self._audience = cache.audience(kind, selection, line)
-        self._audience.join(self)
+        self._group = cache.group(kind, selection, line)
+        self._group.join(self)
 
     # Called by the connection
 
@@ -69,7 +81,7 @@ class WatchStream:
         else:
             self._timer = self._clock.call_later(self._timeout_s, self._time_out)
         if self._bookmarks:
-            self._stop_bookmarks = self._cache.every_minute(self._bookmark)
+            self._stop_bookmarks = self._cache.subscribe_bookmarks(self._bookmark)
         self.resume()
 
     def resume(self) -> None:
@@ -80,7 +92,7 @@ class WatchStream:
             if sink.writable:
                 sink.write(self._error)
                 self._end()
-        elif self.flowing or self._send_backlog(sink):
+        elif self.is_live or self._send_backlog(sink):
             self.catch_up()
 
     def _send_backlog(self, sink: Sink) -> bool:
@@ -89,7 +101,7 @@ class WatchStream:
             if not self._backlog:
                 if self._initial_revision:
                     sink.write(self._bookmark_bytes(self._initial_revision, initial_end=True))
-                self.flowing = True
+                self.is_live = True
                 return True
             found = self._backlog.popleft()
             event, type = (CachedEvent(found.revision, found, None), ADDED) if isinstance(found, Entry) else found
@@ -101,16 +113,16 @@ class WatchStream:
         """Estimates the bytes of earlier states that are kept in memory for this watch."""
         if self._ended or self._error:
             return 0
-        return self._audience.bytes_per_member + (self._retention() if self._backlog else 0)
+        return self._group.bytes_per_member + (self._retention() if self._backlog else 0)
 
     def stop(self) -> None:
         """Releases everything, and writes nothing more."""
         if self._ended:
             return
         self._ended = True
-        self.flowing = False
+        self.is_live = False
         self._backlog.clear()
-        self._audience.leave(self)
+        self._group.leave(self)
         self._sink = None  # breaks a reference cycle, so that the connection and its buffers are freed at once
         if self._timer is not None:
             self._timer.cancel()
@@ -125,22 +137,22 @@ class WatchStream:
 
     def _bookmark_last(self) -> None:
         """Sends a last bookmark, so that a client which continues after this watch need not begin far in the past."""
-        self._cache.tell()
+        self._cache.deliver()
         self._bookmark()
         self._timer = self._clock.call_later(LAST_BOOKMARK_S, self._time_out)
 
     def _time_out(self) -> None:
-        if self.flowing:
+        if self.is_live:
             self.catch_up()
         self._end()
 
-    # Called by the audience
+    # Called by the group
 
     def catch_up(self) -> None:
-        """Writes the audience's lines that this watcher has not received, as long as the peer takes them."""
-        audience, sink = self._audience, self._sink
-        while self.at < audience.end and sink is not None and sink.writable:
-            lines = audience.lines(self.at)
+        """Writes the group's lines that this watcher has not received, as long as the peer takes them."""
+        group, sink = self._group, self._sink
+        while self.at < group.end and sink is not None and sink.writable:
+            lines = group.lines(self.at)
             self.at += len(lines)
             sink.write_all(lines)
 
@@ -150,9 +162,9 @@ class WatchStream:
         if self._error or self._ended:
             return
         self._error = event_line("ERROR", orjson.dumps(Expired(message).status()))
-        self.flowing = False
+        self.is_live = False
         self._backlog.clear()
-        self._audience.leave(self)
+        self._group.leave(self)
         self.resume()
 
     def close(self) -> None:
@@ -160,9 +172,9 @@ class WatchStream:
 
     def _bookmark(self) -> None:
         """Sends a bookmark. A watcher that is behind gets it in a later round."""
-        if self.flowing and self._sink is not None:
+        if self.is_live and self._sink is not None:
             self.catch_up()
-            if self.at == self._audience.end and self._sink.writable:
+            if self.at == self._group.end and self._sink.writable:
                 self._sink.write(self._bookmark_bytes(self._cache.revision))
 
     def _bookmark_bytes(self, revision: int, *, initial_end: bool = False) -> bytes:

@@ -1,7 +1,14 @@
-"""Accepts connections in the main process, and hands them to the workers in turn (`http/handover.py` receives them).
+"""Accepts connections in the main process, and passes them round-robin to the workers (`http/handover.py`).
 
-A connection stays open here until its worker has confirmed it, so those that a killed worker never saw go to another.
-While no worker has capacity, new connections wait in the kernel's backlog.
+A connection is in one of three states:
+
+- waiting: accepted, but no worker has capacity. While one waits, new connections stay in the kernel's backlog.
+- unconfirmed: its descriptor was sent to a worker, and a copy stays open here.
+- confirmed: the worker has sent one byte for it, and the copy is closed.
+
+The channel is reliable and ordered, so each byte confirms the worker's oldest unconfirmed connection. When a worker
+exits, its unconfirmed connections return to waiting, and only the confirmed ones are lost. A worker that hangs keeps
+its unconfirmed connections until it is killed.
 """
 
 import asyncio
@@ -16,7 +23,7 @@ from kajitori.kit.clock import Clock
 log = logging.getLogger(__name__)
 
 UNCONFIRMED_MAX = 64
-"""Connections on their way to one worker."""
+"""Per worker."""
 LATE_S = 0.25
 """A worker that has not confirmed a connection for this long only gets more if all workers are late."""
 _PAUSE_S = 1.0
@@ -30,7 +37,7 @@ class _Worker:
 
 
 class Acceptor:
-    """Takes over all sockets that it is given."""
+    """Owns, and eventually closes, every socket that it is given."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -116,7 +123,7 @@ class Acceptor:
         self._accept_connections(not self._waiting and not self._is_pausing)
 
     def _next(self, besides: set[_Worker]) -> _Worker | None:
-        """The worker whose turn it is. It moves to the end of the line."""
+        """The worker whose turn it is. It moves to the end of the rotation."""
         late_s = self._clock.monotonic() - LATE_S
         able = [each for each in self._workers if len(each.unconfirmed) < UNCONFIRMED_MAX and each not in besides]
         if not able:

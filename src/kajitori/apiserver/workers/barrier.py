@@ -2,6 +2,10 @@
 
 Authentication, authorization, routing and admission all read the cache. Without the barrier, a RoleBinding, a CRD or a
 namespace that was created through one worker could be unknown to the worker that gets the client's next request.
+
+Invariant: a revision is in shared memory before any client can see it, in a response or a watch event. The main
+process stores it for SQLite, and `AnnouncingStorage` for etcd. A request waits for the maximum at its arrival. If the
+cache does not reach it in time, the request gets 503 and is not executed.
 """
 
 import logging

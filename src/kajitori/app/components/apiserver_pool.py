@@ -13,7 +13,7 @@ from pathlib import Path
 
 from kajitori.apiserver.siblings import end_all_loops, seat_table
 from kajitori.apiserver.workers.acceptor import Acceptor
-from kajitori.apiserver.workers.switchboard import Switchboard
+from kajitori.apiserver.workers.call_router import CallRouter
 from kajitori.app.host.processes import NOTIFY, Part, command_of, process_end, started_now, worker_name, write_state
 from kajitori.app.host.worker import Worker
 from kajitori.app.state.failure import last_words, one_line
@@ -57,7 +57,7 @@ class Pool:
         self._acceptor = acceptor
         self._clock = clock
         self._identity = os.urandom(3).hex()
-        self._switchboard = Switchboard(clock, self._families)
+        self._router = CallRouter(clock, self._families)
         self._restarts = dict.fromkeys(range(1, count + 1), 0)
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
         self._serving: set[int] = set()
@@ -140,7 +140,7 @@ class Pool:
     async def _run_once(self, number: int) -> str:
         """Returns the reason why the process exited. Raises OSError."""
         calls, connections, store = self._spawn(number)
-        process, link = self._processes[number], Link(self._switchboard.handlers)
+        process, link = self._processes[number], Link(self._router.handlers)
         link.handlers |= {"join": partial(self._join, number), "bootstrapped": self._bootstrapped.wait}
         link.handlers["others stopped"] = self._others_stopped
         link.handlers["ready"] = partial(self._take_on, number, link, connections)
@@ -177,7 +177,7 @@ class Pool:
 
     def _take_on(self, number: int, link: Link, connections: socket.socket) -> None:
         self._serving.add(number)
-        self._switchboard.add(number, link)
+        self._router.add(number, link)
         self._acceptor.add(connections)
         watchdog = asyncio.create_task(self._kill_when_stalled(number, link))
         link.lost.add_done_callback(lambda _: watchdog.cancel())
@@ -187,7 +187,7 @@ class Pool:
 
     async def _kill_when_stalled(self, number: int, link: Link) -> None:
         """It would keep its clients, its seats and its turn for further ones for ever."""
-        await self._switchboard.stalled(link)
+        await self._router.stalled(link)
         log.warning("%s does not respond; killing it", worker_name(number))
         self._processes[number].kill()
 

@@ -53,7 +53,7 @@ Registries come after servers and before other nodes, because no node may choose
 FindLoaded = Callable[[str], Awaitable[str | None]]
 """Returns the tag of the loaded image that a name with a digest refers to. Raises CtrFailed."""
 
-Tell = Callable[[str, str, str], None]
+RecordEvent = Callable[[str, str, str], None]
 """Type, reason and message of an event about the container that wants the image."""
 
 
@@ -126,35 +126,35 @@ class Images:
         for key in [key for key in self._failures if key[0] == pod_uid]:
             del self._failures[key]
 
-    async def ensure(self, pod: Object, image: str, policy: str, tell: Tell) -> tuple[str, ImageRecord]:
+    async def ensure(self, pod: Object, image: str, policy: str, record_event: RecordEvent) -> tuple[str, ImageRecord]:
         """The image's full name and record; raises ImageProblem."""
         try:
             name = normalise(image)
         except ValueError:
             message = f'Failed to apply default image tag "{image}": couldn\'t parse image name "{image}": '
             message += "invalid reference format"
-            tell("Warning", "InspectFailed", message)
-            tell("Warning", "Failed", "Error: InvalidImageName")
+            record_event("Warning", "InspectFailed", message)
+            record_event("Warning", "Failed", "Error: InvalidImageName")
             raise ImageProblem("InvalidImageName", message, PULL_BACKOFF.max_s) from None
         policy = policy or default_pull_policy(image)
         record = await self._runtime.image(name)
         if record is None and policy != "Always" and (tag := await self._loaded_tag(name)):
             loaded = await self._runtime.image(tag)
             if loaded is not None and self.records.is_open(loaded.id, repository_of(name)):
-                return tag, self._present(image, loaded, tell)
+                return tag, self._present(image, loaded, record_event)
         if record is None and policy != "Always":
             record = await self._copied(uid_of(pod), name, from_any=policy == "Never")
         if record is None and policy == "Never":
-            raise self._never(image, tell)
+            raise self._never(image, record_event)
         if record is not None and policy != "Always" and self.records.is_open(record.id, repository_of(name)):
-            return name, self._present(image, record, tell)
-        credentials = await self._credentials(pod, name, tell)
+            return name, self._present(image, record, record_event)
+        credentials = await self._credentials(pod, name, record_event)
         if record is not None and policy != "Always":
             if self.records.may_use(record.id, repository_of(name), credentials):
-                return name, self._present(image, record, tell)
+                return name, self._present(image, record, record_event)
             if policy == "Never":
-                raise self._never(image, tell)
-        return name, await self._pull(uid_of(pod), image, name, credentials, tell, may_copy=policy != "Always")
+                raise self._never(image, record_event)
+        return name, await self._pull(uid_of(pod), image, name, credentials, record_event, may_copy=policy != "Always")
 
     async def _loaded_tag(self, name: str) -> str | None:
         try:
@@ -180,18 +180,18 @@ class Images:
             await self._clock.sleep(_LOOK_S)
         return record
 
-    def _present(self, image: str, record: ImageRecord, tell: Tell) -> ImageRecord:
+    def _present(self, image: str, record: ImageRecord, record_event: RecordEvent) -> ImageRecord:
         message = f'Container image "{image}" already present on machine and can be accessed by the pod'
-        tell("Normal", "Pulled", message)
+        record_event("Normal", "Pulled", message)
         return record
 
-    def _never(self, image: str, tell: Tell) -> ImageProblem:
+    def _never(self, image: str, record_event: RecordEvent) -> ImageProblem:
         message = f'Container image "{image}" is not present with pull policy of Never'
-        tell("Warning", "ErrImageNeverPull", message)
-        tell("Warning", "Failed", "Error: ErrImageNeverPull")
+        record_event("Warning", "ErrImageNeverPull", message)
+        record_event("Warning", "Failed", "Error: ErrImageNeverPull")
         return ImageProblem("ErrImageNeverPull", message, PULL_BACKOFF.initial_s)
 
-    async def _credentials(self, pod: Object, name: str, tell: Tell) -> Sequence[Credential]:
+    async def _credentials(self, pod: Object, name: str, record_event: RecordEvent) -> Sequence[Credential]:
         """Secrets that are missing or make no sense are reported and left out: the image may need none."""
         found, missing = [], []
         for reference in pod["spec"].get("imagePullSecrets") or ():
@@ -208,7 +208,7 @@ class Images:
                 missing.append(named)
         if missing:
             message = f"Unable to retrieve some image pull secrets ({', '.join(missing)}); "
-            tell(
+            record_event(
                 "Warning",
                 "FailedToRetrieveImagePullSecret",
                 message + "attempting to pull the image may not succeed.",
@@ -227,14 +227,21 @@ class Images:
         return []
 
     async def _pull(
-        self, pod_uid: str, image: str, name: str, credentials: Sequence[Credential], tell: Tell, *, may_copy: bool
+        self,
+        pod_uid: str,
+        image: str,
+        name: str,
+        credentials: Sequence[Credential],
+        record_event: RecordEvent,
+        *,
+        may_copy: bool,
     ) -> ImageRecord:
         key = (pod_uid, name)
         began_s = self._clock.monotonic()
         failed = self._failures.get(key)
         if failed and failed.retry_at_s > began_s:
-            raise self._in_backoff(image, failed, failed.retry_at_s - began_s, tell)
-        tell("Normal", "Pulling", f'Pulling image "{image}"')
+            raise self._in_backoff(image, failed, failed.retry_at_s - began_s, record_event)
+        record_event("Normal", "Pulling", f'Pulling image "{image}"')
         async with self._turns.turn(name):
             pull_began_s = self._clock.monotonic()
             try:
@@ -243,15 +250,15 @@ class Images:
             except RuntimeFailure as error:
                 if may_copy and (copied := await self._copy_now(name, from_any=True)):
                     self._failures.pop(key, None)
-                    return self._present(image, copied, tell)
-                raise self._failed(key, image, str(error), tell) from None
+                    return self._present(image, copied, record_event)
+                raise self._failed(key, image, str(error), record_event) from None
         if record is None:
-            raise self._failed(key, image, "the runtime does not list the image it has just pulled", tell)
+            raise self._failed(key, image, "the runtime does not list the image it has just pulled", record_event)
         self._failures.pop(key, None)
         self.records.pulled(record.id, repository_of(name), used)
         ended_s = self._clock.monotonic()
         self._figures.pulls.add(ended_s - began_s, image_size(record.size_bytes))
-        tell(
+        record_event(
             "Normal",
             "Pulled",
             f'Successfully pulled image "{image}" in {ended_s - pull_began_s:.3f}s '
@@ -282,23 +289,23 @@ class Images:
             raise RuntimeFailure("pull QPS exceeded")
         await self._runtime.pull_image(name, credential)
 
-    def _in_backoff(self, image: str, failed: "_Failure", left_s: float, tell: Tell) -> ImageProblem:
+    def _in_backoff(self, image: str, failed: "_Failure", left_s: float, record_event: RecordEvent) -> ImageProblem:
         message = f'Back-off pulling image "{image}"'
-        tell("Normal", "BackOff", message)
-        tell("Warning", "Failed", "Error: ImagePullBackOff")
+        record_event("Normal", "BackOff", message)
+        record_event("Warning", "Failed", "Error: ImagePullBackOff")
         return ImageProblem("ImagePullBackOff", f"{message}: {failed.reason}: {failed.why}", left_s)
 
-    def _failed(self, key: tuple[str, str], image: str, why: str, tell: Tell) -> ImageProblem:
+    def _failed(self, key: tuple[str, str], image: str, why: str, record_event: RecordEvent) -> ImageProblem:
         """The next look comes soon, because it only changes the shown reason to ImagePullBackOff; the next pull waits
         for the back-off."""
         known = self._failures.get(key)
         count = known.count + 1 if known else 1
         now_s = self._clock.monotonic()
-        tell("Warning", "Failed", f'Failed to pull image "{image}": {why}')
+        record_event("Warning", "Failed", f'Failed to pull image "{image}": {why}')
         reason = next((reason for reason in _TOLD_REASONS if why.startswith(reason)), "ErrImagePull")
         if reason in _TOLD_REASONS:
             cause = _TOLD_REASONS[reason] + why.removeprefix(reason)
             why = f"image pull failed for {image} because the {cause}"
         self._failures[key] = _Failure(count, now_s + PULL_BACKOFF.delay_s(count), reason, why)
-        tell("Warning", "Failed", f"Error: {reason}")
+        record_event("Warning", "Failed", f"Error: {reason}")
         return ImageProblem(reason, why, 1.0)

@@ -51,14 +51,14 @@ class Housekeeping:
         clock: Clock,
         workers: Callable[[], Iterable[PodWorker]],
         figures: AgentFigures | None = None,
-        tell: TellNode = lambda type_, reason, message: None,
+        record_event: TellNode = lambda type_, reason, message: None,
     ) -> None:
         self._config = config
         self._runtime = runtime
         self._clock = clock
         self._workers = workers
         self._figures = figures or AgentFigures()
-        self._tell = tell
+        self._record_event = record_event
         marks = marks_of(
             config.eviction_hard, config.eviction_soft, config.eviction_soft_grace_s, config.eviction_minimum_reclaim
         )
@@ -119,7 +119,7 @@ class Housekeeping:
             of_logs = await asyncio.to_thread(sizes, logs, tuple(of_layers))
             of_volumes = await asyncio.to_thread(sizes, volumes, tuple(disk_directories(pod)))
             if why := excess(pod, {name: of_layers[name] + of_logs[name] for name in of_layers}, of_volumes):
-                worker.tell("Warning", "Evicted", why)
+                worker.record_event("Warning", "Evicted", why)
                 worker.stop(PodEnd("Evicted", why, 0.0, disrupted=False))
                 self._figures.evictions.add("ephemeralpodfs.limit")
 
@@ -156,7 +156,7 @@ class Housekeeping:
         if not acting:
             return
         mark = acting[0]
-        self._tell("Warning", "EvictionThresholdMet", f"Attempting to reclaim {mark.resource}")
+        self._record_event("Warning", "EvictionThresholdMet", f"Attempting to reclaim {mark.resource}")
         if mark.signal in DISK_SIGNALS:
             await self._images.remove_unused()
             headroom = self.headroom()
@@ -177,6 +177,6 @@ class Housekeeping:
         containers = {name: amount for name, amount in used.get(uid, {}).items() if name != VOLUMES}
         message = eviction_message(mark, headroom[mark.signal], chosen, containers)
         grace_s = 0.0 if mark.grace_s is None else min(self._config.eviction_max_pod_grace_s, spec_grace_s(chosen))
-        running[uid].tell("Warning", "Evicted", message)
+        running[uid].record_event("Warning", "Evicted", message)
         running[uid].stop(PodEnd("Evicted", message, grace_s))
         self._figures.evictions.add(str(mark.signal))

@@ -88,7 +88,7 @@ class LocalPathCreation:
         claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": reference}
         self._events.event(claim if reference else volume, WARNING, "ProvisioningFailed", message)
         for worker in self._users(volume):
-            worker.tell(WARNING, "FailedMount", message)
+            worker.record_event(WARNING, "FailedMount", message)
 
     def _users(self, volume: Object) -> Iterator[PodWorker]:
         reference = volume["spec"].get("claimRef") or {}

@@ -55,7 +55,9 @@ class Resizes:
         held, generation = as_granted(pod, state.pod), pod["metadata"].get("generation")
         if self._static_cpus and exclusive_counts(pod) != exclusive_counts(held):
             if state.wanted is None or state.wanted["metadata"].get("generation") != generation:
-                worker.tell("Warning", "ResizeInfeasible", resize_message("infeasible", pod, generation, _PINNED))
+                worker.record_event(
+                    "Warning", "ResizeInfeasible", resize_message("infeasible", pod, generation, _PINNED)
+                )
             state.resize_refused, state.wanted = ("Infeasible", _PINNED), pod
             return held
         refusal = refused(pod, self.holders(worker), self._allocatable()) if held["spec"] != pod["spec"] else None
@@ -63,11 +65,13 @@ class Resizes:
             state.resize_refused = state.resize_waits_since_s = state.wanted = None
             if held["spec"] != pod["spec"]:
                 state.resize_generation, state.resize_error = generation, ""
-                worker.tell("Normal", "ResizeStarted", resize_message("started", pod, generation))
+                worker.record_event("Normal", "ResizeStarted", resize_message("started", pod, generation))
         else:
             told = state.wanted if state.resize_refused else None
             if told is None or told["metadata"].get("generation") != generation:
-                worker.tell("Warning", "ResizeDeferred", resize_message(refusal[0], pod, generation, refusal[1]))
+                worker.record_event(
+                    "Warning", "ResizeDeferred", resize_message(refusal[0], pod, generation, refusal[1])
+                )
             state.resize_refused, state.wanted = (DEFERRED, refusal[1]), pod
             others = list(self.holders(worker))
             self._push_out(to_push_out(pod, others, lambda left: refused(pod, left, self._allocatable()) is None))

@@ -80,10 +80,10 @@ class VolumeGrowth:
                 failed = with_resize_error(claim, f"failed to expand pvc with {error}", self._clock.now())
                 await self._write(with_stage(failed, "NodeResizeInfeasible") if is_infeasible else failed)
             why = f'NodeExpandVolume.NodeExpandVolume failed for volume "{mounted.use.name}" : {error}'
-            worker.tell(WARNING, "VolumeResizeFailed", why)
+            worker.record_event(WARNING, "VolumeResizeFailed", why)
             raise
         done = f'MountVolume.NodeExpandVolume succeeded for volume "{mounted.use.name}" {self._node_name}'
-        worker.tell(NORMAL, "FileSystemResizeSuccessful", done)
+        worker.record_event(NORMAL, "FileSystemResizeSuccessful", done)
         self._events.event(claim, NORMAL, "FileSystemResizeSuccessful", done)
         await self._write(grown(claim, size))
 

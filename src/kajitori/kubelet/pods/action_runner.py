@@ -70,7 +70,7 @@ class ActionFailed(Exception):
         self.retry_s = retry_s
 
 
-class Tell(Protocol):
+class RecordEvent(Protocol):
     def __call__(self, type_: str, reason: str, message: str, container: str = "") -> None: ...
 
 
@@ -78,10 +78,10 @@ Drained = Callable[[], Awaitable[None]]
 
 
 class PodActions:
-    def __init__(self, context: NodeContext, state: PodState, tell: Tell) -> None:
+    def __init__(self, context: NodeContext, state: PodState, record_event: RecordEvent) -> None:
         self._context = context
         self._state = state
-        self._tell = tell
+        self._record_event = record_event
         self._volumes = PodVolumes(
             context.config.pod_dir(state.uid),
             context.objects,
@@ -149,7 +149,7 @@ class PodActions:
             await self._volumes.set_up(self._state.pod, downward)
         except AttachLimitExceeded as problem:
             reason = "VolumeAttachmentLimitExceeded"
-            self._tell("Warning", reason, problem.args[0])
+            self._record_event("Warning", reason, problem.args[0])
             self._state.end = self._state.end or PodEnd(reason, f"Pod was rejected: {problem.args[0]}")
             raise ActionFailed from None
         except VolumeProblem as problem:
@@ -158,18 +158,18 @@ class PodActions:
 
     def _report(self, problem: VolumeProblem) -> None:
         if not isinstance(problem, VolumePending):
-            self._tell("Warning", problem.reason, str(problem))
+            self._record_event("Warning", problem.reason, str(problem))
 
     def _mounted(self, plugin: str, status: str, took_s: float) -> None:
         self._context.figures.mounts.add(took_s, plugin, "volume_mount", status, "false")
 
     async def _mount_image(self, source: Object, target: Path) -> None:
-        def tell(type_: str, reason: str, message: str) -> None:
-            self._tell(type_, reason, message)
+        def record_event(type_: str, reason: str, message: str) -> None:
+            self._record_event(type_, reason, message)
 
         try:
             name, _ = await self._context.images.ensure(
-                self._state.pod, source["reference"], source.get("pullPolicy") or "", tell
+                self._state.pod, source["reference"], source.get("pullPolicy") or "", record_event
             )
         except ImageProblem as problem:
             raise ImageMountFailed(f"{problem.reason}: {problem}") from None
@@ -195,10 +195,10 @@ class PodActions:
             users = await self._user_range(handler)
             config = sandbox_config(pod, action.attempt, context.config, host_dns, handler, users)
         except (NoUserNamespace, LongHostname, OSError) as error:
-            self._tell("Warning", "FailedCreatePodSandBox", f"Failed to create pod sandbox: {error}")
+            self._record_event("Warning", "FailedCreatePodSandBox", f"Failed to create pod sandbox: {error}")
             raise ActionFailed from None
         for omission in pod_dns(pod, host_dns, context.config.cluster_dns, context.config.cluster_domain)[1]:
-            self._tell("Warning", "DNSConfigForming", omission)
+            self._record_event("Warning", "DNSConfigForming", omission)
         await self._limit_pod(self._pod_resources())
         began_s = context.clock.monotonic()
         try:
@@ -209,13 +209,13 @@ class PodActions:
         except RuntimeFailure as error:
             context.figures.started_pod_errors.add()
             context.figures.sandbox_errors.add(handler)
-            self._tell("Warning", "FailedCreatePodSandBox", f"Failed to create pod sandbox: {error}")
+            self._record_event("Warning", "FailedCreatePodSandBox", f"Failed to create pod sandbox: {error}")
             raise ActionFailed from None
 
     async def _allocate_devices(self) -> None:
         message = f"still waiting for a device plugin after {SLOW_ALLOCATION_S:g} s: check the plugin's log"
         notice = self._context.clock.call_later(
-            SLOW_ALLOCATION_S, lambda: self._tell("Warning", "FailedAllocateDevices", message)
+            SLOW_ALLOCATION_S, lambda: self._record_event("Warning", "FailedAllocateDevices", message)
         )
         self.allocating = asyncio.current_task()
         try:
@@ -229,23 +229,23 @@ class PodActions:
         try:
             await self._allocate_devices()
         except AllocationRejected as problem:
-            self._tell("Warning", "UnexpectedAdmissionError", str(problem))
+            self._record_event("Warning", "UnexpectedAdmissionError", str(problem))
             state.end = PodEnd("UnexpectedAdmissionError", f"Pod was rejected: {problem}")
             raise ActionFailed from None
         except DeviceProblem as problem:
-            self._tell("Warning", "FailedAllocateDevices", str(problem))
+            self._record_event("Warning", "FailedAllocateDevices", str(problem))
             raise ActionFailed from None
         try:
             await devices.claims.prepare(state.pod)
         except DeviceProblem as problem:
-            self._tell("Warning", FAILED_PREPARE, failed_prepare_message(problem))
+            self._record_event("Warning", FAILED_PREPARE, failed_prepare_message(problem))
             raise ActionFailed from None
 
     async def _release_devices(self) -> None:
         try:
             await self._context.devices.release(self._state.uid)
         except DeviceProblem as problem:
-            self._tell("Warning", "FailedReleaseDevices", f"Failed to release devices: {problem}")
+            self._record_event("Warning", "FailedReleaseDevices", f"Failed to release devices: {problem}")
             raise ActionFailed from None
 
     async def _user_range(self, handler: str) -> UserRange | None:
@@ -266,19 +266,19 @@ class PodActions:
             message = str(error)
         except (StatusError, Disconnected) as error:
             message = f"failed to lookup RuntimeClass {name}: {error}"
-        self._tell("Warning", "FailedCreatePodSandBox", f"Failed to create pod sandbox: {message}")
+        self._record_event("Warning", "FailedCreatePodSandBox", f"Failed to create pod sandbox: {message}")
         raise ActionFailed
 
     async def _start(self, action: StartContainer) -> None:
-        def tell(type_: str, reason: str, message: str) -> None:
-            self._tell(type_, reason, message, action.name)
+        def record_event(type_: str, reason: str, message: str) -> None:
+            self._record_event(type_, reason, message, action.name)
 
         context = self._context
         make_pod_logs(context.config, self._state.pod)
         await self._widen_pod()
         await self._wait_for_guard(action.name)
         try:
-            container_id = await self.starter.start(action, tell)
+            container_id = await self.starter.start(action, record_event)
             context.figures.started_containers.add(CONTAINER_TYPES[action.kind])
         except StartProblem as problem:
             context.figures.container_errors.add(problem.reason, CONTAINER_TYPES[action.kind])
@@ -292,7 +292,7 @@ class PodActions:
         guard, ips = self._context.guard, self.starter.pod_ips
         if guard is None or not ips or not (problem := await guard(self._state.pod, ips)):
             return
-        self._tell("Warning", "NetworkNotReady", f"network is not ready: {problem}")
+        self._record_event("Warning", "NetworkNotReady", f"network is not ready: {problem}")
         self._state.waiting[container] = Waiting("ContainerCreating", problem)
         raise ActionFailed
 
@@ -311,7 +311,7 @@ class PodActions:
         try:
             await set_cgroup(pod_cgroup(config.cgroup, self._state.pod), resources, config.cgroup_root)
         except OSError as error:
-            self._tell("Warning", "FailedCreatePodContainer", f"unable to ensure pod container exists: {error}")
+            self._record_event("Warning", "FailedCreatePodContainer", f"unable to ensure pod container exists: {error}")
             raise ActionFailed from None
 
     async def _post_start(self, action: StartContainer, container_id: str) -> None:
@@ -323,13 +323,13 @@ class PodActions:
             await self._run_hook(handler, container, container_id, action.name)
         except HookFailed as error:
             # The hook's output may be secret: it is shown in the pod's own status, not in the event.
-            self._tell("Warning", "FailedPostStartHook", "PostStartHook failed", action.name)
+            self._record_event("Warning", "FailedPostStartHook", "PostStartHook failed", action.name)
             self._state.waiting[action.name] = Waiting("PostStartHookError", str(error))
             await self._end_at_once(container_id, action.name)
 
     async def _end_at_once(self, container_id: str, name: str) -> None:
         """End the container while it is still starting, so that it never counts as one that runs well."""
-        self._tell("Normal", "Killing", "FailedPostStartHook", name)
+        self._record_event("Normal", "Killing", "FailedPostStartHook", name)
         clock = self._context.clock
         deadline_s = clock.monotonic() + spec_grace_s(self._state.pod)
         await self._pre_stop(PreStop(container_id, name, deadline_s - clock.monotonic()))
@@ -340,7 +340,7 @@ class PodActions:
         about = HookTarget(container_id, container, self._state.full_name, ip)
 
         def warn(reason: str, message: str) -> None:
-            self._tell("Warning", reason, message, name)
+            self._record_event("Warning", reason, message, name)
 
         await run_hook(handler, about, self._context.runtime, self._context.clock, warn)
 
@@ -360,7 +360,7 @@ class PodActions:
         if why := await self._too_full(action, container):
             if why != state.resize_error:
                 message = resize_message("error", state.pod, state.resize_generation, why)
-                self._tell("Warning", "ResizeError", message)
+                self._record_event("Warning", "ResizeError", message)
             state.resize_error = why
             raise ActionFailed
         state.resize_error = ""
@@ -403,7 +403,7 @@ class PodActions:
             logger.info("preStop hook of %s used the entire grace period", action.name)
         except HookFailed as error:
             logger.info("pod %s: %s", self._state.full_name, error)
-            self._tell("Warning", "FailedPreStopHook", "PreStopHook failed", action.name)
+            self._record_event("Warning", "FailedPreStopHook", "PreStopHook failed", action.name)
         self._state.pre_stopped[action.container_id] = True
 
     async def _remove_container(self, container_id: str) -> None:

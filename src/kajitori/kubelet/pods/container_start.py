@@ -46,7 +46,7 @@ from kajitori.kubelet.volumes.sub_path import WrongSubPath, open_sub_path
 CONFIG_RETRY_S = 5.0
 CREATE_RETRY_S = 10.0
 
-Tell = Callable[[str, str, str], None]
+RecordEvent = Callable[[str, str, str], None]
 Answer = TypeVar("Answer")
 
 
@@ -65,7 +65,7 @@ class ContainerStarter:
         self._state = state
         self._volumes = volumes
 
-    async def start(self, action: StartContainer, tell: Tell) -> str:
+    async def start(self, action: StartContainer, record_event: RecordEvent) -> str:
         """The new container's id; raises StartProblem."""
         pod, sandbox = self._state.pod, self._state.sandbox
         container = container_named(pod["spec"], action.name)
@@ -73,13 +73,13 @@ class ContainerStarter:
             raise StartProblem("ContainerCreating", "the pod's sandbox is not ready", 0.0)
         try:
             name, image = await self._context.images.ensure(
-                pod, container["image"], container.get("imagePullPolicy") or "", tell
+                pod, container["image"], container.get("imagePullPolicy") or "", record_event
             )
         except ImageProblem as problem:
             raise StartProblem(problem.reason, str(problem), problem.retry_s) from None
         except RuntimeFailure as error:
             raise StartProblem("ImageInspectError", str(error), CONFIG_RETRY_S) from None
-        await self._set_up_late_volumes(pod, container, tell)
+        await self._set_up_late_volumes(pod, container, record_event)
         try:
             resolved = await self._resolve(pod, container, action, name, image, sandbox.runtime_handler)
         except (
@@ -93,11 +93,11 @@ class ContainerStarter:
             KeyError,
         ) as error:
             text = str(error)
-            tell("Warning", "Failed", f"Error: {text}")
+            record_event("Warning", "Failed", f"Error: {text}")
             raise StartProblem("CreateContainerConfigError", text, CONFIG_RETRY_S) from None
-        return await self._create_and_start(pod, container, resolved, sandbox, tell)
+        return await self._create_and_start(pod, container, resolved, sandbox, record_event)
 
-    async def _set_up_late_volumes(self, pod: Object, container: Object, tell: Tell) -> None:
+    async def _set_up_late_volumes(self, pod: Object, container: Object, record_event: RecordEvent) -> None:
         """A debug container may use volumes that no container used before it came, and a directory may have vanished
         since the pod started."""
         used = {use["name"] for field in USES for use in container.get(field) or ()}
@@ -106,11 +106,11 @@ class ContainerStarter:
         try:
             await self._volumes.set_up(pod, Downward(self.field, self.resource))
         except VolumeProblem as problem:
-            tell("Warning", "FailedMount", str(problem))
+            record_event("Warning", "FailedMount", str(problem))
             raise StartProblem("ContainerCreating", str(problem), CONFIG_RETRY_S) from None
 
     async def _create_and_start(
-        self, pod: Object, container: Object, resolved: Resolved, sandbox: SandboxRecord, tell: Tell
+        self, pod: Object, container: Object, resolved: Resolved, sandbox: SandboxRecord, record_event: RecordEvent
     ) -> str:
         context = self._context
         box = sandbox_config(
@@ -121,15 +121,15 @@ class ContainerStarter:
             config = container_config(pod, container, resolved)
             container_id = await _whole(context.runtime.create_container(sandbox.id, config, box))
         except RuntimeFailure as error:
-            tell("Warning", "Failed", f"Error: {error.description}")
+            record_event("Warning", "Failed", f"Error: {error.description}")
             raise StartProblem("CreateContainerError", error.description, CREATE_RETRY_S) from None
-        tell("Normal", "Created", "Container created")
+        record_event("Normal", "Created", "Container created")
         try:
             await _whole(context.runtime.start_container(container_id))
         except RuntimeFailure as error:
-            tell("Warning", "Failed", f"Error: {error.description}")
+            record_event("Warning", "Failed", f"Error: {error.description}")
             raise StartProblem("RunContainerError", error.description, None) from None
-        tell("Normal", "Started", "Container started")
+        record_event("Normal", "Started", "Container started")
         return container_id
 
     async def _resolve(

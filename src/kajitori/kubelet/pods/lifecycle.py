@@ -25,7 +25,7 @@ from kajitori.kubelet.pods.resize_message import resize_message
 from kajitori.kubelet.pods.resizing import applied, differs, needs_restart
 from kajitori.kubelet.pods.restart_all import is_restarting_all, restart_all
 from kajitori.kubelet.pods.restart_policy import go_duration, next_turn, restarts
-from kajitori.kubelet.pods.state import KillWish, PodEnd, PodState, Waiting, container_named
+from kajitori.kubelet.pods.state import KillRequest, PodEnd, PodState, Waiting, container_named
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
 
 DEAD_CONTAINERS_KEPT = 1
@@ -211,13 +211,13 @@ def _start(state: PodState, container: Object, kind: ContainerKind, now_s: float
 
 def _kill_unwanted(state: PodState, plan: Plan, now_s: float) -> None:
     for record in list(state.running()):
-        wish = state.kill_wishes.get(record.id)
+        wish = state.kill_requests.get(record.id)
         container = container_named(state.spec, record.name)
         if container is None or not has_changed(container, record):
             state.replacing.discard(record.name)
         elif wish is None:
             state.replacing.add(record.name)
-            wish = KillWish("Killing", f"Container {record.name} definition changed, will be restarted")
+            wish = KillRequest("Killing", f"Container {record.name} definition changed, will be restarted")
         if wish is not None:
             grace_s = wish.grace_s if wish.grace_s is not None else spec_grace_s(state.pod)
             kill(state, record, now_s + grace_s, wish.message, plan, now_s)
@@ -240,7 +240,7 @@ def _resize(state: PodState, plan: Plan) -> None:
         if needs_restart(state.pod, container, have):
             state.resizing.add(record.name)
             message = f"Container {record.name} resize requires restart"
-            state.kill_wishes.setdefault(record.id, KillWish("Killing", message))
+            state.kill_requests.setdefault(record.id, KillRequest("Killing", message))
         else:
             plan.actions.append(ResizeContainer(record.id, record.name))
             return

@@ -42,7 +42,7 @@ class PodEnd:
 
 
 @dataclass(frozen=True, slots=True)
-class KillWish:
+class KillRequest:
     """A request to end a container although its pod stays."""
 
     reason: str
@@ -106,7 +106,7 @@ class PodState:
     backoffs: dict[str, CrashBackoff] = field(default_factory=dict)
     probes: dict[str, ProbeState] = field(default_factory=dict)
     """The results of probes, by container id."""
-    kill_wishes: dict[str, KillWish] = field(default_factory=dict)
+    kill_requests: dict[str, KillRequest] = field(default_factory=dict)
     kill_deadlines_s: dict[str, float] = field(default_factory=dict)
     """When a container that is being stopped will be killed, by its id."""
     pre_stopped: dict[str, bool] = field(default_factory=dict)
@@ -208,7 +208,7 @@ class PodState:
 
     def take_records(self, sandboxes: Sequence[SandboxRecord], containers: Sequence[ContainerRecord]) -> None:
         """Take in the records that the runtime has now."""
-        ran = {run.name: run for run in (self._latest_runs() if self.observed else told_runs(self.pod))}
+        ran = {run.name: run for run in (self._latest_runs() if self.observed else reported_runs(self.pod))}
         # Sorted by number rather than by time: after a clock was set back, the newest looks old.
         self.sandboxes = sorted(sandboxes, key=lambda box: box.attempt, reverse=True)
         by_name: dict[str, list[ContainerRecord]] = {}
@@ -228,7 +228,7 @@ class PodState:
         for name, run in self.lost.items():
             self.attempts[name], self.last_ended[name] = max(self.attempts.get(name, 0), run.attempt), run
         alive = {record.id for record in self.running()}
-        for memory in (self.probes, self.kill_wishes, self.kill_deadlines_s, self.pre_stopped, self.resized):
+        for memory in (self.probes, self.kill_requests, self.kill_deadlines_s, self.pre_stopped, self.resized):
             for container_id in [key for key in memory if key not in alive]:
                 del memory[container_id]
         self.observed = True
@@ -241,7 +241,7 @@ def reported_containers(pod: Object) -> Iterator[Object]:
         yield from status.get(key) or ()
 
 
-def told_runs(pod: Object) -> Iterator[ContainerRecord]:
+def reported_runs(pod: Object) -> Iterator[ContainerRecord]:
     """The runs that the object shows, as far as it describes them. If the pod's containers may all be restarted in
     place, ended runs are left out: they may be from before a restart, and say nothing about what is still to run."""
     for status in reported_containers(pod):

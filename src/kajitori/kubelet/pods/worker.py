@@ -1,10 +1,20 @@
-"""One pod on this node: enters what happens into the pod's state, and performs the actions that `lifecycle.decide`
-plans.
+"""The worker of one pod: records inputs in the pod's state, and runs the actions that `lifecycle.decide` plans.
 
-This is the thin shell around the pure rules. It sleeps until something happens: a change in the API or the runtime, a
-result of a probe, the end of one of its own actions, or a moment that the plan named. Then it asks the runtime for its
-records if they may have changed, decides, starts actions as tasks (one at a time for each key), and reports the status
-if it differs.
+The worker sleeps until there is a change in the API or the runtime, a probe result, a finished action, or a deadline
+from the last plan. A step then observes the runtime if necessary, decides, starts actions as tasks, and reports the
+status if it changed.
+
+Invariants:
+
+- Inputs only update the state and set `_wakeup`, so they coalesce, and steps never overlap.
+- At most one action runs per key (`state.busy`). A failed action is retried with backoff (`state.retry_at_s`).
+- Every finished action forces a new observation. An observation during which an action finished is repeated before
+  anything is decided, so no action is planned twice from an outdated list.
+- No status is reported before the first successful observation.
+
+Runtime events are only hints to observe again; decisions use the runtime's lists. A failed list is retried with
+backoff, and nothing is decided meanwhile. Cancelling the worker cancels its tasks but stops no container, so the next
+node agent can adopt the pod.
 """
 
 import asyncio
@@ -25,14 +35,14 @@ from kajitori.kubelet.pods.context import NodeContext
 from kajitori.kubelet.pods.lifecycle import decide
 from kajitori.kubelet.pods.log_places import link_log
 from kajitori.kubelet.pods.state import (
-    KillWish,
+    KillRequest,
     PodEnd,
     PodState,
     ProbeState,
     container_named,
     kind_of,
     reported_containers,
-    told_runs,
+    reported_runs,
 )
 from kajitori.kubelet.pods.status import known_status, status_of
 from kajitori.kubelet.pods.status_writer import StatusWriter
@@ -47,9 +57,9 @@ from kajitori.kubelet.volumes.pod_volumes import MountedVolume
 logger = logging.getLogger(__name__)
 
 RETRY = Backoff(initial_s=1.0, max_s=30.0)
-LOOK_AGAIN = Backoff(initial_s=1.0, max_s=30.0)
-"""Used while the runtime cannot say how the pod is."""
-DOUBT, DOUBTS_MAX = Backoff(initial_s=0.5, max_s=8.0), 5
+OBSERVE_BACKOFF = Backoff(initial_s=1.0, max_s=30.0)
+"""Used while listing the pod's sandboxes or containers fails."""
+MISSING_BACKOFF, MISSING_CHECKS_MAX = Backoff(initial_s=0.5, max_s=8.0), 5
 LAG = Backoff(initial_s=0.01, max_s=10.0)
 """The runtime's list may lag behind its events: until it shows an end that was announced, it is read again after 10,
 20, 40 ... ms."""
@@ -61,10 +71,10 @@ class PodWorker:
         self._context = context
         self._known = known
         self.state = PodState(pod, backoff_max_s=context.config.restart_backoff_max_s)
-        self._actions = PodActions(context, self.state, self.tell)
+        self._actions = PodActions(context, self.state, self.record_event)
         self._status = StatusWriter(context.client, context.clock, pod.get("status") or {})
         self._wakeup = asyncio.Event()
-        self._look = True
+        self._must_observe = True
         self._refresh = False
         self._timer: Timer | None = None
         self._tasks: dict[str, asyncio.Task[None]] = {}
@@ -74,14 +84,14 @@ class PodWorker:
         self._messages: dict[str, str] = {}
         self._ended: dict[str, int] = {}
         self._linked: set[str] = set()
-        self._doubts: dict[str, int] = {}
+        self._missing_counts: dict[str, int] = {}
         """How many times in a row the runtime did not list something that ran, by its id."""
-        self._done = 0
+        self._actions_finished = 0
         """The number of actions that have ended."""
         self._mirror: Object | None = None
-        self._next_look: Timer | None = None
-        self._blind_looks = 0
-        """How many times in a row the runtime did not answer."""
+        self._observe_timer: Timer | None = None
+        self._observe_failures = 0
+        """Consecutive failures to list the pod in the runtime."""
         self._watchers: list[Callable[[], None]] = []
 
     # --- what happens
@@ -101,7 +111,7 @@ class PodWorker:
         self._wakeup.set()
 
     def mirrored(self, mirror: Object) -> None:
-        """Take in the mirror of a static pod, by which the API server shows it."""
+        """Set the mirror pod that represents this static pod in the API."""
         if self._mirror is None or uid_of(self._mirror) != uid_of(mirror):
             self._status.close()
             self._status = StatusWriter(self._context.client, self._context.clock, mirror.get("status") or {})
@@ -113,7 +123,7 @@ class PodWorker:
         if self._status.is_overwritten(mirror):
             self._status.write(mirror, self.state.reported)
 
-    def _told_of(self) -> Object | None:
+    def _status_target(self) -> Object | None:
         """The object that shows the pod's status; None while there is none."""
         if annotations_of(self.state.pod).get(SOURCE, "api") == "api":
             return self.state.pod
@@ -133,7 +143,7 @@ class PodWorker:
         self.runtime_changed()
 
     def runtime_changed(self) -> None:
-        self._look = True
+        self._must_observe = True
         self._wakeup.set()
 
     def objects_changed(self) -> None:
@@ -143,7 +153,7 @@ class PodWorker:
         self._wakeup.set()
 
     def stop(self, end: PodEnd) -> None:
-        """End the pod for good, for example because it is evicted."""
+        """End the pod permanently, for example because it is evicted."""
         if self.state.end is None:
             self.state.end = end
             self._wakeup.set()
@@ -153,7 +163,7 @@ class PodWorker:
         self.state.end = PodEnd(reason, f"Pod was rejected: {message}")
         self._wakeup.set()
 
-    def tell(self, type_: str, reason: str, message: str, container: str = "") -> None:
+    def record_event(self, type_: str, reason: str, message: str, container: str = "") -> None:
         path = ""
         if container:
             kind = kind_of(self.state.spec, container)
@@ -171,7 +181,7 @@ class PodWorker:
         return self._actions.volumes
 
     def subscribe(self, watcher: Callable[[], None]) -> Callable[[], None]:
-        """Call `watcher` after every look at the runtime. Returns a function that ends the subscription."""
+        """Call `watcher` after every observation of the runtime. Returns a function that ends the subscription."""
         self._watchers.append(watcher)
         return lambda: self._watchers.remove(watcher)
 
@@ -179,8 +189,8 @@ class PodWorker:
 
     async def run(self) -> None:
         """Runs until the pod is gone from the node and from the API."""
-        clock, told = self._context.clock, (self.state.pod.get("status") or {}).get("startTime")
-        self.state.started_s = parse_timestamp(told) if told else clock.now()
+        clock, reported = self._context.clock, (self.state.pod.get("status") or {}).get("startTime")
+        self.state.started_s = parse_timestamp(reported) if reported else clock.now()
         self.state.began_s = self._monotonic(self.state.started_s)
         self._wakeup.set()
         try:
@@ -197,7 +207,7 @@ class PodWorker:
         return clock.monotonic() - max(0.0, clock.now() - at_s)
 
     def _close(self) -> None:
-        for timer in (self._timer, self._next_look):
+        for timer in (self._timer, self._observe_timer):
             if timer is not None:
                 timer.cancel()
         for task in (*self._tasks.values(), *self._probers.values()):
@@ -209,7 +219,7 @@ class PodWorker:
             watcher()
 
     async def _safe_step(self) -> None:
-        """A bug of ours must not leave a pod without its agent for good."""
+        """An unexpected exception is logged and the step is retried, so that the pod keeps its worker."""
         began_s = self._context.clock.monotonic()
         try:
             await self._step()
@@ -217,17 +227,16 @@ class PodWorker:
             self._context.figures.sync.add(self._context.clock.monotonic() - began_s, kind)
         except Exception:
             logger.exception("pod %s", self.state.full_name)
-            self._look = True
+            self._must_observe = True
             self._context.clock.call_later(RETRY.max_s, self._wakeup.set)
 
     async def _step(self) -> None:
-        if self._look:
-            self._look, done = False, self._done
+        if self._must_observe:
+            self._must_observe, done = False, self._actions_finished
             seen = await self._observe()
-            if not seen or done != self._done:
-                # Actions that were begun since then may have results already, so nothing is decided by the older
-                # picture.
-                self._look = True
+            if not seen or done != self._actions_finished:
+                # The list failed, or may predate the result of an action that has just finished.
+                self._must_observe = True
                 if seen:
                     self._wakeup.set()
                 return
@@ -239,7 +248,7 @@ class PodWorker:
         plan = decide(self.state, self._context.clock.monotonic())
         for action in plan.actions:
             if isinstance(action, Report):
-                self.tell(action.type, action.reason, action.message, action.container)
+                self.record_event(action.type, action.reason, action.message, action.container)
             else:
                 self._act(action)
         self._report()
@@ -269,11 +278,11 @@ class PodWorker:
             sandboxes, containers = await asyncio.gather(runtime.sandboxes(uid), runtime.containers(uid))
         except RuntimeFailure as error:
             logger.info("pod %s: %s; retrying", self.state.full_name, error)
-            self._blind_looks += 1
-            self._look_again_after(LOOK_AGAIN.delay_s(self._blind_looks))
+            self._observe_failures += 1
+            self._observe_after(OBSERVE_BACKOFF.delay_s(self._observe_failures))
             return False
-        self._blind_looks = 0
-        if self._is_doubtful({*(box.id for box in sandboxes), *(record.id for record in containers)}):
+        self._observe_failures = 0
+        if self._list_may_be_incomplete({*(box.id for box in sandboxes), *(record.id for record in containers)}):
             return False
         self.state.take_records(sandboxes, [self._with_message(record) for record in containers])
         ended = [record for record in containers if record.state is ContainerState.EXITED]
@@ -290,49 +299,47 @@ class PodWorker:
         self._messages = {record.id: self._messages[record.id] for record in containers if record.id in self._messages}
         for known_id in (*(box.id for box in sandboxes), *(record.id for record in containers)):
             self._known(known_id, uid)
-        self._look_for_ended()
-        self._tend_probers()
+        self._recheck_ended()
+        self._sync_probers()
         for watcher in tuple(self._watchers):
             watcher()
         return True
 
-    def _is_doubtful(self, listed: set[str]) -> bool:
-        """Whether the runtime's list cannot be believed yet. A running container does not vanish without a trace, but a
-        runtime that has just started may list nothing. It is asked again for a while before it is believed, or else
-        everything would be started a second time."""
+    def _list_may_be_incomplete(self, listed: set[str]) -> bool:
+        """Whether running containers are missing from the list, and it is too early to trust that. A runtime that has
+        just started may list nothing, and every container would be started a second time."""
         state = self.state
-        told = {run.id for run in told_runs(state.pod) if run.state is ContainerState.RUNNING}
-        missing = (state.alive() if state.observed else told) - listed
-        self._doubts = {runtime_id: self._doubts.get(runtime_id, 0) + 1 for runtime_id in missing}
-        looks = min(self._doubts.values(), default=DOUBTS_MAX + 1)
-        if looks > DOUBTS_MAX:
+        reported = {run.id for run in reported_runs(state.pod) if run.state is ContainerState.RUNNING}
+        missing = (state.alive() if state.observed else reported) - listed
+        self._missing_counts = {runtime_id: self._missing_counts.get(runtime_id, 0) + 1 for runtime_id in missing}
+        attempts = min(self._missing_counts.values(), default=MISSING_CHECKS_MAX + 1)
+        if attempts > MISSING_CHECKS_MAX:
             return False
         logger.warning(
             "pod %s: %d running containers are missing from the runtime's list; checking again",
             state.full_name,
             len(missing),
         )
-        self._context.clock.call_later(DOUBT.delay_s(looks), self.runtime_changed)
+        self._context.clock.call_later(MISSING_BACKOFF.delay_s(attempts), self.runtime_changed)
         return True
 
-    def _look_for_ended(self) -> None:
-        """Look again soon while something that has ended is listed as if it had not.
+    def _recheck_ended(self) -> None:
+        """Observe again soon while a container or sandbox whose exit was announced is still listed as alive.
 
         That includes a container listed as created: one that ends at once may do so before its start is listed, and
-        would then count as running for good.
+        would then count as running forever.
         """
         alive = {box.id for box in self.state.sandboxes if box.ready}
         for records in self.state.containers.values():
             alive |= {r.id for r in records if r.state in (ContainerState.CREATED, ContainerState.RUNNING)}
-        self._ended = {runtime_id: looks + 1 for runtime_id, looks in self._ended.items() if runtime_id in alive}
-        self._look_again_after(LAG.delay_s(min(self._ended.values())) if self._ended else None)
+        self._ended = {runtime_id: attempts + 1 for runtime_id, attempts in self._ended.items() if runtime_id in alive}
+        self._observe_after(LAG.delay_s(min(self._ended.values())) if self._ended else None)
 
-    def _look_again_after(self, delay_s: float | None) -> None:
-        """Plan the next look, in place of an earlier plan: several looks would each cause another one, and become ever
-        more."""
-        if self._next_look is not None:
-            self._next_look.cancel()
-        self._next_look = None if delay_s is None else self._context.clock.call_later(delay_s, self.runtime_changed)
+    def _observe_after(self, delay_s: float | None) -> None:
+        """Schedule the next observation. It replaces an earlier timer, because each observation may set a new one."""
+        if self._observe_timer is not None:
+            self._observe_timer.cancel()
+        self._observe_timer = None if delay_s is None else self._context.clock.call_later(delay_s, self.runtime_changed)
 
     def _with_message(self, record: ContainerRecord) -> ContainerRecord:
         """Add the message of an ended container, whose message file is read only once."""
@@ -366,7 +373,7 @@ class PodWorker:
                     self._context.figures.start_total.add(self._context.clock.now() - parse_timestamp(created))
             self._context.figures.count_ends(known_status(self.state), status)
             self.state.reported = status
-            if target := self._told_of():
+            if target := self._status_target():
                 self._status.write(target, status)
 
     # --- actions
@@ -393,14 +400,14 @@ class PodWorker:
             finally:
                 self.state.busy.discard(key)
                 self._tasks.pop(key, None)
-                self._done += 1
+                self._actions_finished += 1
                 self.runtime_changed()
 
         task = asyncio.get_running_loop().create_task(run(), name=f"{self.state.full_name}: {key}")
         self._tasks[key] = task
 
     def _abandon_starts(self) -> None:
-        """Cancel the start of containers: a pod that leaves does not wait for an image or a device plugin. If such a
+        """Cancel the start of containers: a terminating pod does not wait for an image or a device plugin. If such a
         start has already made a container, the runtime lists it."""
         for key, task in self._tasks.items():
             if (key.startswith("container ") or task is self._actions.allocating) and not task.cancelling():
@@ -412,7 +419,7 @@ class PodWorker:
 
     # --- probes
 
-    def _tend_probers(self) -> None:
+    def _sync_probers(self) -> None:
         running = {record.id: record for record in self.state.running()}
         for gone in [key for key in self._probers if key not in running]:
             self._probers.pop(gone).cancel()
@@ -447,12 +454,12 @@ class PodWorker:
             self._probed(record, container, kind, passed)
 
         def failure(reason: str, message: str) -> None:
-            self.tell("Warning", reason, message, record.name)
+            self.record_event("Warning", reason, message, record.name)
 
         pod = self.state.pod
         place = record.name, name_of(pod), namespace_of(pod)
 
-        def looked(kind: ProbeKind, result: str, took_s: float) -> None:
+        def record_probe(kind: ProbeKind, result: str, took_s: float) -> None:
             self._context.figures.probes.add(str(kind), result, *place, self.state.uid)
             self._context.figures.probe_durations.add(took_s, str(kind), *place)
 
@@ -465,7 +472,7 @@ class PodWorker:
             verdict,
             failure,
             lambda: self.state.is_leaving,
-            looked,
+            record_probe,
             adopted=known.adopted,
         )
         return asyncio.get_running_loop().create_task(
@@ -484,5 +491,7 @@ class PodWorker:
             probe = container[FIELDS[kind]]
             message = f"Container {record.name} failed {kind.lower()} probe, will be restarted"
             grace = probe.get("terminationGracePeriodSeconds")
-            self.state.kill_wishes[record.id] = KillWish("Killing", message, None if grace is None else float(grace))
+            self.state.kill_requests[record.id] = KillRequest(
+                "Killing", message, None if grace is None else float(grace)
+            )
         self._wakeup.set()

@@ -13,7 +13,7 @@ from typing import Any
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.http_messages import Failure
-from kajitori.kubelet.pods.state import PodState, container_named, told_runs
+from kajitori.kubelet.pods.state import PodState, container_named, reported_runs
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, SandboxRecord
 from kajitori.kubelet.server.node_view import NodeView
@@ -86,7 +86,7 @@ class Lookup:
 
 async def _seen(worker: PodWorker) -> None:
     """Wait for the agent's first look at a pod of which an earlier agent has told that it runs."""
-    if worker.state.observed or not any(True for _ in told_runs(worker.state.pod)):
+    if worker.state.observed or not any(True for _ in reported_runs(worker.state.pod)):
         return
     looked = asyncio.Event()
     unsubscribe = worker.subscribe(looked.set)

@@ -6,8 +6,8 @@ from collections.abc import Awaitable, Callable
 import pytest
 
 from kajitori.apiserver.watch_cache import broadcast as audiences
-from kajitori.apiserver.watch_cache.broadcast import FEW, Audience, Outboxes
-from kajitori.apiserver.watch_cache.dispatch import TOLD_A_TURN, Outbox
+from kajitori.apiserver.watch_cache.broadcast import SMALL_GROUP_MAX, Outboxes, WatchGroup
+from kajitori.apiserver.watch_cache.dispatch import WATCHERS_PER_TURN, Outbox
 from kajitori.apiserver.watch_cache.entry import ADDED, CachedEvent, Entry
 from kajitori.apiserver.watch_cache.selection import Selection
 from kajitori.kit.clock import VirtualClock
@@ -16,30 +16,30 @@ from kajitori.kit.clock import VirtualClock
 class Member:
     """Reads the audience's lines, unless it is slow."""
 
-    def __init__(self, audience: Audience, flowing: bool = True) -> None:
+    def __init__(self, group: WatchGroup, is_live: bool = True) -> None:
         self.at = 0
-        self.flowing = flowing
+        self.is_live = is_live
         self.told: list[bytes] = []
         self.writes = 0
         self.expired = ""
         self.closed = False
-        self._audience = audience
-        audience.join(self)
+        self._group = group
+        group.join(self)
 
     def catch_up(self) -> None:
-        while self.at < self._audience.end:
-            lines = self._audience.lines(self.at)
+        while self.at < self._group.end:
+            lines = self._group.lines(self.at)
             self.at += len(lines)
             self.told += lines
             self.writes += 1
 
     def expire(self, message: str) -> None:
         self.expired = message
-        self._audience.leave(self)
+        self._group.leave(self)
 
     def close(self) -> None:
         self.closed = True
-        self._audience.leave(self)
+        self._group.leave(self)
 
 
 def event(number: int) -> CachedEvent:
@@ -51,14 +51,14 @@ class Stage:
         self.clock = VirtualClock()
         self.emptied = 0
         outboxes = Outboxes(Outbox(self.clock), Outbox(self.clock))
-        self.audience = Audience(Selection(), lambda event, type: b"%d\n" % event.revision, outboxes, self._on_empty)
+        self.group = WatchGroup(Selection(), lambda event, type: b"%d\n" % event.revision, outboxes, self._on_empty)
 
     def _on_empty(self) -> None:
         self.emptied += 1
 
     def show(self, *numbers: int) -> None:
         for number in numbers:
-            self.audience.push(event(number), ADDED)
+            self.group.push(event(number), ADDED)
 
     async def settle(self) -> None:
         for _ in range(50):
@@ -77,10 +77,10 @@ def lines(*numbers: int) -> list[bytes]:
     return [b"%d\n" % number for number in numbers]
 
 
-@pytest.mark.parametrize("size", [1, FEW, FEW + 1, 3 * TOLD_A_TURN])
+@pytest.mark.parametrize("size", [1, SMALL_GROUP_MAX, SMALL_GROUP_MAX + 1, 3 * WATCHERS_PER_TURN])
 def test_every_watcher_gets_every_event_once_and_in_order(size: int) -> None:
     async def test(stage: Stage) -> None:
-        members = [Member(stage.audience) for _ in range(size)]
+        members = [Member(stage.group) for _ in range(size)]
         for number in range(1, 20):
             stage.show(number)
             await asyncio.sleep(0)
@@ -92,7 +92,7 @@ def test_every_watcher_gets_every_event_once_and_in_order(size: int) -> None:
 
 def test_simultaneous_events_are_one_write() -> None:
     async def test(stage: Stage) -> None:
-        members = [Member(stage.audience) for _ in range(3)]
+        members = [Member(stage.group) for _ in range(3)]
         stage.show(1, 2, 3)
         await stage.settle()
         assert [member.writes for member in members] == [1, 1, 1]
@@ -102,28 +102,28 @@ def test_simultaneous_events_are_one_write() -> None:
 
 def test_single_pending_event_is_detected_for_the_next_watcher() -> None:
     async def test(stage: Stage) -> None:
-        audience = stage.audience
+        group = stage.group
         for _ in range(3):
-            Member(audience)
+            Member(group)
         stage.show(1)
-        assert audience.lone
-        audience.send(2)
-        assert audience.lone
+        assert group.has_single_line
+        group.send(2)
+        assert group.has_single_line
         stage.show(2)
-        assert not audience.lone
-        audience.send(1)
-        assert not audience.lone  # all members of this round have been served
-        audience.send(1)
-        assert audience.lone  # two members have received only the first line
+        assert not group.has_single_line
+        group.send(1)
+        assert not group.has_single_line  # all members of this round have been served
+        group.send(1)
+        assert group.has_single_line  # two members have received only the first line
 
     run(test)
 
 
 def test_late_watcher_gets_only_later_events() -> None:
     async def test(stage: Stage) -> None:
-        early = Member(stage.audience)
+        early = Member(stage.group)
         stage.show(1)
-        late = Member(stage.audience)  # before the first line was sent
+        late = Member(stage.group)  # before the first line was sent
         stage.show(2)
         await stage.settle()
         assert early.told == lines(1, 2) and late.told == lines(2)
@@ -133,7 +133,7 @@ def test_late_watcher_gets_only_later_events() -> None:
 
 def test_slow_watcher_blocks_nobody_and_misses_nothing() -> None:
     async def test(stage: Stage) -> None:
-        slow, quick = Member(stage.audience, flowing=False), Member(stage.audience)
+        slow, quick = Member(stage.group, is_live=False), Member(stage.group)
         stage.show(1)
         await stage.settle()
         stage.show(2)
@@ -149,13 +149,13 @@ def test_large_lines_are_not_kept_for_a_slow_watcher(monkeypatch: pytest.MonkeyP
     monkeypatch.setattr(audiences, "LINES_BYTES", 4 * len(lines(1)[0]))
 
     async def test(stage: Stage) -> None:
-        slow, quick = Member(stage.audience, flowing=False), Member(stage.audience)
+        slow, quick = Member(stage.group, is_live=False), Member(stage.group)
         for number in range(1, 10):
             stage.show(number)
             await stage.settle()
         assert "fell 4 events behind" in slow.expired
         assert quick.told == lines(*range(1, 10)) and not quick.expired
-        assert stage.audience.held == 0
+        assert stage.group.held == 0
 
     run(test)
 
@@ -164,7 +164,7 @@ def test_watcher_too_far_behind_expires_and_others_continue(monkeypatch: pytest.
     monkeypatch.setattr(audiences, "LINES_MAX", 4)
 
     async def test(stage: Stage) -> None:
-        slow, quick = Member(stage.audience, flowing=False), Member(stage.audience)
+        slow, quick = Member(stage.group, is_live=False), Member(stage.group)
         for number in range(1, 11):
             stage.show(number)
             await stage.settle()
@@ -178,7 +178,7 @@ def test_backlog_larger_than_the_buffer_is_sent_in_chunks(monkeypatch: pytest.Mo
     monkeypatch.setattr(audiences, "WRITE_BYTES", 4)
 
     async def test(stage: Stage) -> None:
-        member = Member(stage.audience)
+        member = Member(stage.group)
         stage.show(1, 2, 3, 4, 5)
         await stage.settle()
         assert member.told == lines(1, 2, 3, 4, 5) and member.writes == 3
@@ -188,7 +188,7 @@ def test_backlog_larger_than_the_buffer_is_sent_in_chunks(monkeypatch: pytest.Mo
 
 def test_failed_watcher_is_closed_and_others_still_get_events() -> None:
     async def test(stage: Stage) -> None:
-        broken, whole = Member(stage.audience), Member(stage.audience)
+        broken, whole = Member(stage.group), Member(stage.group)
         broken.catch_up = lambda: 1 / 0  # type: ignore[assignment,method-assign,return-value]
         stage.show(1)
         await stage.settle()
@@ -201,29 +201,29 @@ def test_failed_watcher_is_closed_and_others_still_get_events() -> None:
 
 def test_events_delivered_to_all_watchers_are_released() -> None:
     async def test(stage: Stage) -> None:
-        slow, _quick = Member(stage.audience, flowing=False), Member(stage.audience)
+        slow, _quick = Member(stage.group, is_live=False), Member(stage.group)
         stage.show(1, 2, 3)
         await stage.settle()
-        assert stage.audience.held == 3
+        assert stage.group.held == 3
         slow.catch_up()
         stage.show(4)
         await stage.settle()
-        assert stage.audience.held == 1
+        assert stage.group.held == 1
         slow.catch_up()
         stage.show(5)
         slow.catch_up()
         await stage.settle()
-        assert stage.audience.held == 0
+        assert stage.group.held == 0
 
     run(test)
 
 
 def test_group_ends_when_its_last_watcher_leaves() -> None:
     async def test(stage: Stage) -> None:
-        members = [Member(stage.audience) for _ in range(2)]
+        members = [Member(stage.group) for _ in range(2)]
         stage.show(1)
         members[0].close()
-        assert not stage.emptied and stage.audience.count == 1
+        assert not stage.emptied and stage.group.count == 1
         members[1].close()
         members[1].close()
         await stage.settle()

@@ -4,7 +4,7 @@ import asyncio
 from types import SimpleNamespace
 
 from kajitori.apiserver.siblings import respond_to_ping
-from kajitori.apiserver.workers.switchboard import Switchboard
+from kajitori.apiserver.workers.call_router import CallRouter
 from kajitori.kit.clock import VirtualClock
 
 
@@ -16,7 +16,7 @@ def test_a_worker_is_stalled_after_thirty_seconds_without_a_response():
             await runs.wait()
             return await respond_to_ping()
 
-        stalled = asyncio.create_task(Switchboard(clock, lambda path: ()).stalled(SimpleNamespace(call=call)))
+        stalled = asyncio.create_task(CallRouter(clock, lambda path: ()).stalled(SimpleNamespace(call=call)))
         for _ in range(3):
             await clock.advance(20)
             runs.set()

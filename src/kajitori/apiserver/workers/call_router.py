@@ -1,4 +1,9 @@
-"""Passes calls between the workers, in the main process. The workers' side is `siblings`."""
+"""Routes calls between the workers, in the main process. The workers' side is `siblings`.
+
+A call is delivered at most once and is never retried. A call to the first worker raises LinkError while that worker is
+down. A call to all workers returns the first result that is not None, and skips those that fail or take longer than
+`RESPONSE_S`.
+"""
 
 import asyncio
 from collections.abc import Callable, Iterable
@@ -17,7 +22,7 @@ PING_S, MISSED_PINGS_MAX = 3.0, 6
 _MAIN = 0
 
 
-class Switchboard:
+class CallRouter:
     """`own` returns the metrics of the main process, by path."""
 
     def __init__(self, clock: Clock, own: Callable[[str], Iterable[Family]]) -> None:
