@@ -25,6 +25,11 @@ def same_json(one: object, other: object) -> bool:
     return orjson.dumps(one, option=orjson.OPT_SORT_KEYS) == orjson.dumps(other, option=orjson.OPT_SORT_KEYS)
 
 
+def identical(one: object, other: object) -> bool:
+    """Whether two values have the same JSON text. This is many times faster than any walk over them in Python."""
+    return one is other or (one == other and orjson.dumps(one) == orjson.dumps(other))
+
+
 def keep(kept: dict[K, V], key: K, value: V, entries_max: int) -> None:
     """Put an entry into a dictionary. A full one drops its oldest, several at a time: finding them is slow."""
     if len(kept) >= entries_max:

@@ -504,3 +504,10 @@ def test_kubectl_conflicts_only_on_fields_outside_its_last_applied_annotation() 
     with pytest.raises(Conflict) as refused:
         applied(live, config_map(a="2", b="2"), "kubectl")
     assert refused.value.message == 'Apply failed with 1 conflict: conflict with "creator" using v1: .data.a'
+
+
+def test_repeated_null_for_a_list_removes_the_items_that_nobody_owns() -> None:
+    config = deployment([{"name": "a", "image": "a:1", "env": None}])
+    live = applied(None, config, "m1")
+    live["spec"]["template"]["spec"]["containers"][0]["env"] = [{"name": "INJECTED"}]
+    assert "env" not in applied(live, config, "m1")["spec"]["template"]["spec"]["containers"][0]

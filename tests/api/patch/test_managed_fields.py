@@ -270,15 +270,3 @@ def test_last_duplicate_entry_of_a_manager_wins() -> None:
     entries = [{**entry, "fieldsV1": {"f:data": {f"f:{key}": {}}}} for key in "xy"]
     (owned,) = read_managers(entries).values()
     assert owned.fields == {("f:data", "f:y")}
-
-
-def test_long_manager_names_are_not_cached() -> None:
-    """Anybody can send them, and nobody has checked them yet."""
-
-    def fields_below_data(name: str) -> Any:
-        obj = config_map(**{name: "x"})
-        update(CONFIG_MAP, obj, None, "a", T1)
-        return fields(obj, "a")["f:data"]
-
-    assert fields_below_data("short") is fields_below_data("short")
-    assert fields_below_data("n" * 10_000) is not fields_below_data("n" * 10_000)

@@ -7,7 +7,8 @@ from kajitori.api.field_errors import required
 from kajitori.api.resource import Resource
 from kajitori.api.schema import conform, strict_error, strict_messages
 from kajitori.api.schema.ratcheting import ratcheted
-from kajitori.api.schema.structural import compile_schema, default, drop_nulls, prune
+from kajitori.api.schema.structural import compile_schema, drop_nulls, prune
+from kajitori.api.schema.structural_defaults import Defaults
 from kajitori.api.schema.structural_validation import validate
 
 SCHEMA: dict[str, Any] = {
@@ -99,7 +100,7 @@ def test_metadata_of_the_wrong_type() -> None:
 
 def test_defaults() -> None:
     obj = {"spec": {"size": 1, "mode": None, "name": None, "when": None, "items": [{"name": "a"}]}}
-    default(SCHEMA, obj)
+    Defaults(SCHEMA).fill(obj)
     assert obj == {"spec": {"size": 1, "mode": "a", "name": None, "when": None, "items": [{"name": "a", "level": 3}]}}
 
 

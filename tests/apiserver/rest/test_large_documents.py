@@ -7,7 +7,8 @@ import pytest
 
 from kajitori.api import document_size
 from kajitori.api.errors import RequestEntityTooLarge
-from kajitori.api.schema import duplicate_fields, structural
+from kajitori.api.schema import duplicate_fields
+from kajitori.api.schema.structural_defaults import Defaults
 from kajitori.apiserver.requests.negotiation import decode_body, indented_json
 
 REVISIONS = "/apis/apps/v1/namespaces/default/controllerrevisions"
@@ -43,9 +44,9 @@ def test_aliases_count_towards_the_objects_in_lists(monkeypatch):
 
 def test_defaults_of_list_items_are_bounded():
     schema = {"items": {"properties": {"a": {"default": "x" * 98}}}}
-    structural.default(schema, [{} for _ in range(10)], 1000)
+    Defaults(schema).fill([{} for _ in range(10)], 1000)
     with pytest.raises(RequestEntityTooLarge, match="defaults add more than 1000 bytes"):
-        structural.default(schema, [{} for _ in range(11)], 1000)
+        Defaults(schema).fill([{} for _ in range(11)], 1000)
 
 
 def test_a_long_key_is_not_repeated_in_the_path_of_every_field_below_it():

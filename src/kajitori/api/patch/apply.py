@@ -12,10 +12,10 @@ import orjson
 from kajitori.api.errors import Conflict
 from kajitori.api.meta import Object
 from kajitori.api.patch.configuration import check_live, not_convertible
-from kajitori.api.patch.field_sets import EMPTY, FieldSet, Path, in_set_order, shown
+from kajitori.api.patch.field_sets import EMPTY, FieldSet, Path, difference, holds, in_set_order, shown
 from kajitori.api.patch.managed_fields import (
     APPLY,
-    STRIPPED,
+    STRIPPED_FIELDS,
     UPDATE,
     Managers,
     Owned,
@@ -26,11 +26,13 @@ from kajitori.api.patch.managed_fields import (
     unmanaged,
     write_managers,
 )
-from kajitori.api.patch.reset_fields import written_here
+from kajitori.api.patch.reset_fields import fields_written_here, written_here
 from kajitori.api.patch.typed import (
     InvalidList,
+    applied_fields,
     compare,
     field_set,
+    has_null_list,
     merge,
     remove,
     with_named_fields,
@@ -71,9 +73,11 @@ def apply(
         first_apply(resource, live, managers, now, subresource)
     owner = Owner(manager, APPLY, resource.api_version, subresource)
     before, last, same_version = unmanaged(base), _last_applied(managers, owner), owner in managers
-    fields = written_here(resource, subresource, field_set(node, config))
-    managers[owner] = Owned(fields, last.time if last else "")
-    said: Object = _pruned(node, merge(node, before, config), managers, last.fields if last else EMPTY)
+    fields = fields_written_here(resource, subresource, applied_fields(node, config))
+    managers[owner] = Owned(None, last.time if last else "", fields)
+    said: Object = merge(node, before, config)
+    if last is not None and _may_drop_fields(node, config, fields, last.document):
+        said = _pruned(node, said, managers, last.fields)
     literal = compare(node, before, said)
     # Values are compared as written, not by meaning: 1024Mi conflicts with 1Gi.
     wanted = written_here(resource, subresource, literal.added | literal.modified)
@@ -86,15 +90,15 @@ def apply(
     merged: Object = orjson.loads(orjson.dumps(said))
     merged.setdefault("metadata", {})
     try:
-        conform(resource, merged, keep_nulls=True)
+        conform(resource, merged, keep_nulls=True, stored=before if live is not None else None)
     except Undecodable as error:
         raise not_convertible(resource, config, error.conversion) from None
-    changes = compare(node, before, merged)
+    changes = literal if merged == said else compare(node, before, merged)
     changed = changes.added | changes.modified | changes.removed | literal.added | literal.modified
     release(managers, written_here(resource, subresource, changed), keep=owner)
     if literal.added or literal.modified or literal.removed or (last is not None and not same_version):
         managers[owner].time = now  # otherwise the entry keeps its time, if it had one
-    managers[owner].fields -= STRIPPED
+    managers[owner].remove(STRIPPED_FIELDS)
     if manager == KUBECTL:
         _sync_last_applied(merged, config)
     write_managers(merged, managers)
@@ -111,6 +115,12 @@ def _last_applied(managers: Managers, owner: Owner) -> Owned | None:
     if len(found) < 2:
         return found[0] if found else None
     return Owned(frozenset().union(*(owned.fields for owned in found)), max(owned.time for owned in found))
+
+
+def _may_drop_fields(node: Node, config: Object, fields: Object, last: Object) -> bool:
+    """False for the usual apply, which has all fields of the last one. A null for a list drops it with the items that
+    nobody owns, even if the last apply had the same null."""
+    return bool(difference(last, fields)) or (b":null" in orjson.dumps(config) and has_null_list(node, config))
 
 
 def _pruned(node: Node, merged: Object, managers: Managers, last: FieldSet) -> Any:
@@ -133,7 +143,8 @@ def _fields_left(node: Node, document: Any) -> FieldSet:
 
 
 def _conflicts(managers: Managers, owner: Owner, changed: Set[Path]) -> list[tuple[Owner, Path]]:
-    found = [(other, path) for other, owned in managers.items() if other != owner for path in owned.fields & changed]
+    others = [(other, owned.document) for other, owned in managers.items() if other != owner]
+    found = [(other, path) for other, fields in others for path in changed if holds(fields, path)]
     return sorted(found, key=lambda conflict: (_identity(conflict[0]), in_set_order(conflict[1])))
 
 

@@ -4,7 +4,7 @@ The messages are those of structured-merge-diff and of upstream's converter; a w
 and no reason, as upstream does.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import orjson
@@ -14,7 +14,7 @@ from kajitori.api.field_errors import first_errors
 from kajitori.api.meta import Object
 from kajitori.api.patch.field_sets import shown
 from kajitori.api.patch.refusals import go_map
-from kajitori.api.patch.typed import InvalidList, element_of
+from kajitori.api.patch.typed import CONTAINERS, InvalidList, element_of
 from kajitori.api.resource import Resource
 from kajitori.api.schema.nodes import (
     ANY,
@@ -74,7 +74,7 @@ def untyped(resource: Resource, obj: Object) -> list[str]:
     types."""
     if resource.schema is None:
         return []
-    return first_errors(each for each in _undeclared(resource_node(resource), obj, "") if _REPEATED not in each)
+    return first_errors(each for each in _undeclared(resource_node(resource), obj) if _REPEATED not in each)
 
 
 def check_live(resource: Resource, live: Object) -> None:
@@ -109,29 +109,29 @@ def _group_version(api_version: str) -> str:
 
 def undeclared(node: Node, config: Object) -> list[str]:
     """Errors for fields that have the wrong type or are not in the schema, and for list items with the same key."""
-    return first_errors(_undeclared(node, config, ""))
+    return first_errors(_undeclared(node, config))
 
 
-def _undeclared(node: Node, value: Any, path: str) -> Iterator[str]:
+def _undeclared(node: Node, value: Any) -> Iterable[str]:
+    """Each error begins with its path from `value`. The callers prepend theirs, so no path is built without an
+    error."""
     if value is None:
-        return
+        return ()
     if node.kind in (STRUCT, MAP) or (node.kind == ANY and isinstance(value, dict)):
-        yield from _bad_fields(node, value, path)
-    elif node.kind == LIST:
+        return _bad_fields(node, value) if isinstance(value, dict) else [f": expected map, got &{{{go_map(value)}}}"]
+    if node.kind == LIST:
         if not isinstance(value, list):
-            yield f"{path}: expected list, got &{{{go_map(value)}}}"
-        elif node.element is not None:
-            yield from _bad_items(node, node.element, value, path)
-    elif node.kind in (STRING, BYTES):
-        if not isinstance(value, str):
-            yield f"{path}: expected string, got &value.valueUnstructured{{Value:{go_literal(value)}}}"
-    elif node.kind == BOOL:
-        if not isinstance(value, bool):
-            yield f"{path}: expected boolean, got &{{{go_map(value)}}}"
-    elif _is_scalar(node) and isinstance(value, dict | list):
-        yield f"{path}: expected any scalar, got &{{{go_map(value)}}}"
-    elif node.kind in (INT32, INT64, FLOAT) and (isinstance(value, bool) or not isinstance(value, int | float)):
-        yield f"{path}: expected numeric (int or float), got {_GO_TYPES[type(value)]}"
+            return [f": expected list, got &{{{go_map(value)}}}"]
+        return _bad_items(node, node.element, value) if node.element is not None else ()
+    if node.kind in (STRING, BYTES) and not isinstance(value, str):
+        return [f": expected string, got &value.valueUnstructured{{Value:{go_literal(value)}}}"]
+    if node.kind == BOOL and not isinstance(value, bool):
+        return [f": expected boolean, got &{{{go_map(value)}}}"]
+    if node.kind in (INT32, INT64, FLOAT) and type(value) in _GO_TYPES:
+        return [f": expected numeric (int or float), got {_GO_TYPES[type(value)]}"]
+    if type(value) in CONTAINERS and _is_scalar(node):
+        return [f": expected any scalar, got &{{{go_map(value)}}}"]
+    return ()
 
 
 def _is_scalar(node: Node) -> bool:
@@ -139,34 +139,35 @@ def _is_scalar(node: Node) -> bool:
     return node.kind in (TIME, MICRO_TIME, QUANTITY, FORMATTED)
 
 
-def _bad_fields(node: Node, value: Any, path: str) -> Iterator[str]:
-    if not isinstance(value, dict):
-        yield f"{path}: expected map, got &{{{go_map(value)}}}"
-        return
+def _bad_fields(node: Node, value: Object) -> Iterator[str]:
+    fields = node.fields
     for name, child in value.items():
-        known = node.child(name)
-        if known is not None:
-            yield from _undeclared(known, child, f"{path}.{name}")
-        elif node.kind == STRUCT and not node.preserve_unknown:
-            yield f"{path}.{name}: field not declared in schema"
-            return
+        known = fields[name].node if name in fields else node.element
+        if known is None:
+            if node.kind == STRUCT and not node.preserve_unknown:
+                yield f".{name}: field not declared in schema"
+                return
+        elif type(child) is not known.plain:
+            for error in _undeclared(known, child):
+                yield f".{name}{error}"
 
 
-def _bad_items(node: Node, element: Node, values: list[Any], path: str) -> Iterator[str]:
+def _bad_items(node: Node, element: Node, values: list[Any]) -> Iterator[str]:
     seen: set[str] = set()
+    has_keys, name = node.list_type in ("map", "set"), ""
     for index, item in enumerate(values):
-        at = f"{path}[{index}]"
-        if node.list_type in ("map", "set"):
+        if has_keys:
             try:
                 name = element_of(node, item)
-            except InvalidList as error:
-                yield f"{path}: element {index}: {error}"
+            except InvalidList as invalid:
+                yield f": element {index}: {invalid}"
                 return
-            at = path + shown((name,))
             if name in seen:
-                yield f"{path}: {_REPEATED} {shown((name,))}"
+                yield f": {_REPEATED} {shown((name,))}"
             seen.add(name)
-        yield from _undeclared(element, item, at)
+        if type(item) is not element.plain:
+            for error in _undeclared(element, item):
+                yield f"{shown((name,))}{error}" if has_keys else f"[{index}]{error}"
 
 
 def go_literal(value: Any) -> str:

@@ -14,6 +14,8 @@ from kajitori.api.meta import Object
 Path = tuple[str, ...]
 FieldSet = frozenset[Path]
 EMPTY: FieldSet = frozenset()
+LEAF: Object = {}
+"""A member without members below it. Sets in fieldsV1 form share their parts, so they are never changed in place."""
 
 
 def from_fields_v1(document: Object) -> FieldSet:
@@ -76,7 +78,32 @@ def united(one: Object, other: Object) -> Object:
     return dict(sorted((one | added).items())) if added else one
 
 
-_MEMBER: Object = {".": {}}
+def difference(one: Object, other: Object) -> Object:
+    """The members of a set in fieldsV1 form that another lacks. It shares parts with `one`."""
+    left = dict(one)
+    for element, theirs in other.items():
+        mine = one.get(element)
+        if mine is None:
+            continue
+        rest = {} if mine == theirs else difference(mine or _MEMBER, theirs or _MEMBER)
+        if rest:
+            left[element] = LEAF if rest == _MEMBER else rest
+        else:
+            del left[element]
+    return left
+
+
+def without_subtree(document: Object, path: Path) -> Object:
+    """A set in fieldsV1 form without this path and everything below it."""
+    gone = _node_at(document, path)
+    if gone is None:
+        return document
+    for element in reversed(path):
+        gone = {element: gone}
+    return difference(document, gone)
+
+
+_MEMBER: Object = {".": LEAF}
 
 
 def _is_member(node: Object) -> bool:
@@ -105,11 +132,6 @@ def field(name: str) -> str:
 
 def key_of(keys: Object) -> str:
     return f"k:{_text_of({name: _number(value) for name, value in keys.items()})}"
-
-
-def key_of_text(name: str, text: str) -> str:
-    """The usual key, which needs no normalization."""
-    return f"k:{_text_of({name: text})}"
 
 
 def value_of(item: Any) -> str:

@@ -5,15 +5,22 @@ subresource identify it. An existing object without entries is not tracked until
 """
 
 from collections.abc import Iterable
-from functools import lru_cache
 from typing import NamedTuple
 
 from kajitori.api.meta import Object
-from kajitori.api.patch.created_fields import fields_below
-from kajitori.api.patch.field_sets import EMPTY, FieldSet, from_fields_v1, holds, overlap, to_fields_v1, united
+from kajitori.api.patch.field_sets import (
+    EMPTY,
+    FieldSet,
+    difference,
+    from_fields_v1,
+    holds,
+    overlap,
+    to_fields_v1,
+    united,
+)
 from kajitori.api.patch.given_managers import is_version, knows, readable
 from kajitori.api.patch.reset_fields import nobodys_at_creation, writes_all, written_here
-from kajitori.api.patch.typed import InvalidList, changed_fields, compare
+from kajitori.api.patch.typed import MISSING, InvalidList, changed_fields, child_of, compare
 from kajitori.api.resource import Resource
 from kajitori.api.schema.conform import empty_object
 from kajitori.api.schema.structural import resource_node
@@ -42,6 +49,7 @@ STRIPPED: FieldSet = frozenset(
     }
 )
 """Fields that the system sets, so that no manager owns them."""
+STRIPPED_FIELDS = to_fields_v1(STRIPPED)
 _STRIPPED_METADATA = frozenset(path[1].removeprefix("f:") for path in STRIPPED if len(path) == 2)
 
 
@@ -68,15 +76,14 @@ class Owned:
             self._fields = from_fields_v1(self._document or {})
         return self._fields
 
-    @fields.setter
-    def fields(self, fields: FieldSet) -> None:
-        self._fields, self._document = fields, None
+    def remove(self, fields: Object) -> None:
+        """`fields` is a set in fieldsV1 form."""
+        self._fields, self._document = None, difference(self.document, fields)
 
     @property
     def document(self) -> Object:
         if self._document is None:
-            fields = self._fields or EMPTY
-            self._document = (_remembered_text if len(fields) <= _REMEMBERED_FIELDS_MAX else to_fields_v1)(fields)
+            self._document = to_fields_v1(self._fields or EMPTY)
         return self._document
 
     @property
@@ -95,10 +102,6 @@ class Owned:
 
 
 Managers = dict[Owner, Owned]
-
-_REMEMBERED_FIELDS_MAX = 64
-_remembered_text = lru_cache(maxsize=512)(to_fields_v1)
-"""Most writes of a kind's status set the same fields. The documents are shared and must not be changed."""
 
 
 def read_managers(entries: object) -> Managers:
@@ -227,14 +230,17 @@ def _has_stripped(fields: Object) -> bool:
 def _fields_of_new(resource: Resource, new: Object) -> Object:
     """The fields that a create set, without those that no manager owns."""
     fields: Object = {}
-    nobodys = nobodys_at_creation(resource)
+    root, empty, nobodys = resource_node(resource), empty_object(resource), nobodys_at_creation(resource)
     for name in sorted(new):
         if name in ("apiVersion", "kind") or f"f:{name}" in nobodys:
             continue
         value = new[name]
         if name == "metadata":
             value = {key: part for key, part in value.items() if key not in _STRIPPED_METADATA}
-        if (found := fields_below(resource, name, value)) is not None:
+        found = changed_fields(child_of(root, name), empty.get(name, None if name in root.nulls else MISSING), value)
+        if name == "metadata" and found is not None:  # every object has metadata, so nobody owns the whole
+            found = {element: below for element, below in found.items() if element != "."} or None
+        if found is not None:
             fields[f"f:{name}"] = found
     return fields
 
@@ -274,8 +280,8 @@ def release(managers: Managers, fields: FieldSet, *, keep: Owner | None = None) 
             continue
         owned = managers[owner]
         if owned.holds_any(fields):
-            owned.fields -= fields
-            if not owned.fields:
+            owned.remove(to_fields_v1(fields))
+            if owned.empty:
                 del managers[owner]
 
 

@@ -6,16 +6,21 @@ a kind lists them: `Writes.resets` and `Subresource.resets`.
 """
 
 from collections.abc import Set
-from functools import lru_cache
+from functools import lru_cache, reduce
 
 from kajitori.api.meta import Object
-from kajitori.api.patch.field_sets import FieldSet, Path, reaches, without_below
+from kajitori.api.patch.field_sets import FieldSet, Path, reaches, without_below, without_subtree
 from kajitori.api.resource import Resource
 
 
 def written_here(resource: Resource, subresource: str, paths: FieldSet | Set[Path]) -> FieldSet:
     """Those of the paths that this endpoint writes."""
     return without_below(frozenset(paths), _reset(resource, subresource))
+
+
+def fields_written_here(resource: Resource, subresource: str, fields: Object) -> Object:
+    """The same for a set in fieldsV1 form."""
+    return reduce(without_subtree, _reset(resource, subresource), fields)
 
 
 def writes_all(resource: Resource, subresource: str, fields: Object) -> bool:

@@ -6,14 +6,16 @@ replaced if they are lists.
 """
 
 from collections import deque
-from collections.abc import Callable
 from dataclasses import dataclass, field
-from functools import lru_cache
+from operator import itemgetter
 from typing import Any, Final
 
+import orjson
+
 from kajitori.api.meta import Object
-from kajitori.api.patch.field_sets import FieldSet, Path, key_of, key_of_text, value_of
+from kajitori.api.patch.field_sets import LEAF, FieldSet, Path, from_fields_v1, key_of, united, value_of
 from kajitori.api.patch.field_sets import field as field_element
+from kajitori.api.remembering import identical
 from kajitori.api.schema.nodes import ANY, LIST, MAP, STRUCT, Node
 
 
@@ -22,7 +24,7 @@ class _Missing:
 
 
 MISSING: Final = _Missing()
-Below = Callable[[str, Node, Any, Any], Object | None]
+_MAPS = frozenset((STRUCT, MAP, ANY))
 _DEDUCED = Node(ANY)
 CONTAINERS = frozenset((dict, list))
 
@@ -32,7 +34,7 @@ class InvalidList(ValueError):
 
 
 def _is_map(node: Node, value: Any) -> bool:
-    return isinstance(value, dict) and node.kind in (STRUCT, MAP, ANY)
+    return isinstance(value, dict) and node.kind in _MAPS
 
 
 def _is_list(node: Node, value: Any) -> bool:
@@ -66,8 +68,8 @@ def element_of(node: Node, item: Any, path: Path = ()) -> str:
     if not isinstance(item, dict):
         what = "a null element" if item is None else "non-map elements"
         raise InvalidList(f"associative list with keys may not have {what}")
-    if len(node.list_keys) == 1 and type(text := item.get(node.list_keys[0])) is str:
-        return key_of_text(node.list_keys[0], text)
+    if len(node.list_keys) == 1 and type(text := item.get(name := node.list_keys[0])) is str:
+        return "k:" + orjson.dumps({name: text}).decode()  # the usual key needs no normalization
     keys: Object = {}
     defaults = _element(node).key_defaults
     for name in node.list_keys:
@@ -93,28 +95,33 @@ def _items(node: Node, values: Any) -> dict[str, Any]:
 
 
 def field_set(node: Node, obj: Object) -> FieldSet:
-    """The paths of the fields that a document sets: leaves, list items, and map entries that are not declared
+    return from_fields_v1(applied_fields(node, obj))
+
+
+def applied_fields(node: Node, obj: Object) -> Object:
+    """The fields that a document sets, in fieldsV1 form: leaves, list items, and map entries that are not declared
     fields."""
-    found: set[Path] = set()
-    _collect(node, obj, (), found)
-    return frozenset(found)
+    return _applied(node, obj, is_member=False) or {}
 
 
-def _collect(node: Node, value: Any, path: Path, found: set[Path]) -> None:
-    if _is_map(node, value) and not node.atomic:
-        for name, child in value.items():
-            below = (*path, field_element(name))
-            if child is None or child == {} or name not in node.fields:
-                found.add(below)
-            if child is not None:
-                _collect(child_of(node, name), child, below, found)
-    elif _is_list(node, value) and not _atomic_list(node):
-        for item in value:
-            below = (*path, element_of(node, item))
-            found.add(below)
-            _collect(_element(node), item, below, found)
-    elif path:
-        found.add(path)
+def _applied(node: Node, value: Any, *, is_member: bool) -> Object | None:
+    """None if neither the value nor anything in it is a member."""
+    found: Object = {".": LEAF} if is_member else {}
+    if type(value) is dict and value and node.kind in _MAPS and not node.atomic:
+        for name in sorted(value):
+            child = value[name]
+            if type(child) not in CONTAINERS:
+                found[f"f:{name}"] = LEAF
+            elif (below := _applied(child_of(node, name), child, is_member=name not in node.fields)) is not None:
+                found[f"f:{name}"] = below
+    elif type(value) is list and not _atomic_list(node):
+        element = _element(node)
+        for name, item in sorted([(element_of(node, item), item) for item in value], key=itemgetter(0)):
+            below = _applied(element, item, is_member=True) or LEAF
+            found[name] = united(found[name], below) if name in found else below  # a live list may repeat a key
+    else:
+        return LEAF
+    return LEAF if is_member and len(found) == 1 else found or None
 
 
 @dataclass(slots=True)
@@ -139,7 +146,7 @@ def _all_paths(node: Node, value: Any, path: Path, found: set[Path]) -> None:
     if not value or not isinstance(value, dict | list):
         return
     if isinstance(value, dict):
-        if not node.atomic and node.kind in (STRUCT, MAP, ANY):
+        if not node.atomic and node.kind in _MAPS:
             for name, child in value.items():
                 _all_paths(child_of(node, name), child, (*path, f"f:{name}"), found)
     elif not _atomic_list(node):
@@ -193,15 +200,12 @@ def _children(node: Node, value: Any) -> Object:
     return dict.fromkeys(node.nulls) | value if node.nulls else value
 
 
-def changed_fields(
-    node: Node, old: Any, new: Any, below: Below | None = None, removed: list[str] | None = None
-) -> Object | None:
+def changed_fields(node: Node, old: Any, new: Any, removed: list[str] | None = None) -> Object | None:
     """The added and modified fields that `compare` would find, but as a fieldsV1 trie; None if there are none. Its
     parts are shared and must not be changed.
 
-    Most writes need only this, so it takes a single walk without building paths and sets. `below` does the same for a
-    child: it gets the child's name, type, old value and new value. `removed` gets the names of removed children, at
-    any depth.
+    Most writes need only this, so it takes a single walk without building paths and sets. `removed` gets the names of
+    removed children, at any depth.
     """
     if old is MISSING:
         return _all_fields(node, new)
@@ -225,47 +229,51 @@ def changed_fields(
                 removed.append(name)
             continue
         child = child_of(node, name) if is_map else _element(node)
-        part = below(name, child, before, after) if below else changed_fields(child, before, after, None, removed)
-        if part is not None:
-            found[f"f:{name}" if is_map else name] = part
+        if (below := changed_fields(child, before, after, removed)) is not None:
+            found[f"f:{name}" if is_map else name] = below
     return dict(sorted(found.items())) if found else None
 
 
 def _all_fields(node: Node, new: Any) -> Object:
     """The fieldsV1 trie of a value that did not exist before."""
-    if type(new) not in CONTAINERS or not new:
-        return {}
-    found: Object
-    if isinstance(new, dict):
-        if node.atomic or node.kind not in (STRUCT, MAP, ANY):
-            return {}
-        if new.keys() <= node.fields.keys() and CONTAINERS.isdisjoint(map(type, new.values())):
-            return _leaves(tuple(new))
-        found = {f"f:{name}": _all_fields(child_of(node, name), value) for name, value in new.items()}
-    else:
-        if _atomic_list(node):
-            return {}
-        element = _element(node)
-        found = {name: _all_fields(element, item) for name, item in _items(node, new).items()}
-    found["."] = {}
-    return dict(sorted(found.items()))
+    if type(new) is dict and new and node.kind in _MAPS and not node.atomic:
+        found = {".": LEAF}
+        for name in sorted(new):
+            value = new[name]
+            found[f"f:{name}"] = _all_fields(child_of(node, name), value) if type(value) in CONTAINERS else LEAF
+        return found
+    if type(new) is list and new and not _atomic_list(node):
+        found, element, items = {".": LEAF}, _element(node), _items(node, new)
+        for name in sorted(items):
+            found[name] = _all_fields(element, items[name])
+        return found
+    return LEAF
 
 
-@lru_cache(maxsize=256)
-def _leaves(names: tuple[str, ...]) -> Object:
-    return {element: {} for element in sorted((".", *map(field_element, names)))}
+def has_null_list(node: Node, value: Any) -> bool:
+    """Whether a document has a null in the place of a keyed list or a set."""
+    if type(value) is dict:
+        return any(
+            has_null_list(child_of(node, name), child) for name, child in value.items() if type(child) is not str
+        )
+    if type(value) is list:
+        return any(has_null_list(_element(node), item) for item in value)
+    return value is None and not _atomic_list(node)
 
 
 def merge(node: Node, live: Any, config: Any) -> Any:
     """Merges the configuration into the live document. The result shares parts with both."""
-    if live is MISSING or config is MISSING:
-        return live if config is MISSING else config
+    if live is MISSING:
+        return config
+    if config is MISSING or identical(live, config):
+        return live
     if config is None and _has_items(live) and _separable(node):
         return live  # a null does not remove the live contents
     if _is_map(node, config) and isinstance(live, dict) and not node.atomic and (live or config):
         merged = dict(live)
         for name, value in config.items():
-            merged[name] = merge(child_of(node, name), live.get(name, MISSING), value)
+            is_scalar = value is not None and type(value) not in CONTAINERS
+            merged[name] = value if is_scalar else merge(child_of(node, name), live.get(name, MISSING), value)
         return merged
     if _is_list(node, config) and isinstance(live, list) and not _atomic_list(node) and (live or config):
         return _merge_lists(node, live, config)
@@ -352,7 +360,7 @@ def _emptied(before: Any, after: Any) -> Any:
 def with_named_fields(node: Node, paths: FieldSet) -> FieldSet:
     """The set with every declared field on the way to one of its members."""
     found = set(paths)
-    for path in paths:
+    for path in {path[:-1] for path in paths}:
         at: Node | None = node
         for depth, element in enumerate(path):
             name = element[2:] if element.startswith("f:") else None

@@ -7,13 +7,12 @@ message.
 
 import re
 from base64 import b64encode
+from collections.abc import Sequence
 from copy import deepcopy
-from typing import Any, NamedTuple
-
-import orjson
+from typing import Any
 
 from kajitori.api.meta import Object
-from kajitori.api.remembering import keep
+from kajitori.api.remembering import identical
 from kajitori.api.resource import Resource
 from kajitori.api.schema import decode_errors, scalars, structural
 from kajitori.api.schema.decode_errors import Place, add_path
@@ -41,8 +40,6 @@ from kajitori.api.schema.nodes import (
 )
 
 _ZERO = {STRING: "", BOOL: False, INT32: 0, INT64: 0, FLOAT: 0, INT_OR_STRING: 0, QUANTITY: "0", BYTES: ""}
-_UNCHECKED = {STRING: str, BOOL: bool}
-"""Kinds for which every value of the right type conforms."""
 _TEXTS = {TIME: scalars.timestamp, MICRO_TIME: scalars.micro_timestamp}
 
 
@@ -68,69 +65,22 @@ def conform(resource: Resource, obj: Object, *, keep_nulls: bool = False, stored
     replace: its parts conform already, so equal ones are not walked again.
     """
     if resource.schema is not None:
-        unknown = _conform_custom(resource, resource.schema, obj)
-        if not keep_nulls:
-            structural.drop_nulls(resource.schema, obj)
-        return unknown
-    if stored is not None:
-        _set_aside(obj, stored, _LARGE_PARTS)
-        if type(metadata := obj.get("metadata")) is dict:
-            _set_aside(metadata, stored["metadata"], _LARGE_METADATA)
+        return _conform_custom(resource, resource.schema, obj, stored or {}, keep_nulls=keep_nulls)
     spec = obj.get("spec")
     empty = type(spec) is dict and bool(resource.admits_empty) and spec.get(resource.admits_empty) == {}
-    if type(spec) is dict and stored is None:  # a changed spec seldom equals another
-        unknown = _conform_but_spec(resource, obj, spec)
-    else:
-        unknown = conform_definition(resource.definition, obj, kind=resource.kind, version=resource.version)
+    unknown = conform_definition(resource.definition, obj, kind=resource.kind, version=resource.version, stored=stored)
     if empty:
         obj["spec"][resource.admits_empty] = {}
     return unknown
 
 
-class _Conforming(NamedTuple):
-    """Stands in a document for a value that conforms already. The walk puts the value back."""
-
-    value: Any
-
-
-_LARGE_PARTS, _LARGE_METADATA = ("spec", "status"), ("managedFields", "ownerReferences")
-
-
-def _set_aside(new: Object, old: Object, names: tuple[str, ...]) -> None:
-    """Equal values are compared as JSON too, because Python takes `true` and `1.0` for 1."""
-    for name in names:
-        value, before = new.get(name), old.get(name)
-        if value and (value is before or (value == before and orjson.dumps(value) == orjson.dumps(before))):
-            new[name] = _Conforming(value)
-
-
-_REMEMBERED, _REMEMBERED_BYTES_MAX = 512, 8192
-_specs: dict[tuple[str, bytes], bytes] = {}
-"""Cache for specs without unknown fields: the definition and the spec as sent, mapped to the conforming spec."""
-
-
-def _conform_but_spec(resource: Resource, obj: Object, spec: Object) -> list[str]:
-    """Conforms an object, but takes its spec from the cache if an equal one was conformed before."""
-    try:
-        key = (resource.definition, orjson.dumps(spec))
-    except TypeError:  # numbers beyond 64 bits, from YAML; the walk reports them
-        key = (resource.definition, b"")
-    known = _specs.get(key)
-    if known is not None:
-        obj["spec"] = {}
-    unknown = conform_definition(resource.definition, obj, kind=resource.kind, version=resource.version)
-    if known is not None:
-        obj["spec"] = orjson.loads(known)
-    elif not unknown and 0 < len(key[1]) <= _REMEMBERED_BYTES_MAX:
-        keep(_specs, key, orjson.dumps(obj["spec"]), _REMEMBERED)
-    return unknown
-
-
-def conform_definition(definition: str, obj: Object, *, kind: str = "", version: str = "v1") -> list[str]:
+def conform_definition(
+    definition: str, obj: Object, *, kind: str = "", version: str = "v1", stored: Object | None = None
+) -> list[str]:
     """The same for any definition, such as the bodies of subresources (Scale, Eviction, DeleteOptions)."""
     unknown: list[str] = []
     try:
-        _struct(node_of(definition), obj, None, unknown)
+        _struct(node_of(definition), obj, None, unknown, stored)
     except _Mismatch as error:
         name = kind or definition.rpartition(".")[2]
         error = _at_once(node_of(definition), obj, None) or error
@@ -176,14 +126,14 @@ def _at_once(node: Node | None, value: Any, at: Place | None) -> _Mismatch | Non
     return None
 
 
-def _conform_custom(resource: Resource, schema: Object, obj: Object) -> list[str]:
+def _conform_custom(resource: Resource, schema: Object, obj: Object, stored: Object, *, keep_nulls: bool) -> list[str]:
     unknown: list[str] = []
     metadata = obj.get("metadata")
     if metadata is not None:
         try:
             if type(metadata) is not dict:
                 raise _Mismatch("metadata must be an object")
-            _struct(node_of(structural.OBJECT_META), metadata, (None, "metadata", ""), unknown)
+            _struct(node_of(structural.OBJECT_META), metadata, (None, "metadata", ""), unknown, stored.get("metadata"))
         except _Mismatch as error:
             raise decode_errors.refuse(resource.kind, resource.version, error.why, error.conversion) from None
     unknown.sort()  # upstream sorts the unknown fields of metadata, of the rest and of embedded objects separately
@@ -194,6 +144,8 @@ def _conform_custom(resource: Resource, schema: Object, obj: Object) -> list[str
             unknown += coerce(schema, obj, conform_definition)
         except ValueError as error:
             raise decode_errors.refuse(resource.kind, resource.version, str(error)) from None
+    if not keep_nulls:
+        structural.drop_nulls(schema, obj)
     return unknown
 
 
@@ -210,30 +162,30 @@ def fill(definition: str, obj: Object) -> None:
     conform_definition(definition, obj)
 
 
-def _struct(node: Node, obj: Object, at: Place | None, unknown: list[str]) -> None:
-    fields, definition = node.fields, node.definition
-    for key, value in list(obj.items()):
+def _struct(node: Node, obj: Object, at: Place | None, unknown: list[str], stored: Any = None) -> None:
+    """`stored` is the value that the stored object has in this place, if any."""
+    fields, before = node.fields, stored if type(stored) is dict else None
+    dropped = []
+    for key, value in obj.items():
         field = fields.get(key)
         if field is None:
-            add_path(unknown, (at, key, definition))
-            del obj[key]
+            add_path(unknown, (at, key, node.definition))
+            dropped.append(key)
+        elif type(value) is field.node.plain:
+            if not value and field.omit_empty:
+                dropped.append(key)
+        elif value is None:
+            dropped.append(key)
+        elif (old := before and before.get(key)) and identical(value, old):
             continue
-        if value is None:
-            del obj[key]
-            continue
-        child, given = field.node, type(value)
-        if given is _UNCHECKED.get(child.kind):
-            if field.omit_empty and not value:
-                del obj[key]
-            continue
-        if given is _Conforming:
-            obj[key] = value.value
-            continue
-        new = _value(child, value, (at, key, definition), unknown)
-        if new is None or (field.omit_empty and not new):
-            del obj[key]
-        elif new is not value:
-            obj[key] = new
+        else:
+            new = _value(field.node, value, (at, key, node.definition), unknown, old)
+            if new is None or (not new and field.omit_empty):
+                dropped.append(key)
+            elif new is not value:
+                obj[key] = new
+    for key in dropped:
+        del obj[key]
     for key, value in node.always:
         if key not in obj:
             if type(value) is dict:
@@ -249,17 +201,17 @@ def _empty(node: Node) -> Object:
     return made
 
 
-def _value(node: Node, value: Any, at: Place, unknown: list[str]) -> Any:
+def _value(node: Node, value: Any, at: Place, unknown: list[str], stored: Any = None) -> Any:
     kind = node.kind
-    if (scalar := _SCALARS.get(kind)) is not None:
-        return scalar(node, value, at)
     if kind == STRUCT:
         if type(value) is not dict:
             raise _mismatch(at, value, node)
-        _struct(node, value, at, unknown)
+        _struct(node, value, at, unknown, stored)
         return value
+    if kind in _SCALARS:
+        return _SCALARS[kind](node, value, at)
     if kind == LIST:
-        return _list(node, value, at, unknown)
+        return _list(node, value, at, unknown, stored if type(stored) is list else ())
     if kind == MAP:
         return _map(node, value, at, unknown)
     if kind == ANY:
@@ -267,15 +219,16 @@ def _value(node: Node, value: Any, at: Place, unknown: list[str]) -> Any:
     return _schema_choice(node, value, at, unknown)
 
 
-def _list(node: Node, value: Any, at: Place, unknown: list[str]) -> Any:
+def _list(node: Node, value: Any, at: Place, unknown: list[str], stored: Sequence[Any]) -> Any:
     if type(value) is not list:
         raise _mismatch(at, value, node)
     element = node.element
     assert element is not None, "a list has an element type"
     for index, item in enumerate(value):
-        if element.kind == STRING and type(item) is str:
+        old = stored[index] if index < len(stored) else None
+        if type(item) is element.plain or (old and identical(item, old)):
             continue
-        new = _absent(element) if item is None else _value(element, item, (at, index, ""), unknown)
+        new = _absent(element) if item is None else _value(element, item, (at, index, ""), unknown, old)
         if new is not item:
             value[index] = new
     return value
@@ -287,7 +240,7 @@ def _map(node: Node, value: Any, at: Place, unknown: list[str]) -> Any:
     element = node.element
     assert element is not None, "a map has a value type"
     for key, item in value.items():
-        if element.kind == STRING and type(item) is str:
+        if type(item) is element.plain:
             continue
         new = _absent(element) if item is None else _value(element, item, (at, key, ""), unknown)
         if new is not item:

@@ -29,6 +29,7 @@ _SCALARS = {
     ("number", "double"): FLOAT,
     ("number", None): FLOAT,
 }
+_PLAIN = {STRING: str, BOOL: bool}
 _META = "io.k8s.apimachinery.pkg.apis.meta.v1."
 _EXTENSIONS = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1."
 JSON_SCHEMA = f"{_EXTENSIONS}JSONSchemaProps"
@@ -81,6 +82,11 @@ class Node:
     list_keys: tuple[str, ...] = ()
     key_defaults: dict[str, Any] = field(default_factory=dict)
     preserve_unknown: bool = False
+    plain: type | None = field(init=False)
+    """The Python type of which every value is valid here, if there is one. Walks skip such values without a call."""
+
+    def __post_init__(self) -> None:
+        self.plain = _PLAIN.get(self.kind)
 
     def child(self, name: str) -> "Node | None":
         """The type of a field or of a map's value; None if it is unknown."""

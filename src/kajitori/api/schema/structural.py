@@ -1,17 +1,12 @@
-"""Structural schemas of custom resources: pruning, defaults, and compilation to a `Node` for patches.
+"""Structural schemas of custom resources: pruning, and compilation to a `Node` for patches.
 
 A structural schema is the `openAPIV3Schema` of one version of a CustomResourceDefinition. This module uses these of its
 extensions: preserve-unknown-fields, embedded-resource, int-or-string, list-type, list-map-keys, map-type.
 """
 
-import math
 from collections import OrderedDict
-from collections.abc import Callable
 from typing import Any
 
-import orjson
-
-from kajitori.api.errors import RequestEntityTooLarge
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.schema import nodes
@@ -21,6 +16,8 @@ from kajitori.api.schema.nodes import ANY, LIST, MAP, STRUCT, Field, Node, node_
 OBJECT_META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
 _PRESERVE, EMBEDDED = "x-kubernetes-preserve-unknown-fields", "x-kubernetes-embedded-resource"
 _SCALARS = {"boolean": nodes.BOOL, "integer": nodes.INT64, "number": nodes.FLOAT}
+_CONTAINERS = frozenset((dict, list))
+_OF_OBJECTS = frozenset(("apiVersion", "kind", "metadata"))
 _TEXTS = {"byte": nodes.BYTES, "date-time": nodes.TIME}
 
 
@@ -52,7 +49,8 @@ def _prune(schema: Object | None, value: Any, at: Place, unknown: list[str], ins
         if not isinstance(items, dict):
             items = None if schema.get(_PRESERVE) else {}
         for index, item in enumerate(value):
-            _prune(items, item, (at, index, ""), unknown, inside)
+            if type(item) in _CONTAINERS:
+                _prune(items, item, (at, index, ""), unknown, inside)
 
 
 def _prune_object(
@@ -60,81 +58,37 @@ def _prune_object(
 ) -> None:
     properties: Object = schema.get("properties") or {}
     values = schema.get("additionalProperties")
-    for key in list(obj):
-        if resource and key in ("apiVersion", "kind", "metadata"):
+    for key, value in list(obj.items()):
+        child = properties.get(key, values)
+        if resource and key in _OF_OBJECTS:
             continue
-        place = (at, key, "")
-        if key in properties:
-            _prune(properties[key], obj[key], place, unknown, inside)
-        elif values is not None:
+        if child is None:
+            if not schema.get(_PRESERVE):
+                add_path(unknown, (at, key, ""))
+                del obj[key]
+        elif type(value) in _CONTAINERS:
             # `true` allows any key but specifies no fields for objects in it, so upstream empties them.
-            _prune(values if isinstance(values, dict) else {}, obj[key], place, unknown, inside)
-        elif not schema.get(_PRESERVE):
-            add_path(unknown, place)
-            del obj[key]
+            _prune(child if isinstance(child, dict) else {}, value, (at, key, ""), unknown, inside)
 
 
 def drop_nulls(schema: Object, obj: Any) -> None:
     """Removes nulls that the schema does not allow, in place: they count as absent. Those with a default are left to
-    `default`."""
+    `Defaults`."""
     if isinstance(obj, dict):
-        properties: Object = schema.get("properties") or {}
-        values = schema.get("additionalProperties")
-        for key in list(obj):
-            child = properties.get(key, values)
+        for key, value in list(obj.items()):
+            if value is not None and type(value) not in _CONTAINERS:
+                continue
+            child = (schema.get("properties") or {}).get(key, schema.get("additionalProperties"))
             if not isinstance(child, dict):
                 continue
-            if obj[key] is None and not child.get("nullable") and "default" not in child:
+            if value is not None:
+                drop_nulls(child, value)
+            elif not child.get("nullable") and "default" not in child:
                 del obj[key]
-            else:
-                drop_nulls(child, obj[key])
-    elif isinstance(obj, list) and isinstance(schema.get("items"), dict):
+    elif isinstance(obj, list) and isinstance(items := schema.get("items"), dict):
         for item in obj:
-            drop_nulls(schema["items"], item)
-
-
-def default(schema: Object, obj: Any, bytes_max: float = math.inf) -> None:
-    """Fills in defaults, in place. A null that the schema does not allow is also replaced. Raises RequestEntityTooLarge
-    when the defaults exceed `bytes_max`: every item of a long list may get them."""
-    added = 0
-
-    def copy_of(value: Any) -> Any:
-        nonlocal added
-        added += len(encoded := orjson.dumps(value))
-        if added > bytes_max:
-            raise RequestEntityTooLarge(f"the schema's defaults add more than {bytes_max} bytes: use shorter lists")
-        return orjson.loads(encoded)
-
-    _default(schema, obj, copy_of)
-
-
-def _default(schema: Object, obj: Any, copy_of: Callable[[Any], Any]) -> None:
-    if isinstance(obj, dict):
-        properties: Object = schema.get("properties") or {}
-        for key, child in properties.items():
-            if "default" in child and obj.get(key) is None and not (key in obj and child.get("nullable")):
-                obj.pop(key, None)
-                obj[key] = copy_of(child["default"])
-            if key in obj:
-                _default(child, obj[key], copy_of)
-        values = schema.get("additionalProperties")
-        if isinstance(values, dict):
-            for key in [key for key in obj if key not in properties]:
-                if "default" in values and obj[key] is None and not values.get("nullable"):
-                    obj[key] = copy_of(values["default"])
-                _default(values, obj[key], copy_of)
-    elif isinstance(obj, list) and isinstance(schema.get("items"), dict):
-        items = schema["items"]
-        for index, item in enumerate(obj):
-            if item is None and not items.get("nullable") and "default" in items:
-                obj[index] = copy_of(items["default"])
-            _default(items, obj[index], copy_of)
-
-
-def has_default(schema: Object) -> bool:
-    """Whether the schema has any default."""
-    children = [*(schema.get("properties") or {}).values(), schema.get("additionalProperties"), schema.get("items")]
-    return "default" in schema or any(has_default(child) for child in children if isinstance(child, dict))
+            if type(item) in _CONTAINERS:
+                drop_nulls(items, item)
 
 
 def compile_schema(schema: Object) -> Node:

@@ -1,7 +1,6 @@
 """Validates custom resources against their structural schema, with upstream's field errors."""
 
 import math
-from collections import Counter
 from collections.abc import Iterator
 from itertools import islice
 from typing import Any
@@ -51,7 +50,7 @@ def repetitions(schema: Object, value: Any, path: str = "") -> list[FieldError]:
 
 def _repetitions(schema: Object, value: Any, path: str) -> Iterator[FieldError]:
     if isinstance(value, list):
-        yield from _duplicate_errors(schema, value, path)
+        yield from duplicate_errors(schema, value, path)
         items = schema.get("items")
         if isinstance(items, dict):
             for index, item in enumerate(value):
@@ -74,7 +73,7 @@ def _errors(schema: Object, value: Any, path: str) -> Iterator[FieldError]:
     if value is None:
         yield from _enumeration_errors(schema, value, path)
         return
-    yield from _junctor_errors(schema, value, path)
+    yield from junctor_errors(schema, value, path)
     if isinstance(value, str):
         yield from islice(_string_errors(schema, value, path), 1)
         yield from _format_errors(schema, value, path)
@@ -147,7 +146,7 @@ def _string_errors(schema: Object, value: str, path: str) -> Iterator[FieldError
     if least is not None and len(value) < least:
         yield invalid(path, value, f"{path} in body should be at least {least} chars long")
     pattern = schema.get("pattern")
-    if pattern and not _found(pattern, value):
+    if pattern and not has_match(pattern, value):
         yield invalid(path, value, f"{path} in body should match '{pattern}'")
 
 
@@ -158,7 +157,7 @@ def _format_errors(schema: Object, value: str, path: str) -> Iterator[FieldError
         yield FieldError("FieldValueTypeInvalid", path, value, words)
 
 
-def _found(pattern: str, value: str) -> bool:
+def has_match(pattern: str, value: str) -> bool:
     """Whether the pattern matches, in linear time as in Go. A malformed pattern matches everything."""
     try:
         return matches(value, pattern)
@@ -230,7 +229,7 @@ def _list_errors(schema: Object, value: list[Any], path: str) -> Iterator[FieldE
         yield too_many(path, len(value), most)
 
 
-def _duplicate_errors(schema: Object, value: list[Any], path: str) -> Iterator[FieldError]:
+def duplicate_errors(schema: Object, value: list[Any], path: str) -> Iterator[FieldError]:
     """Errors for items that occur more than once, one for each item."""
     list_type = schema.get("x-kubernetes-list-type")
     if list_type not in ("set", "map"):
@@ -241,13 +240,13 @@ def _duplicate_errors(schema: Object, value: list[Any], path: str) -> Iterator[F
             if item is not None and not isinstance(item, dict):
                 yield invalid(f"{path}[{index}]", item, "must be an object for an array of list-type map")
                 return
-    seen: Counter[bytes] = Counter()
+    seen: dict[bytes, int] = {}
     for index, item in enumerate(value):
         identity = item
         if list_type == "map":
             identity = {key: item[key] for key in keys if key in item} if item is not None else {}
         encoded = orjson.dumps(identity, option=orjson.OPT_SORT_KEYS)
-        seen[encoded] += 1
+        seen[encoded] = seen.get(encoded, 0) + 1
         if seen[encoded] == 2:
             yield duplicate(f"{path}[{index}]", identity)
 
@@ -273,7 +272,7 @@ def _object_errors(schema: Object, value: Object, path: str) -> Iterator[FieldEr
             yield required(f"{prefix}{key}")
 
 
-def _junctor_errors(schema: Object, value: Any, path: str) -> Iterator[FieldError]:
+def junctor_errors(schema: Object, value: Any, path: str) -> Iterator[FieldError]:
     """Errors of anyOf, oneOf, allOf and not. Upstream reports them for the whole object and names the path in the
     message."""
 

@@ -14,6 +14,7 @@ import orjson
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object
 from kajitori.api.schema import structural
+from kajitori.api.schema.structural_defaults import Defaults, has_default
 from kajitori.apiserver.admission.webhook_calls import CallFailed
 from kajitori.apiserver.customresources.conversion_cache import Shown
 from kajitori.apiserver.customresources.conversion_review import (
@@ -58,7 +59,8 @@ class WebhookConversion:
         self._client: Object = webhook["clientConfig"]
         self._understood: list[str] = webhook.get("conversionReviewVersions") or []
         self._schemas = {f"{spec['group']}/{version}": schema for version, schema in schemas.items()}
-        self._defaulted = {version: structural.has_default(schema) for version, schema in self._schemas.items()}
+        self._defaulted = {version: has_default(schema) for version, schema in self._schemas.items()}
+        self._defaults = {version: Defaults(schema) for version, schema in self._schemas.items()}
         self._stored = next(f"{spec['group']}/{v['name']}" for v in spec["versions"] if v.get("storage"))
         self._changed = (definition["metadata"].get("generation") or 1) > 1
         self._call = call
@@ -118,7 +120,7 @@ class WebhookConversion:
         schema = self._schemas.get(obj["apiVersion"])
         if schema is not None:
             structural.drop_nulls(schema, obj)
-            structural.default(schema, obj)
+            self._defaults[obj["apiVersion"]].fill(obj)
         return obj
 
     async def _convert(self, objects: list[Object], api_version: str) -> list[Object]:

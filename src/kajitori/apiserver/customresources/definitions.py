@@ -11,7 +11,7 @@ from kajitori.api import resource as kept_names
 from kajitori.api.defaults.extensions import CLEANUP_FINALIZER
 from kajitori.api.errors import NotFound, StatusError
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of, namespace_of, set_condition
-from kajitori.api.patch import created_fields, reset_fields
+from kajitori.api.patch import reset_fields
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
 from kajitori.api.schema import structural
@@ -35,7 +35,7 @@ _RETRY_S = 1.0
 # Instances that are deleted at the same time.
 _PARALLEL = 16
 
-_FORGET = (kept_names.forget_kinds, created_fields.forget_kinds, reset_fields.forget_kinds, documents.forget_kinds)
+_FORGET = (kept_names.forget_kinds, reset_fields.forget_kinds, documents.forget_kinds)
 """Functions that drop cached kinds. A replaced kind may hold hundreds of megabytes, with its schema and compiled
 rules."""
 

@@ -6,7 +6,7 @@ Source: the "Custom Resource Definition" task pages and the API reference of api
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import takewhile
 from typing import Any, overload
 
@@ -20,6 +20,7 @@ from kajitori.api.meta import Object
 from kajitori.api.resource import ALL_VERBS, Column, Conversion, Resource, ScalePaths
 from kajitori.api.schema import structural
 from kajitori.api.schema.scalars import timestamp
+from kajitori.api.schema.structural_defaults import Defaults, has_default
 from kajitori.api.subresource import Subresource, custom_status, scale
 from kajitori.api.warnings.extensions import custom_object_warnings
 from kajitori.apiserver.customresources.conversion_cache import Memory, Shown, ShownDocuments
@@ -108,7 +109,7 @@ def _resource(
         # webhook converts.
         selectable_fields=own if stored_as is not None or conversion is not None else _selectable(spec["versions"]),
         stored_field_names={field: field for field in own},
-        default=lambda obj: structural.default(schema, obj, STORED_BYTES_MAX),
+        default=partial(Defaults(schema).fill, bytes_max=STORED_BYTES_MAX),
         validate=validation.validate,
         revalidate=_judged_by_the_change,
         validate_update=validation.revalidate,
@@ -137,15 +138,16 @@ def _reader(definition: Object, schema: Object, is_stored: bool) -> Callable[[Ob
     """Returns the function that reads stored objects: it adds the defaults of the version in which the object was
     written, and removes fields that this version's schema lacks. None if stored objects need neither: the schema has no
     defaults and never changed."""
-    if is_stored and not structural.has_default(schema) and (definition["metadata"].get("generation") or 1) == 1:
+    if is_stored and not has_default(schema) and (definition["metadata"].get("generation") or 1) == 1:
         return None
     group, schemas = definition["spec"]["group"], schemas_of(definition)
-    by_version = {f"{group}/{name}": each for name, each in schemas.items()}
+    by_version = {f"{group}/{name}": (each, Defaults(each)) for name, each in schemas.items()}
+    own = schema, Defaults(schema)
 
     def read(obj: Object) -> Object:
-        written = by_version.get(obj["apiVersion"], schema)
+        written, defaults = by_version.get(obj["apiVersion"], own)
         structural.drop_nulls(written, obj)
-        structural.default(written, obj)
+        defaults.fill(obj)
         structural.prune(schema, obj)
         return obj
 

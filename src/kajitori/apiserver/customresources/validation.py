@@ -1,6 +1,7 @@
 """Validates custom resources by their schema, then by the CEL rules in it, which are compiled when first needed."""
 
 from dataclasses import replace
+from functools import cached_property
 from typing import TYPE_CHECKING
 
 import orjson
@@ -10,6 +11,7 @@ from kajitori.api.meta import Object
 from kajitori.api.remembering import same_json
 from kajitori.api.resource import ScalePaths
 from kajitori.api.schema import structural_validation
+from kajitori.api.schema.compiled_validation import Predicate, compile_predicate
 from kajitori.api.schema.embedded import embedded_errors, has_embedded
 from kajitori.api.schema.ratcheting import ratcheted
 from kajitori.api.schema.rules import has_rules, only_fixes_spec
@@ -42,44 +44,59 @@ class CustomValidation:
 
     def __init__(self, schema: Object, scale: ScalePaths | None = None) -> None:
         self._schema = schema
+        self._status_schema: Object | None = (schema.get("properties") or {}).get("status")
         self._scale = scale
         self._has_rules = has_rules(schema)
         self._only_fixes_spec = self._has_rules and only_fixes_spec(schema)
         self._has_embedded = has_embedded(schema)
         self._level: Level | None = None
 
+    @cached_property
+    def _is_valid(self) -> Predicate:
+        return compile_predicate(self._schema)
+
+    @cached_property
+    def _is_valid_status(self) -> Predicate:
+        return compile_predicate(self._status_schema or {})
+
     def validate(self, obj: Object) -> list[FieldError]:
-        errors = structural_validation.validate(self._schema, obj, lists=False)
+        is_valid = self._is_valid(obj)
+        errors = [] if is_valid else structural_validation.validate(self._schema, obj, lists=False)
         if self._scale is not None:
             errors += scale_errors(self._scale, obj)
         if self._has_embedded:
             errors += embedded_errors(self._schema, obj)
-        errors += structural_validation.repetitions(self._schema, obj)
+        if not is_valid:
+            errors += structural_validation.repetitions(self._schema, obj)
         return errors + self._rule_errors(obj, None, errors) if self._has_rules else errors
 
     def revalidate(self, new: Object, old: Object) -> list[FieldError]:
         """Validates an update. Errors in unchanged fields do not count, except in embedded objects."""
-        errors = structural_validation.validate(self._schema, new, lists=False)
+        is_valid = self._is_valid(new)
+        errors = [] if is_valid else structural_validation.validate(self._schema, new, lists=False)
         if errors:
             errors = ratcheted(errors, self._schema, new, old)
         if self._scale is not None:
             errors += scale_errors(self._scale, new)
         if self._has_embedded:
             errors += embedded_errors(self._schema, new)
-        errors += self._new_repetitions(new, old)
+        if not is_valid:
+            errors += self._new_repetitions(new, old)
         return errors + self._rule_errors(new, old, errors) if self._has_rules else errors
 
     def revalidate_status(self, new: Object, old: Object) -> list[FieldError]:
         """Validates an update of the status: only the status is checked against the schema."""
         errors: list[FieldError] = []
-        schema = (self._schema.get("properties") or {}).get("status")
-        if schema is not None and "status" in new:
+        schema = self._status_schema
+        is_valid = schema is not None and self._is_valid_status(new.get("status", {}))
+        if not is_valid and schema is not None and "status" in new:
             errors = structural_validation.validate(schema, new["status"], lists=False)
             errors = ratcheted(errors, schema, new["status"], old.get("status")) if errors else errors
             errors = [replace(error, field=_below("status", error.field)) for error in errors]
         if self._scale is not None:
             errors += scale_errors(self._scale, new, status_only=True)
-        errors += self._new_repetitions(new, old)
+        if not is_valid:
+            errors += self._new_repetitions(new, old)
         return errors + self._rule_errors(new, old, errors) if self._has_rules else errors
 
     def _new_repetitions(self, new: Object, old: Object) -> list[FieldError]:

@@ -4,14 +4,11 @@ types."""
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-import orjson
-
 from kajitori.api.errors import BadRequest, Invalid, StatusError
 from kajitori.api.field_errors import FieldError, as_sent, invalid
 from kajitori.api.meta import Object
 from kajitori.api.patch.refusals import not_registered
 from kajitori.api.registry import BUILTIN
-from kajitori.api.remembering import keep
 from kajitori.api.resource import Resource
 from kajitori.api.schema import conform, duplicate_fields, strict_error, strict_messages
 from kajitori.apiserver.requests.negotiation import Malformed, decode_body
@@ -20,28 +17,9 @@ from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest.options import IGNORE, STRICT, WARN
 from kajitori.kit.syntax_errors import literal, not_an_object
 
-_REMEMBERED, _REMEMBERED_BYTES_MAX = 512, 8192
-_remembered: dict[tuple[Resource, bytes], bytes] = {}
-"""Decoded objects by kind and JSON body, but only those whose name is generated: one body creates many of them, such as
-a ReplicaSet's pods."""
-
 
 def decode_object(resource: Resource, context: RequestContext, validation: str, stored: Object | None = None) -> Object:
     """The object of a create, or of an update of `stored`. Raises BadRequest, UnsupportedMediaType."""
-    sent, warned = (resource, context.body), len(context.warnings)
-    alike = resource.schema is None and context.headers.get("content-type") == JSON and validation != IGNORE
-    if not alike or stored is not None or len(context.body) > _REMEMBERED_BYTES_MAX:
-        return _decode(resource, context, validation, stored)
-    if (known := _remembered.get(sent)) is not None:
-        decoded: Object = orjson.loads(known)
-        return decoded
-    decoded = _decode(resource, context, validation)
-    if not decoded["metadata"].get("name") and len(context.warnings) == warned:
-        keep(_remembered, sent, orjson.dumps(decoded), _REMEMBERED)
-    return decoded
-
-
-def _decode(resource: Resource, context: RequestContext, validation: str, stored: Object | None = None) -> Object:
     content_type = context.headers.get("content-type", "")
     if not context.body.strip():
         raise unrecognized(resource, "couldn't get version/kind; json parse error: unexpected end of JSON input", b"")

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from kajitori.api.meta import Object
+from kajitori.api.remembering import same_json
 from kajitori.api.resource import Resource
 
 
@@ -37,13 +38,7 @@ def _same(new: Any, old: Any) -> bool:
 
 def _identical(new: Any, old: Any) -> bool:
     """Equal and of the same types: 1.0 is not 1, and neither is true."""
-    if type(new) is not type(old):
-        return False
-    if isinstance(new, dict):
-        return new.keys() == old.keys() and all(_identical(item, old[key]) for key, item in new.items())
-    if isinstance(new, list):
-        return len(new) == len(old) and all(map(_identical, new, old))
-    return bool(new == old)
+    return new is old or (new == old and same_json(new, old))
 
 
 def content_of(obj: Object) -> Object:

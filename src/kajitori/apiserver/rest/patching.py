@@ -84,7 +84,7 @@ async def _apply_patch(
         _check_revision(obj["metadata"].pop("resourceVersion", None) or "0")
         return obj
 
-    change = Change(applied, options, None, subresource)
+    change = Change(applied, options, None, subresource, copies=True)
     return await change_or_create(backend, resource, context, change, None if subresource else new)
 
 

@@ -8,6 +8,7 @@ from kajitori.api.errors import AlreadyExists, Conflict, StatusError
 from kajitori.api.meta import Object
 from kajitori.api.patch import managed_fields
 from kajitori.api.patch.configuration import untyped
+from kajitori.api.remembering import identical
 from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp
 from kajitori.apiserver.requests.hooks import WriteContext
@@ -199,10 +200,14 @@ async def _attempt(
 
 
 def _track(resource: Resource, wanted: Object, old: Object, manager: str, now: str, subresource: str) -> None:
-    if resource.schema is not None and (untyped(resource, wanted) or untyped(resource, old)):
+    if resource.schema is not None and (untyped(resource, old) or untyped(resource, _changed(wanted, old))):
         wanted["metadata"].pop("managedFields", None)
     else:
         managed_fields.update(resource, wanted, old, manager, now, subresource)
+
+
+def _changed(new: Object, old: Object) -> Object:
+    return {name: value for name, value in new.items() if not identical(value, old.get(name))}
 
 
 async def commit(
