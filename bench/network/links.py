@@ -24,7 +24,7 @@ from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.layout import POD_BRIDGE, ClusterNetwork
 from kajitori.network.podnet.cni import CONFLIST, PodNetwork, PodNetworkConfig
 from kajitori.network.podnet.host import plan_bridge
-from kajitori.network.podnet.pod_routes import PROTOCOL, RouteKeeper, RouteKeeperConfig
+from kajitori.network.podnet.pod_routes import PROTOCOL, RouteReconciler, RouteReconcilerConfig
 from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig
 from kajitori.network.proxy.rules import RuleConfig
@@ -166,7 +166,7 @@ async def run_agent(name: str, home: Path) -> None:
         pods = PodNetworkConfig(name, home, home / "ipam", network=network)
         parts = (
             *(cache, kernel, PodNetwork(pods, cache, clock, kernel)),
-            RouteKeeper(RouteKeeperConfig(name, network, is_host=True), cache, clock, kernel),
+            RouteReconciler(RouteReconcilerConfig(name, network, is_host=True), cache, clock, kernel),
             Proxy(ProxyConfig(RuleConfig(NodeView(name), node_ip=own.address)), cache, clock, kernel),
         )
         await asyncio.gather(*(part.run() for part in parts))

@@ -9,7 +9,7 @@ import orjson
 from kajitori.api.core import POD
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import ClusterAccess, read_kubeconfig, write_kubeconfig
-from kajitori.client.renewed_tls import LOOK_S
+from kajitori.client.renewed_tls import CHECK_INTERVAL_S
 from kajitori.kit.clock import VirtualClock
 
 POD_A = orjson.dumps({"metadata": {"name": "a", "namespace": "web"}})
@@ -63,10 +63,10 @@ def test_renewed_certificates_apply_to_the_next_connection(tmp_path: Path, make_
             await client.get(POD, "a", "web")
             write("second", port)
             await client.get(POD, "a", "web")
-            await clock.advance(LOOK_S)
+            await clock.advance(CHECK_INTERVAL_S)
             await client.get(POD, "a", "web")
             kubeconfig.write_text("half a fi")
-            await clock.advance(LOOK_S)
+            await clock.advance(CHECK_INTERVAL_S)
             await client.get(POD, "a", "web")
             await client.close()
         assert server.callers == ["first", "first", "second", "second"]

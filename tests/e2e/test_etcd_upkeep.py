@@ -12,7 +12,7 @@ import pytest
 
 from harness.cluster import Wait
 from kajitori.app.etcd import upkeep
-from kajitori.app.etcd.upkeep import Upkeep
+from kajitori.app.etcd.upkeep import Maintenance
 from kajitori.app.state.layout import Layout
 from kajitori.kit.clock import SystemClock
 from kajitori.storage import etcd_cluster
@@ -37,7 +37,7 @@ class Server:
 
     def __init__(self, store: EtcdStorage, folder: Path) -> None:
         self.store = store
-        self.upkeep = Upkeep(Layout(folder), store, SystemClock())
+        self.upkeep = Maintenance(Layout(folder), store, SystemClock())
         self._cluster = etcd_cluster.EtcdCluster(store.calls)
 
     async def status(self) -> etcd_cluster.MemberStatus:
@@ -48,7 +48,7 @@ class Server:
     async def tidy(self) -> None:
         """etcd frees old revisions in the background, and counts them with later writes."""
         await self.store.commit(Put("/registry/configmaps/default/small", b"x"))
-        await self.upkeep.look()
+        await self.upkeep.run_once()
 
     async def until(
         self, holds: Callable[[int], bool], deed: Callable[[], Awaitable[None]] = lambda: asyncio.sleep(0)
@@ -98,7 +98,7 @@ def test_free_space_goes_back_to_the_disk(tmp_path: Path, monkeypatch: pytest.Mo
         async with server(tmp_path) as found:
             await found.overwrite(24)
             await found.until(lambda size_bytes: size_bytes > 8 * MIB)
-            await found.upkeep.look()
+            await found.upkeep.run_once()
             assert (await found.status()).size_bytes > 8 * MIB, "old revisions are still in use"
             await found.store.compact(await found.store.revision())
             await found.until(lambda size_bytes: size_bytes < 2 * MIB, found.tidy)
@@ -114,7 +114,7 @@ def test_a_full_database_takes_writes_again(tmp_path: Path, monkeypatch: pytest.
             with pytest.raises(StorageError, match="full"):
                 await found.overwrite(2 * QUOTA_BYTES // len(VALUE))
             await found.alarm()
-            await found.upkeep.look()
+            await found.upkeep.run_once()
             await found.overwrite(1)
             assert not (await found.status()).fault
 
@@ -165,7 +165,7 @@ def test_objects_can_be_deleted_from_a_full_database(tmp_path: Path) -> None:
                 assert await store.commit(Delete(key), revision) == await store.revision()
             events = await store.history("/", before, await store.revision(), 1000)
             assert [event.key for event in events] == list(written)
-            await found.upkeep.look()
+            await found.upkeep.run_once()
             await found.overwrite(1)
 
     in_own_namespaces(main)

@@ -25,8 +25,8 @@ from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.layout import ClusterNetwork
 from kajitori.network.podnet.cni import CONFLIST, PodNetwork, PodNetworkConfig, conflist
 from kajitori.network.podnet.host import prepare_host
-from kajitori.network.podnet.link_repair import LinkKeeper
-from kajitori.network.podnet.pod_routes import RouteKeeper, RouteKeeperConfig
+from kajitori.network.podnet.link_repair import LinkReconciler
+from kajitori.network.podnet.pod_routes import RouteReconciler, RouteReconcilerConfig
 from kajitori.network.podnet.removal import remove_all
 from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig
@@ -176,9 +176,9 @@ def test_services_work_from_pods_hosts_and_other_nodes(tmp_path: Path, monkeypat
             kernel = KernelChanges(clock)
             config = PodNetworkConfig("node-1", tmp_path / "net.d", tmp_path / "ipam")
             pod_network = PodNetwork(config, cache, clock, kernel)
-            routes = RouteKeeper(RouteKeeperConfig("node-1"), cache, clock, kernel)
+            routes = RouteReconciler(RouteReconcilerConfig("node-1"), cache, clock, kernel)
             proxy = Proxy(ProxyConfig(RuleConfig(NodeView("node-1"))), cache, clock, kernel)
-            links = LinkKeeper(w.network, 1, lambda: (1, 2), kernel, clock)
+            links = LinkReconciler(w.network, 1, lambda: (1, 2), kernel, clock)
             parts = (cache, kernel, pod_network, routes, proxy, links)
             tasks = [asyncio.create_task(part.run()) for part in parts]
             await eventually((tmp_path / "net.d" / CONFLIST).exists, "the conflist")

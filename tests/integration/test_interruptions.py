@@ -213,7 +213,7 @@ class Snapshot:
         return LocalPathCreation(self.api, SimpleNamespace(event=lambda *_: None), config, {})
 
     def operate(self):
-        asyncio.run(self.agent().look(self.volume))
+        asyncio.run(self.agent().reconcile(self.volume))
 
     def outcome(self):
         asyncio.run(self.agent().recover())

@@ -16,7 +16,7 @@ from kajitori.network.podnet.firewall import accept_rules, wanted
 from kajitori.network.podnet.host import find_hidden, plan_bridge, plan_namespace
 from kajitori.network.podnet.host_ports import without_ports
 from kajitori.network.podnet.masquerade import masquerade_rules
-from kajitori.network.podnet.next_hop import Way
+from kajitori.network.podnet.next_hop import NextHop
 from kajitori.network.podnet.pod_routes import local_routes, parse_routes, plan_routes, service_routes, tunnel_routes
 from kajitori.network.podnet.vxlan import hop_of, plan_device, plan_neighbours
 
@@ -105,7 +105,7 @@ def test_routes_lead_to_the_machines_other_nodes_in_each_family() -> None:
     ],
 )
 def test_ranges_of_the_second_family_lead_through_the_tunnel(machine: str, ranges: list[str], way: str) -> None:
-    assert tunnel_routes({machine: ranges}, {machine: Way(is_direct=True)}) == {ranges[0]: way}
+    assert tunnel_routes({machine: ranges}, {machine: NextHop(is_direct=True)}) == {ranges[0]: way}
     assert tunnel_routes({machine: ranges}, {}) == {}
     neighbours = plan_neighbours([machine], {}, hops=True)
     assert any(command.startswith(f"neighbour replace {hop_of(machine)} lladdr ") for command in neighbours)

@@ -10,7 +10,7 @@ from kajitori.network.family import IPV6
 from kajitori.network.kernel.links import Link
 from kajitori.network.layout import ClusterNetwork
 from kajitori.network.machines import internal_ip_of, machine_of, other_machines, trusted_machines
-from kajitori.network.podnet.next_hop import Way, parse_ways
+from kajitori.network.podnet.next_hop import NextHop, parse_ways
 from kajitori.network.podnet.pod_routes import chosen_ways, local_routes, machine_routes, parse_routes
 from kajitori.network.podnet.vxlan import (
     parse_forwarding,
@@ -73,7 +73,7 @@ def test_node_fields_cannot_inject_commands(text: str) -> None:
 
 
 def test_the_tunnel_can_be_forced_or_forbidden() -> None:
-    ways = {"192.0.2.11": Way(is_direct=True, source="192.0.2.12"), "198.51.100.13": Way(is_direct=False)}
+    ways = {"192.0.2.11": NextHop(is_direct=True, source="192.0.2.12"), "198.51.100.13": NextHop(is_direct=False)}
     machines = {"192.0.2.11": ["10.244.0.0/24"], "198.51.100.13": ["10.244.3.0/24"]}
     near, far = "via 192.0.2.11", "via 198.51.100.13 dev kajitori-vxlan onlink"
     tunnelled = {"10.244.0.0/24": f"{near} dev kajitori-vxlan onlink", "10.244.3.0/24": far}
@@ -97,9 +97,9 @@ def test_a_machine_on_the_same_link_is_the_next_hop_and_others_are_behind_the_tu
     links = {"eth0": LINK, "wg0": replace(LINK, mtu=1420, finds_neighbours=False)}
     ways = parse_ways(found, links)
     assert ways == {
-        "192.0.2.11": Way(True, 1500, "192.0.2.12"),
-        "198.51.100.13": Way(False, 1500, "192.0.2.12"),
-        "203.0.113.5": Way(False, 1420, "203.0.113.4"),
+        "192.0.2.11": NextHop(True, 1500, "192.0.2.12"),
+        "198.51.100.13": NextHop(False, 1500, "192.0.2.12"),
+        "203.0.113.5": NextHop(False, 1420, "203.0.113.4"),
     }
     machines = {"192.0.2.11": ["10.244.0.0/24"], "198.51.100.13": ["10.244.3.0/24"], "192.0.2.99": ["10.244.9.0/24"]}
     wanted = machine_routes(machines, ways)

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from kajitori.api.meta import Object, condition_is
-from kajitori.sim.course import Surroundings, next_status
+from kajitori.sim.course import PodInputs, next_status
 from kajitori.sim.node import new_node, node_address
 from kajitori.sim.pods import Addresses, is_settled
 
@@ -18,7 +18,7 @@ def pod(**values: Any) -> Object:
 
 
 def started_status(given: Object, host_ip: str, pod_ip: str, now_s: float) -> Object:
-    return next_status(given, Surroundings(host_ip, pod_ip), now_s).status
+    return next_status(given, PodInputs(host_ip, pod_ip), now_s).status
 
 
 READY = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}

@@ -106,8 +106,10 @@ def broken_index(whole: Path, path: Path) -> None:
 
 def held_check(monkeypatch: pytest.MonkeyPatch) -> threading.Event:
     """The later check begins when this event is set."""
-    may_begin, check = threading.Event(), sqlite_check.LaterCheck.run
-    monkeypatch.setattr(sqlite_check.LaterCheck, "run", lambda later: check(later) if may_begin.wait(30) else "late")
+    may_begin, check = threading.Event(), sqlite_check.BackgroundCheck.run
+    monkeypatch.setattr(
+        sqlite_check.BackgroundCheck, "run", lambda later: check(later) if may_begin.wait(30) else "late"
+    )
     return may_begin
 
 

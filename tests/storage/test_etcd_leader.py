@@ -14,7 +14,7 @@ from kajitori.storage.etcd_calls import SOON_S, Calls
 from kajitori.storage.etcd_channel import CALL_TIMEOUT_S, EtcdAddress
 from kajitori.storage.etcd_leader import AGAIN_S, FOUND_MAX_S, choose
 from kajitori.storage.etcd_writes import WRITE_LIMIT_S, Writes
-from kajitori.storage.interface import Unanswered, Unavailable
+from kajitori.storage.interface import OutcomeUnknown, Unavailable
 
 A, B, C = "a:1", "b:1", "c:1"
 NUMBERS = {A: 1, B: 2, C: 3}
@@ -162,7 +162,7 @@ def test_without_a_majority_every_request_ends_in_time() -> None:
         await clock.advance(CALL_TIMEOUT_S + 0.1)
         assert all(isinstance(each.exception(), Unavailable) for each in reading)
         await clock.advance(WRITE_LIMIT_S - CALL_TIMEOUT_S)
-        assert isinstance(writing.exception(), Unanswered)
+        assert isinstance(writing.exception(), OutcomeUnknown)
         await calls.close()
 
     asyncio.run(main())

@@ -10,7 +10,7 @@ from kajitori.kit.clock import SystemClock
 from kajitori.storage.etcd import EtcdStorage
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_channel import EtcdAddress
-from kajitori.storage.interface import ABSENT, Conflict, Delete, Put, TooLarge, Unanswered
+from kajitori.storage.interface import ABSENT, Conflict, Delete, OutcomeUnknown, Put, TooLarge
 
 pytestmark = pytest.mark.slow
 
@@ -34,7 +34,7 @@ class Unreliable:
             await self._send(method, request, response, timeout_s)
         else:
             self._late.append((method, request, response, timeout_s))
-        raise Unanswered("the answer is lost")
+        raise OutcomeUnknown("the answer is lost")
 
     async def deliver(self) -> pb.TxnResponse:
         return await self._send(*self._late.pop())

@@ -14,7 +14,7 @@ from pathlib import Path
 import apsw
 import pytest
 
-from kajitori.storage.interface import FIRST, Delete, Put, Unanswered
+from kajitori.storage.interface import FIRST, Delete, OutcomeUnknown, Put
 from kajitori.storage.sqlite import SqliteStorage
 from kajitori.storage.sqlite_file import open_writer, unavailable
 from kajitori.storage.sqlite_writer import Commit, Compact, Stop, Writer
@@ -219,5 +219,5 @@ def test_every_acknowledgement_follows_a_sync(tmp_path: Path):
 
 
 def test_commit_with_a_failed_sync_has_an_unknown_outcome(tmp_path: Path) -> None:
-    with pytest.raises(Unanswered, match="the current write may be lost"), unavailable(tmp_path):
+    with pytest.raises(OutcomeUnknown, match="the current write may be lost"), unavailable(tmp_path):
         raise apsw.IOError("disk I/O error")

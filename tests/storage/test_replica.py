@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kajitori.storage.interface import ABSENT, FIRST, Conflict, Put, Unanswered, Unavailable
+from kajitori.storage.interface import ABSENT, FIRST, Conflict, OutcomeUnknown, Put, Unavailable
 from tests.support.storage.replicas import hosted, stalled
 
 
@@ -60,7 +60,7 @@ def test_a_write_that_the_host_did_not_answer_is_reported_as_unsure(tmp_path):
             writing = asyncio.create_task(replica.commit(Put("/a", b"1")))
             await take(other, 1)
             replica._link.close()
-            with pytest.raises(Unanswered, match="may have been applied"):
+            with pytest.raises(OutcomeUnknown, match="may have been applied"):
                 await writing
             with pytest.raises(Unavailable, match="main process"):
                 replica.known_revision()

@@ -69,11 +69,11 @@ class FaultyRuntime(FakeRuntime):
         async for event in super().events():
             yield event
 
-    def _tell(self, kind: RuntimeEventKind, container_id: str) -> None:
+    def _emit(self, kind: RuntimeEventKind, container_id: str) -> None:
         if self.fails(2):
             self.tell(f"event lost: {kind} {container_id}")
         else:
-            super()._tell(kind, container_id)
+            super()._emit(kind, container_id)
 
     def _refuse_twin(self, is_taken: bool, name: str) -> None:
         if is_taken:

@@ -25,9 +25,9 @@ from kajitori.storage.interface import (
     Change,
     Conflict,
     Delete,
+    OutcomeUnknown,
     Put,
     Record,
-    Unanswered,
     Unavailable,
 )
 from verify.chaos.history import Outcome, Read, Seen, Write, faults
@@ -152,7 +152,7 @@ class Load:
         except Conflict as conflict:
             write.outcome = Outcome.REFUSED
             return conflict.current
-        except Unanswered:
+        except OutcomeUnknown:
             return await self._read(store, key)
         except Unavailable:
             write.outcome = Outcome.REFUSED

@@ -180,7 +180,7 @@ class Conflict(StatusError):
         return cls.of(group, plural, name, why)
 
 
-_TOLD_LENGTH_MAX = 1024 * 1024
+_REPORTED_LENGTH_MAX = 1024 * 1024
 """How many characters of errors one response can have. Each may show a value as large as a request."""
 
 
@@ -189,7 +189,7 @@ def _bearable(errors: Iterable[FieldError]) -> list[FieldError]:
     found: list[FieldError] = []
     length = 0
     for error in errors:
-        if found and (length > _TOLD_LENGTH_MAX or len(found) >= ERRORS_MAX):
+        if found and (length > _REPORTED_LENGTH_MAX or len(found) >= ERRORS_MAX):
             break
         found.append(error)
         length += len(str(error))

@@ -33,7 +33,7 @@ from kajitori.apiserver.requests.responses import status_response, with_warnings
 from kajitori.apiserver.requests.timeout import check_timeout
 from kajitori.apiserver.requests.types import Headers, Request, RequestContext, Sender
 from kajitori.kit.clock import Clock
-from kajitori.storage.interface import TooLarge, Unanswered, Unavailable
+from kajitori.storage.interface import OutcomeUnknown, TooLarge, Unavailable
 
 log = logging.getLogger(__name__)
 
@@ -114,7 +114,7 @@ class Pipeline:
             response = status_response(RequestEntityTooLarge(str(error)))
         except Unavailable as error:
             # A write that may have been done already must not be repeated blindly.
-            retry = None if isinstance(error, Unanswered) else {"retryAfterSeconds": 1}
+            retry = None if isinstance(error, OutcomeUnknown) else {"retryAfterSeconds": 1}
             response = status_response(ServiceUnavailable(str(error), retry))
         except asyncio.CancelledError:
             self._metrics.aborted(info, resource)
@@ -154,7 +154,7 @@ class Pipeline:
             if user is None:
                 began_s = self._clock.monotonic()
                 user = await extension.authenticator.authenticate(credentials)
-                self._metrics.asked_who(self._clock.monotonic() - began_s)
+                self._metrics.observe_authentication(self._clock.monotonic() - began_s)
             if names_user:
                 prefixes = extension.user_headers
                 request.headers = {n: text for n, text in request.headers.items() if not n.startswith(prefixes)}

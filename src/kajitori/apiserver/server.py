@@ -71,7 +71,7 @@ from kajitori.kit.version import VERSION, version_document
 from kajitori.serving import profiles
 from kajitori.storage.interface import Storage, StorageError
 
-STORE_PATIENCE_S = 2.0
+STORE_TIMEOUT_S = 2.0
 """A store that has not answered by then counts as ill (upstream's limit of its etcd check)."""
 _WRITES = frozenset(("create", "update", "patch", "delete"))
 _METRICS = ("/metrics", "/metrics/slis")
@@ -192,7 +192,7 @@ class ApiServer:
 
     async def _store_answers(self) -> str:
         try:
-            await within(self.clock, STORE_PATIENCE_S, self.backend.storage.revision())
+            await within(self.clock, STORE_TIMEOUT_S, self.backend.storage.revision())
         except (StorageError, TimeoutError) as error:
             return f"the datastore does not respond: {error}"
         return ""
@@ -202,7 +202,7 @@ class ApiServer:
         if not self._synced:
             return "the watch cache is initializing"
         try:
-            await within(self.clock, STORE_PATIENCE_S, self.cache.caught_up())
+            await within(self.clock, STORE_TIMEOUT_S, self.cache.caught_up())
         except (StorageError, StatusError, TimeoutError) as error:
             return f"the watch cache is not in sync with the datastore: {error}"
         return ""

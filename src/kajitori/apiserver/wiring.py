@@ -19,7 +19,7 @@ from kajitori.api.pod_groups import POD_GROUP
 from kajitori.api.registry import Registry
 from kajitori.api.snapshot_definitions import definitions as snapshot_definitions
 from kajitori.apiserver.admission.default_plugins import default_plugins
-from kajitori.apiserver.admission.evaluation_context import Surroundings
+from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
 from kajitori.apiserver.admission.plugin import Plugin
 from kajitori.apiserver.admission.plugin_settings import PluginSettings
 from kajitori.apiserver.admission.pod_groups import DropSchedulingGroup
@@ -232,7 +232,7 @@ class Security:
         if self._siblings is not None and not task.cancelled():
             self._siblings.ended_loops |= self._bit_of(task.get_name())
 
-    async def trust_anew(self) -> None:
+    async def reload_trust(self) -> None:
         """The files of `trust_files` have changed. Raises BadConfiguration, StatusError."""
         self._take_keys()
         self.access.reload_trust()
@@ -282,7 +282,7 @@ def build(
     custom = definitions.CustomResourceDefinitions(
         objects, registry, clock, webhooks.call, rng, fallbacks, has_barrier=config.siblings is not None
     )
-    around = Surroundings(objects, authorizer, registry, Versions(registry), clock, config.siblings)
+    around = AdmissionDependencies(objects, authorizer, registry, Versions(registry), clock, config.siblings)
     node_ranges = config.joining.node_network.split(",") if config.joining else ()
     plugins = default_plugins(around, ledger, webhooks, rng, config.plugin_settings, node_ranges)
     has_pod_groups = POD_GROUP in registry

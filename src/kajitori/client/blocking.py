@@ -24,7 +24,7 @@ from kajitori.client.kubeconfig import ClusterAccess
 DISCOVERY = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 _KIND_SERVED_WITHIN_S = 10.0
 """The time to wait for a kind whose definition has just been created."""
-_BETWEEN_LOOKS_S = 0.02
+_POLL_INTERVAL_S = 0.02
 TIMEOUT_S = 60.0
 __tracebackhide__ = True
 """Keeps pytest from printing the arguments of these functions, which may be Secrets."""
@@ -147,7 +147,7 @@ class BlockingClient:
             if time.monotonic() > deadline:
                 raise LookupError(f"the server has no kind {name}{f' in {api_version}' if api_version else ''}")
             if self._kinds:
-                time.sleep(_BETWEEN_LOOKS_S)
+                time.sleep(_POLL_INTERVAL_S)
             self.kinds()
 
     # --- objects

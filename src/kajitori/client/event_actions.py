@@ -42,7 +42,7 @@ class Actions:
         known = self._known.get(_key(event), lambda: _Repeated(event, series, 0, event.at_s))
         known.series.count += 1
         known.series.last_s = event.at_s
-        return self._told(known, event.at_s) if known.series.count <= 2 else None
+        return self._updated_series(known, event.at_s) if known.series.count <= 2 else None
 
     def due(self, now_s: float) -> Iterator[tuple[Occurrence, Series]]:
         """The series whose counts are to be written now. Series that have ended are forgotten."""
@@ -51,10 +51,10 @@ class Actions:
             if ended:
                 self._known.forget(key)
             if known.series.count > known.told and (ended or known.told_s <= now_s - REFRESHED_AFTER_S):
-                yield known.event, self._told(known, now_s)
+                yield known.event, self._updated_series(known, now_s)
 
     @staticmethod
-    def _told(known: _Repeated, now_s: float) -> Series:
+    def _updated_series(known: _Repeated, now_s: float) -> Series:
         known.told, known.told_s = known.series.count, now_s
         return known.series
 

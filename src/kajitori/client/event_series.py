@@ -104,7 +104,7 @@ class Correlator:
         series.count += 1
         series.last_s = event.at_s
         series.message = message
-        return series if self._may_speak(about, event.at_s) else None
+        return series if self._take_token(about, event.at_s) else None
 
     def _combine(self, kind: tuple[str, ...], event: Occurrence) -> tuple[tuple[str, ...], str]:
         similar = self._similar.get(kind, lambda: _Similar(event.at_s))
@@ -117,7 +117,7 @@ class Correlator:
         similar.messages.pop()
         return kind, f"(combined from similar events): {event.message}"
 
-    def _may_speak(self, about: tuple[str, ...], at_s: float) -> bool:
+    def _take_token(self, about: tuple[str, ...], at_s: float) -> bool:
         return self._buckets.get(about, lambda: TokenBucket(REFILL_PER_S, BURST, at_s)).take(at_s)
 
 

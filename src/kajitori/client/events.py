@@ -96,12 +96,12 @@ class EventRecorder:
     def _put(self, event: Occurrence, series: Series | None = None) -> None:
         if len(self._queue) >= QUEUE_MAX:
             self._queue.popleft()
-            self._tell_of_drop()
+            self._log_drop()
         self._queue.append((event, series))
         if self._sender is None or self._sender.done():
             self._sender = asyncio.get_running_loop().create_task(self._send_all(), name=f"events of {self._component}")
 
-    def _tell_of_drop(self) -> None:
+    def _log_drop(self) -> None:
         self._dropped += 1
         if self._clock.monotonic() >= self._silent_until_s:
             self._silent_until_s = self._clock.monotonic() + WARN_EVERY_S

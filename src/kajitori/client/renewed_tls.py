@@ -9,7 +9,7 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.greeting import Greeting
 from kajitori.kit.reread import Reread
 
-LOOK_S = 2.0
+CHECK_INTERVAL_S = 2.0
 """How often a client in use looks whether its kubeconfig has changed. A new CA waits for this at each step."""
 
 
@@ -30,7 +30,7 @@ class RenewedAddress:
 
     def current(self) -> Address:
         now_s = self._clock.monotonic()
-        if self._renewed is not None and now_s - self._looked_s >= LOOK_S:
+        if self._renewed is not None and now_s - self._looked_s >= CHECK_INTERVAL_S:
             self._looked_s = now_s
             self._address = self._renewed.current()
         return self._address

@@ -58,7 +58,7 @@ def needs_scale(budget: Object) -> bool:
     return budget["spec"].get("maxUnavailable") is not None or isinstance(least, str)
 
 
-def judge(budget: Object, pods: Sequence[Object], scale: int) -> Budget:
+def budget_status(budget: Object, pods: Sequence[Object], scale: int) -> Budget:
     """The budget's numbers. `scale` is the number of pods that their controllers want."""
     spec = budget["spec"]
     if spec.get("maxUnavailable") is not None:
@@ -167,7 +167,7 @@ class DisruptionController(Controller):
             self.events.event(budget, "Warning", "CalculateExpectedPodCountFailed", message)
             await self.writes.update_status(POD_DISRUPTION_BUDGET, budget, failed_status(budget, str(error), now_s))
             return None
-        status, again_s = status_of(budget, pods, judge(budget, pods, scale), now_s)
+        status, again_s = status_of(budget, pods, budget_status(budget, pods, scale), now_s)
         self._report_undeleted(budget, pods, status.get("disruptedPods") or {})
         await self.writes.update_status(POD_DISRUPTION_BUDGET, budget, status)
         return again_s

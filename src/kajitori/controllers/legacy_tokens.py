@@ -16,7 +16,7 @@ from kajitori.controllers.controller import Controller, Source, mapped
 TYPE = "kubernetes.io/service-account-token"
 TRACKING = ObjectKey("kube-system", "kube-apiserver-legacy-service-account-token-tracking")
 LAST_USED, INVALID_SINCE = "kubernetes.io/legacy-token-last-used", "kubernetes.io/legacy-token-invalid-since"
-LOOK_EVERY_S = 24 * 3600.0
+CHECK_INTERVAL_S = 24 * 3600.0
 _DAY_S = 24 * 3600.0
 
 
@@ -74,7 +74,7 @@ class LegacyTokenCleaner(Controller):
                     await self.writes.patch(SECRET, secret, {"metadata": {"labels": label}})
                 elif invalid_s + _DAY_S <= now_s - unused_s:
                     await self.writes.delete(SECRET, secret)
-        return LOOK_EVERY_S
+        return CHECK_INTERVAL_S
 
     def _unused(self, before_s: float) -> list[Object]:
         mounted: dict[str, set[str]] = {}

@@ -21,7 +21,7 @@ from kajitori.kit.backoff import Backoff
 
 FINALIZER = "kubernetes"
 # Objects created unseen by the watches are found by asking again, less often while nothing changes.
-LOOK_AGAIN = Backoff(initial_s=5.0, max_s=120.0)
+REQUEUE_BACKOFF = Backoff(initial_s=5.0, max_s=120.0)
 PAGE = 500
 """Objects read to see what is left; if there are more, the cache is counted."""
 ROOT_CA_NAME = "kube-root-ca.crt"
@@ -146,7 +146,7 @@ class NamespaceController(Controller):
         if not left.nothing:
             before, times = self._looks.get(key, (None, 0))
             self._looks[key] = (left, times + 1 if left == before else 1)
-            return LOOK_AGAIN.delay_s(self._looks[key][1])
+            return REQUEUE_BACKOFF.delay_s(self._looks[key][1])
         finalizers = [f for f in namespace["spec"]["finalizers"] if f != FINALIZER]
         await self.client.update(
             NAMESPACE, {**namespace, "spec": {**namespace["spec"], "finalizers": finalizers}}, subresource="finalize"

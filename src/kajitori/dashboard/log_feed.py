@@ -18,7 +18,7 @@ LINE_BYTES_MAX = 8192
 """Longer lines are cut."""
 PODS_MAX = 20
 TAIL_LINES = 500
-LOOK_S = 2.0
+POLL_INTERVAL_S = 2.0
 _STATUSES = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
 
 
@@ -79,7 +79,7 @@ class LogFeed(Feed):
             self._report(sources=len(runs), partial=bool(found["metadata"].get("continue")))
             if not self._follows:
                 return
-            await self._cluster.clock.sleep(LOOK_S)
+            await self._cluster.clock.sleep(POLL_INTERVAL_S)
 
     def _runs(self, pod: Object) -> Iterator[tuple[Run, bool]]:
         """The runs that have a log, and whether each still runs."""

@@ -52,11 +52,11 @@ async def config_map_users(client: Client, namespace: str, name: str, pods: Sequ
             for use in _uses(pod, container, name):
                 # A status has whole seconds.
                 span_s = parse_timestamp(started), parse_timestamp(started) + 1.0
-                state, keys = _judged(use, versions, span_s, current)
+                state, keys = _state_of_use(use, versions, span_s, current)
                 if state == "unknown" and not notes and len(refined | {uid_of(pod)}) <= _REFINED_MAX:
                     refined.add(uid_of(pod))
                     span_s = await _narrowed(client, pod, container["name"], started, span_s)
-                    state, keys = _judged(use, versions, span_s, current)
+                    state, keys = _state_of_use(use, versions, span_s, current)
                 about = {"pod": name_of(pod), "container": container["name"], "via": use.via, "startedAt": started}
                 items.append({**about, "state": state, "keys": keys})
     return {"items": items, "notes": notes}
@@ -137,7 +137,7 @@ def _uses(pod: Object, container: Object, name: str) -> Iterator[_Use]:
                 yield _Use("subPath", keys)
 
 
-def _judged(
+def _state_of_use(
     use: _Use, versions: list[_Version], span_s: tuple[float, float], current: Object
 ) -> tuple[str, list[Object]]:
     """The state of a use by a container that started within the span, and the keys that differ."""

@@ -21,7 +21,7 @@ class Latest(Generic[T]):
     async def get(self) -> T:
         if self._next is None:
             self._next = asyncio.ensure_future(self._send(self._sent))
-            self._next.add_done_callback(_look_at)
+            self._next.add_done_callback(_consume_exception)
         return await asyncio.shield(self._next)
 
     async def _send(self, before: "asyncio.Task[T] | None") -> T:
@@ -31,7 +31,7 @@ class Latest(Generic[T]):
         return await self._ask()
 
 
-def _look_at(task: "asyncio.Task[T]") -> None:
+def _consume_exception(task: "asyncio.Task[T]") -> None:
     """All who wanted the response may have gone; an error is then nobody's."""
     with suppress(asyncio.CancelledError):
         task.exception()

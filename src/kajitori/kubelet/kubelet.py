@@ -35,15 +35,15 @@ from kajitori.kubelet.node.registration import NodeRegistration
 from kajitori.kubelet.node.resizes import Resizes
 from kajitori.kubelet.node.runtime_changes import RuntimeChanges
 from kajitori.kubelet.node.shutdown import REFUSAL, SHUTTING_DOWN, Shutdown
-from kajitori.kubelet.node.volume_duties import VolumeDuties
+from kajitori.kubelet.node.volume_duties import VolumeReconciler
 from kajitori.kubelet.plugins.interface import CSI_PLUGIN, DEVICE_PLUGIN, DRA_PLUGIN
 from kajitori.kubelet.plugins.root import make_directories, share_root
 from kajitori.kubelet.plugins.watcher import PluginWatcher
-from kajitori.kubelet.pods.admission import AFFINITY, HostAbilities, refusal
+from kajitori.kubelet.pods.admission import AFFINITY, HostFeatures, refusal
 from kajitori.kubelet.pods.context import Guard, NodeContext
 from kajitori.kubelet.pods.dns import read_host_dns
 from kajitori.kubelet.pods.log_places import settle_logs
-from kajitori.kubelet.pods.manifest_page import ManifestPage
+from kajitori.kubelet.pods.manifest_page import ManifestUrl
 from kajitori.kubelet.pods.objects import WatchedObjects
 from kajitori.kubelet.pods.state import PodEnd
 from kajitori.kubelet.pods.static_pods import StaticPods
@@ -57,7 +57,7 @@ from kajitori.kubelet.volumes.image import CtrImageMounter
 
 logger = logging.getLogger(__name__)
 
-ROOM_LOOK_S = 0.5
+CAPACITY_POLL_S = 0.5
 WORKER_RETRY_S = 30.0
 
 
@@ -119,7 +119,7 @@ class Kubelet:
         self.plugins.handlers[CSI_PLUGIN] = self._csi.drivers
         self.devices = DeviceManager(config, client, self._runtime, clock, self._running, self._devices_changed)
         self.plugins.handlers |= {DRA_PLUGIN: self.devices.drivers, DEVICE_PLUGIN: self.devices.plugins}
-        self._abilities = HostAbilities()
+        self._abilities = HostFeatures()
         self._resizes = Resizes(
             self.workers, self._allocatable, clock, self._share_again, self._push_out, static_cpus=config.static_cpus
         )
@@ -146,9 +146,9 @@ class Kubelet:
         if self._containerd is not None:
             share_root(self.config.root_dir, self.config.root_links)
         machine = read_machine(self.config.root_dir)
-        self._abilities = HostAbilities(machine.apparmor, self.config.allowed_unsafe_sysctls)
+        self._abilities = HostFeatures(machine.apparmor, self.config.allowed_unsafe_sysctls)
         events = EventRecorder(self._client, self._clock, "kubelet", self.config.node_name)
-        volumes = VolumeDuties(
+        volumes = VolumeReconciler(
             self._client, self._cache, self._clock, events, self.config, self.workers, self._volumes_changed
         )
         await volumes.recover()
@@ -156,12 +156,12 @@ class Kubelet:
         limits = pods_limits(machine, self.config)
         self._cgroups = NodeCgroups(self.config, limits, self._admitted_pods, self._clock)
 
-        def tell_node(type_: str, reason: str, message: str) -> None:
+        def record_node_event(type_: str, reason: str, message: str) -> None:
             if node := self._node_as_seen():
                 events.event(node, type_, reason, message)
 
         housekeeping = self._housekeeping = Housekeeping(
-            self.config, self._runtime, self._clock, self.workers.values, self.figures, tell_node
+            self.config, self._runtime, self._clock, self.workers.values, self.figures, record_node_event
         )
         self._registration = NodeRegistration(
             self.config, self._client, self._runtime, machine, self._clock, housekeeping, self.devices.plugins
@@ -201,7 +201,7 @@ class Kubelet:
                 task.cancel()
             await events.close()
 
-    def _new_context(self, events: EventRecorder, machine: Machine, volumes: VolumeDuties) -> NodeContext:
+    def _new_context(self, events: EventRecorder, machine: Machine, volumes: VolumeReconciler) -> NodeContext:
         objects = self._objects
         loaded = partial(find_loaded, self.config.containerd.socket) if self._containerd else None
         return NodeContext(
@@ -296,7 +296,7 @@ class Kubelet:
         else:
             if is_certain:
                 self._admit(worker, refused)
-            work = worker.run() if is_certain else self._judge_again(worker, pod)
+            work = worker.run() if is_certain else self._readmit(worker, pod)
         task = self._tasks[uid] = asyncio.get_running_loop().create_task(work, name=f"pod {uid}")
         task.add_done_callback(lambda done: self._worker_ended(uid, done))
         return worker
@@ -313,7 +313,7 @@ class Kubelet:
         """Whether no node agent has seen the pod yet. A pod seen before is taken on again without a check."""
         return not is_deleting(pod) and not (pod.get("status") or {}).get("startTime")
 
-    async def _judge_again(self, worker: PodWorker, pod: Object) -> None:
+    async def _readmit(self, worker: PodWorker, pod: Object) -> None:
         """Check the pod against the stored Node: the watch of the Node may be behind that of the pods, and lack a label
         that the scheduler has seen."""
         try:
@@ -331,7 +331,7 @@ class Kubelet:
         url, headers = config.static_pod_url, config.static_pod_headers
         return StaticPods(
             config.static_pod_path,
-            ManifestPage(url, headers, config.node_name) if url else None,
+            ManifestUrl(url, headers, config.node_name) if url else None,
             config.node_name,
             self._client,
             self._clock,
@@ -383,7 +383,7 @@ class Kubelet:
         """Stop the leaving pods, and wait for their containers to end before the new pod is checked again."""
         others = self._push_out(leaving)
         while any(not other.state.torn_down for other in others if other.state.uid in self.workers):
-            await self._clock.sleep(ROOM_LOOK_S)
+            await self._clock.sleep(CAPACITY_POLL_S)
         self._admit(worker, self._refusal(pod, self._node_as_seen()))
         await worker.run()
 

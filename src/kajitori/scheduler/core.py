@@ -15,7 +15,7 @@ from functools import partial
 
 from kajitori.api.meta import ObjectKey
 from kajitori.api.pod_groups import POD_GROUP, min_count, pod_group_of
-from kajitori.scheduler.extender import Opinions
+from kajitori.scheduler.extender import ExtenderResults
 from kajitori.scheduler.framework import Decision, Permit, PluginError, PreEnqueue, Remedy
 from kajitori.scheduler.placements import Attempt
 from kajitori.scheduler.plugins.gangs import GangScheduling, PodGroups
@@ -41,7 +41,11 @@ class SchedulingCore(SchedulerState):
         return self.schedule(pod) if pod else []
 
     def schedule(
-        self, pod: PodView, opinions: Opinions | None = None, lap: Lap = lambda _: None, log: ScoreLog | None = None
+        self,
+        pod: PodView,
+        opinions: ExtenderResults | None = None,
+        lap: Lap = lambda _: None,
+        log: ScoreLog | None = None,
     ) -> list[Attempt]:
         """Schedule a pod that was taken from the queue. `opinions` are the extenders' responses."""
         key = pod_group_of(pod.document) if self.pod_groups else None
@@ -113,7 +117,11 @@ class SchedulingCore(SchedulerState):
         return Attempt(pod, self.profiles[pod.scheduler], self.clock.monotonic(), self.queue.attempts(pod.uid))
 
     def try_pod(
-        self, pod: PodView, opinions: Opinions | None = None, lap: Lap = lambda _: None, log: ScoreLog | None = None
+        self,
+        pod: PodView,
+        opinions: ExtenderResults | None = None,
+        lap: Lap = lambda _: None,
+        log: ScoreLog | None = None,
     ) -> Attempt:
         """Decide, and assume the pod if it fits. The queue and the nominations stay as they are."""
         attempt, cluster = self._begin(pod), self.cluster

@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 
 import numpy as np
 
-from kajitori.scheduler.extender import Opinions
+from kajitori.scheduler.extender import ExtenderResults
 from kajitori.scheduler.filtering import Filters, Refused, Verdict, unschedulable
 from kajitori.scheduler.framework import (
     Bind,
@@ -134,7 +134,7 @@ class Profile:
         pod: PodView,
         cluster: Cluster,
         rng: random.Random,
-        opinions: Opinions | None = None,
+        opinions: ExtenderResults | None = None,
         lap: Callable[[str], None] = lambda _: None,
         log: ScoreLog | None = None,
     ) -> Decision:

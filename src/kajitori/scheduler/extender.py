@@ -52,7 +52,7 @@ class ExtenderFailed(Exception):
 
 
 @dataclass(slots=True)
-class Opinions:
+class ExtenderResults:
     """The extenders' responses about the nodes that the plugins left."""
 
     kept: list[str]
@@ -75,7 +75,7 @@ class Extender:
         managed = self.settings.managed_resources
         return not managed or not pod.resources_named.isdisjoint(managed)
 
-    async def filter(self, pod: PodView, opinions: Opinions, handle: Handle) -> None:
+    async def filter(self, pod: PodView, opinions: ExtenderResults, handle: Handle) -> None:
         """Leaves in `opinions` only the nodes that this extender accepts too. Raises ExtenderFailed."""
         answer = await self._ask(self.settings.filter_verb, self._about_nodes(pod, opinions.kept, handle))
         if answer.get("error"):
@@ -164,9 +164,9 @@ def filtering(extenders: Sequence[Extender]) -> Iterator[Extender]:
     return (extender for extender in extenders if extender.settings.filter_verb)
 
 
-async def consult(extenders: Sequence[Extender], pod: PodView, nodes: list[str], handle: Handle) -> Opinions:
+async def consult(extenders: Sequence[Extender], pod: PodView, nodes: list[str], handle: Handle) -> ExtenderResults:
     """Ask all extenders in turn. Raises ExtenderFailed for one that cannot be ignored."""
-    opinions = Opinions(nodes)
+    opinions = ExtenderResults(nodes)
     for extender in filtering(extenders):
         if opinions.kept:
             try:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
-from kajitori.scheduler.extender import Opinions
+from kajitori.scheduler.extender import ExtenderResults
 from kajitori.scheduler.framework import Change, Cluster, Decision, Filter, NodeFilter, PluginError, Unschedulable
 from kajitori.scheduler.node_table import Mask, NodeTable
 from kajitori.scheduler.pod_view import PodView
@@ -37,10 +37,10 @@ class Verdict:
     """The filters that named the nodes worth checking."""
     unnamed: int = 0
     """The number of nodes that were not checked for that reason."""
-    opinions: Opinions | None = None
+    opinions: ExtenderResults | None = None
     """The responses of extenders, if they rejected a node."""
 
-    def heed(self, opinions: Opinions, nodes: NodeTable) -> None:
+    def heed(self, opinions: ExtenderResults, nodes: NodeTable) -> None:
         """Keep only nodes that the extenders accept."""
         kept = self.feasible & nodes.mask_of(opinions.kept)
         if (kept != self.feasible).any():

@@ -30,7 +30,7 @@ Rows = NDArray[np.intp]
 
 
 @dataclass(frozen=True, slots=True)
-class Enough:
+class CandidateLimit:
     """The number of nodes that are enough to choose from: a share of those that may help, but at least `least`."""
 
     percent: int = 10
@@ -224,7 +224,7 @@ def preempt(
     profile: Filtering,
     budgets: Iterable[Object],
     rng: random.Random,
-    enough: Enough = Enough(),
+    enough: CandidateLimit = CandidateLimit(),
 ) -> Remedy:
     """Find a node and victims for a pod that the decision rejected. `budgets` are all PodDisruptionBudgets."""
     if why := _ineligible(pod, cluster, refusal):
@@ -252,7 +252,7 @@ def proposals(
     if _ineligible(pod, cluster, refusal):
         return {}
     search = _Search(pod, profile, cluster, [budget_of(document) for document in cluster.budgets.values()])
-    found = _candidates(search, refusal.preemptible, Enough(), rng)
+    found = _candidates(search, refusal.preemptible, CandidateLimit(), rng)
     return {cluster.nodes.names[candidate.row]: (candidate.victims, candidate.violations) for candidate in found}
 
 
@@ -276,7 +276,7 @@ def _chosen(victims: Mapping[str, tuple[Sequence[str], int]], cluster: Cluster) 
             yield _Candidate(row, tuple(sorted(there, key=_rank)), violations)
 
 
-def _candidates(search: _Search, maybe: Sequence[int], wanted: Enough, rng: random.Random) -> list[_Candidate]:
+def _candidates(search: _Search, maybe: Sequence[int], wanted: CandidateLimit, rng: random.Random) -> list[_Candidate]:
     """Search until there are enough candidates, and then on until one of them breaks no budget."""
     nodes, enough = search.cluster.nodes, wanted.of(len(maybe))
     rows = _with_less_important(maybe, search.pod, search.cluster)

@@ -20,7 +20,7 @@ from kajitori.scheduler.binding import WRITES_AT_ONCE, Binder, NotPermitted, Not
 from kajitori.scheduler.core import SchedulingCore
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.dump import dump
-from kajitori.scheduler.extender import Extender, ExtenderSettings, Opinions, consult, review
+from kajitori.scheduler.extender import Extender, ExtenderResults, ExtenderSettings, consult, review
 from kajitori.scheduler.framework import Handle, Scores
 from kajitori.scheduler.metrics import SchedulerMetrics
 from kajitori.scheduler.placements import Attempt
@@ -179,7 +179,7 @@ class Scheduler:
         if pod.uid in self._queue:
             self._schedule(pod, opinions)
 
-    def _schedule(self, pod: PodView, opinions: Opinions | None = None) -> None:
+    def _schedule(self, pod: PodView, opinions: ExtenderResults | None = None) -> None:
         log = self._score_log(pod) if scores_log.isEnabledFor(logging.DEBUG) else None
         for attempt in self.core.schedule(pod, opinions, self._metrics.stopwatch(pod.scheduler), log):
             self._effort += 1 + len(self._cluster.nodes) // 2500 + attempt.searched // 8

@@ -61,7 +61,7 @@ class Profiles:
             case "goroutine":
                 stacks = Counter(_stack_of(task) for task in asyncio.all_tasks())
                 if (query.get("debug") or ["0"])[-1] not in ("", "0"):
-                    return Answer("\n".join(_told(stacks)).encode())
+                    return Answer("\n".join(_format_stacks(stacks)).encode())
                 return _download(
                     "goroutine", encoded({stack: (n,) for stack, n in stacks.items()}, ("goroutine/count",))
                 )
@@ -139,7 +139,7 @@ def _stack_of(task: "asyncio.Task[Any]") -> Stack:
     return tuple(reversed(found))
 
 
-def _told(stacks: Mapping[Stack, int]) -> Iterator[str]:
+def _format_stacks(stacks: Mapping[Stack, int]) -> Iterator[str]:
     for stack, number in sorted(stacks.items(), key=lambda entry: -entry[1]):
         yield f"{number} tasks:" if number > 1 else "1 task:"
         yield from (f"    {code.co_qualname}\n        {code.co_filename}:{line}" for code, line in stack)

@@ -31,7 +31,7 @@ _AT_ONCE = Event(
 )
 
 
-class Surroundings(NamedTuple):
+class PodInputs(NamedTuple):
     """The facts outside a pod on which its status depends."""
 
     host_ip: str
@@ -50,7 +50,7 @@ class Next(NamedTuple):
     events: Sequence[Event] = ()
 
 
-def next_status(pod: Object, around: Surroundings, now_s: float) -> Next:
+def next_status(pod: Object, around: PodInputs, now_s: float) -> Next:
     if is_terminal(pod):
         return Next({})
     old = pod.get("status") or {}
@@ -141,7 +141,7 @@ def _phase(mains: list[Container]) -> str:
 
 
 def _conditions(
-    pod: Object, phase: str, inits: list[Container], mains: list[Container], around: Surroundings
+    pod: Object, phase: str, inits: list[Container], mains: list[Container], around: PodInputs
 ) -> dict[str, tuple[bool, str, str]]:
     """The status, reason and message of a kubelet's conditions, by type."""
     true = (True, "", "")

@@ -29,7 +29,7 @@ from kajitori.kit.workqueue import WorkQueue
 from kajitori.sim import references, resizing
 from kajitori.sim.behaviour import DEFAULT, RUNS_FOR, Behaviour, Rule, annotated_run_time_s, behaviour_of
 from kajitori.sim.containers import Event
-from kajitori.sim.course import RESIZE_PENDING, Surroundings, next_status
+from kajitori.sim.course import RESIZE_PENDING, PodInputs, next_status
 from kajitori.sim.node import failure_of, node_address
 from kajitori.sim.pods import Addresses, is_settled
 from kajitori.sim.volumes import SimulatedVolumes
@@ -142,7 +142,7 @@ class SimulatedPods:
         behaviour = self._behaviour(pod)
         leaves = is_deleting(pod)
         if not (leaves and self._record is None and behaviour is DEFAULT and not pod["metadata"].get("finalizers")):
-            around = Surroundings(node_address(self._numbers[node_name(pod)]), self._address(pod), behaviour)
+            around = PodInputs(node_address(self._numbers[node_name(pod)]), self._address(pod), behaviour)
             if not leaves and not is_terminal(pod):
                 around = around._replace(missing=await self._missing(pod), resize_refusal=self._resize_refusal(pod))
             if await self._report(key, pod, around) not in TERMINAL:
@@ -150,7 +150,7 @@ class SimulatedPods:
         if leaves and not is_settled(pod):
             await self._client.delete(POD, key.name, key.namespace, grace_period_s=0, uid=uid_of(pod))
 
-    async def _report(self, key: ObjectKey, pod: Object, around: Surroundings) -> str:
+    async def _report(self, key: ObjectKey, pod: Object, around: PodInputs) -> str:
         """Write the next status. Returns the phase."""
         now_s = self._clock.now()
         status, due_s, events = next_status(pod, around, now_s)

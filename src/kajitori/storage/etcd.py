@@ -22,7 +22,7 @@ from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.kit.latest import Latest
 from kajitori.storage.etcd_api import rpc_pb2 as pb
-from kajitori.storage.etcd_calls import SOON_S, Calls, Left
+from kajitori.storage.etcd_calls import SOON_S, Calls, MemberChanged
 from kajitori.storage.etcd_channel import CALL_TIMEOUT_S, EtcdAddress
 from kajitori.storage.etcd_cluster import DEFRAGMENT_LIMIT_S
 from kajitori.storage.etcd_writes import Writes, note_in
@@ -119,7 +119,7 @@ class EtcdStorage:
                             yield event
                         position = revision
                 reason = "the member closed the watch"
-            except Left:
+            except MemberChanged:
                 await self._clock.sleep(BACKOFF.initial_s)
                 continue
             except grpc.aio.AioRpcError as error:
@@ -145,7 +145,7 @@ class EtcdStorage:
         while True:
             try:
                 return await self.calls.translated(self._past(prefix, position, until, limit), position)
-            except Left:
+            except MemberChanged:
                 continue
 
     async def revision(self) -> Revision:
@@ -259,7 +259,7 @@ class EtcdStorage:
         self, prefix: Key, end: bytes, after: Revision
     ) -> AsyncGenerator[tuple[Revision, list[Event]], None]:
         """The transactions of one stream after a revision of the store, each with its events of the prefix. The stream
-        begins at the revision key, which has the notes. Raises Compacted, Left, AioRpcError."""
+        begins at the revision key, which has the notes. Raises Compacted, MemberChanged, AioRpcError."""
         if self.calls.closed is not None:
             raise self.calls.closed
         ours, arrived = self._key(prefix or _SLASH), list[pb.WatchEvent]()

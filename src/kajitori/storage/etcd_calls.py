@@ -22,10 +22,10 @@ from kajitori.storage.interface import (
     Compacted,
     Full,
     FutureRevision,
+    OutcomeUnknown,
     Revision,
     StorageError,
     TooLarge,
-    Unanswered,
     Unavailable,
 )
 
@@ -36,7 +36,7 @@ T = TypeVar("T")
 SOON_S = 1.5
 """How long a small request waits for a member before another one is asked. A new leader stands within two seconds, and
 each further try waits twice as long, so that a slow cluster is not asked in vain."""
-FILES_LOOK_S = 5.0
+FILES_CHECK_S = 5.0
 """How often a client in use looks whether its certificates have changed."""
 HOME_LOOK_S, HOME_ANSWER_S = 2.0, 1.0
 # A member that has lost the others ends the watch instead of falling silent.
@@ -61,7 +61,7 @@ def _is_cancelled() -> bool:
     return task is not None and task.cancelling() > 0
 
 
-class Left(Exception):
+class MemberChanged(Exception):
     """The stream ended because requests go to another member now."""
 
 
@@ -86,7 +86,7 @@ class Calls:
     async def send(
         self, method: str, request: Any, response: Callable[[bytes], T], timeout_s: float = CALL_TIMEOUT_S
     ) -> T:
-        """One request to one member. Raises Unanswered when it may have been carried out."""
+        """One request to one member. Raises OutcomeUnknown when it may have been carried out."""
         self._renew()
         await self._chosen()
         if self.closed is not None:
@@ -117,7 +117,7 @@ class Calls:
         self, method: str, request: Any, response: Callable[[bytes], T], timeout_s: float, last: Unavailable
     ) -> T:
         tries = 1
-        while isinstance(last, Unanswered) or tries < len(self.members.all):
+        while isinstance(last, OutcomeUnknown) or tries < len(self.members.all):
             tries, timeout_s = tries + 1, 2 * timeout_s
             try:
                 return await self.send(method, request, response, timeout_s)
@@ -177,13 +177,13 @@ class Calls:
             remedy = "check its address and --etcd-cafile, --etcd-certfile and --etcd-keyfile"
         elif not self.members.secured:
             remedy += ", and whether they require TLS (--etcd-cafile)"
-        return (Unanswered if sent else Unavailable)(f"etcd {member}: {reason}: {remedy}")
+        return (OutcomeUnknown if sent else Unavailable)(f"etcd {member}: {reason}: {remedy}")
 
     # members
 
     def _renew(self) -> None:
         """Take up changed certificates, now and then. Streams go over to new connections."""
-        if (now_s := self._clock.monotonic()) - self._looked_s < FILES_LOOK_S:
+        if (now_s := self._clock.monotonic()) - self._looked_s < FILES_CHECK_S:
             return
         self._looked_s = now_s
         if earlier := self.members.renewed():
@@ -233,7 +233,7 @@ class Calls:
     # watches
 
     async def watched(self, begin: bytes, end: bytes, after: Revision) -> AsyncGenerator[pb.WatchResponse, None]:
-        """The responses of one stream of events after a revision. Raises Compacted, Left, AioRpcError."""
+        """The responses of one stream of events after a revision. Raises Compacted, MemberChanged, AioRpcError."""
         create = pb.WatchCreateRequest(
             key=begin, range_end=end, start_revision=max(after, 0) + 1, prev_kv=True, fragment=True
         )
@@ -251,15 +251,15 @@ class Calls:
                 yield response
         except grpc.aio.AioRpcError:
             if not self._streams[call] and self.closed is None:
-                raise Left from None
+                raise MemberChanged from None
             raise
         except asyncio.CancelledError:
             # The stream was cancelled, perhaps by a member that is stopping, and not its reader.
             if self.closed is None and not _is_cancelled():
-                raise Left from None
+                raise MemberChanged from None
             raise
         except asyncio.InvalidStateError:
-            raise Left from None  # it ended before the request was written
+            raise MemberChanged from None  # it ended before the request was written
         finally:
             del self._streams[call]
             call.cancel()
@@ -275,7 +275,7 @@ class Calls:
 
     async def _oldest(self, at: Revision) -> Revision:
         """The oldest revision that can be read: etcd names it when a watch begins at a compacted one."""
-        with suppress(Left, grpc.aio.AioRpcError):
+        with suppress(MemberChanged, grpc.aio.AioRpcError):
             async with aclosing(self.watched(f"{self.prefix}.revision".encode(), b"", at - 1)) as responses:
                 async for response in responses:
                     if response.compact_revision:

@@ -25,8 +25,8 @@ import grpc.aio
 
 from kajitori.kit.clock import Clock, within
 from kajitori.storage.etcd_api import rpc_pb2 as pb
-from kajitori.storage.etcd_calls import SOON_S, Calls, Left
-from kajitori.storage.interface import ABSENT, Full, Revision, StorageError, Unanswered, Unavailable
+from kajitori.storage.etcd_calls import SOON_S, Calls, MemberChanged
+from kajitori.storage.interface import ABSENT, Full, OutcomeUnknown, Revision, StorageError, Unavailable
 
 WRITE_LIMIT_S = 15.0
 """After this time a write without a known outcome is given up."""
@@ -68,7 +68,7 @@ class Writes:
         """Carry out the change if the condition holds. Returns its revision; if the condition does not hold, ABSENT and
         what is at the key.
 
-        Raises Unanswered if the outcome stays unknown, and Unavailable if nothing was written.
+        Raises OutcomeUnknown if the outcome stays unknown, and Unavailable if nothing was written.
         """
         patience_s, refusals, until_s = SOON_S, 0, self.clock.monotonic() + WRITE_LIMIT_S
         while True:
@@ -81,7 +81,7 @@ class Writes:
                 answer = await self.calls.send(
                     "KV/Txn", transaction, pb.TxnResponse.FromString, min(patience_s, left_s)
                 )
-            except Unanswered:
+            except OutcomeUnknown:
                 await self._settle(attempt, until_s)
                 if attempt.found:
                     return attempt.found, None
@@ -111,11 +111,11 @@ class Writes:
             self._fence = max(self._fence, raised)
 
     async def _was_applied(self, attempt: _Attempt, until_s: float) -> bool:
-        """etcd applies the transaction that first exceeds its quota, and still reports an error. Raises Unanswered."""
+        """etcd applies the transaction that first exceeds its quota, but reports an error. Raises OutcomeUnknown."""
         try:
             await within(self.clock, until_s - self.clock.monotonic(), self._find_mark(attempt))
         except (TimeoutError, StorageError) as error:
-            raise Unanswered(_FULL_NOT_KNOWN) from error
+            raise OutcomeUnknown(_FULL_NOT_KNOWN) from error
         return attempt.found != ABSENT
 
     async def _find_mark(self, attempt: _Attempt) -> None:
@@ -128,12 +128,12 @@ class Writes:
             if newest.value == attempt.mark:
                 attempt.found = newest.mod_revision
             while not attempt.found and since < newest.mod_revision:
-                since = await self._look_for({attempt.mark: attempt}, since, newest.mod_revision)
+                since = await self._scan_markers({attempt.mark: attempt}, since, newest.mod_revision)
 
     async def _delete_when_full(
         self, condition: pb.Compare, change: pb.RequestOp, key: bytes
     ) -> tuple[Revision, pb.KeyValue | None]:
-        """Returns the same as `write`. A lost answer cannot be settled, so it raises Unanswered."""
+        """Returns the same as `write`. A lost answer cannot be settled, so it raises OutcomeUnknown."""
         unmark = pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=self._mark_key))
         read = pb.RequestOp(request_range=pb.RangeRequest(key=key))
         transaction = pb.TxnRequest(compare=[condition], success=[change, unmark], failure=[read])
@@ -156,16 +156,16 @@ class Writes:
 
     async def _settle(self, attempt: _Attempt, until_s: float) -> None:
         """Find out whether the attempt has succeeded, and see to it that it does not succeed later. Raises
-        Unanswered."""
+        OutcomeUnknown."""
         while not attempt.settled:
             if self._raising is None or self._raising.done():
                 self._raising = asyncio.ensure_future(self._raise_fence())
             try:
                 await within(self.clock, until_s - self.clock.monotonic(), asyncio.shield(self._raising))
             except TimeoutError:
-                raise Unanswered(_NOT_KNOWN) from None
+                raise OutcomeUnknown(_NOT_KNOWN) from None
             except Unavailable as error:
-                raise Unanswered(str(error)) from error
+                raise OutcomeUnknown(str(error)) from error
 
     async def _raise_fence(self) -> None:
         """Settle all attempts that are under way now."""
@@ -178,11 +178,11 @@ class Writes:
         until = last.kvs[0].mod_revision if last.kvs else fence
         since = min(attempt.since for attempt in attempts.values())
         while since < until:
-            since = await self._look_for(attempts, since, until)
+            since = await self._scan_markers(attempts, since, until)
         for attempt in attempts.values():
             attempt.settled = True
 
-    async def _look_for(self, attempts: dict[bytes, _Attempt], since: Revision, until: Revision) -> Revision:
+    async def _scan_markers(self, attempts: dict[bytes, _Attempt], since: Revision, until: Revision) -> Revision:
         """Read marks and fences up to a revision; returns how far it came."""
         try:
             async with aclosing(self.calls.watched(self._fence_key, self._mark_key + b"\0", since)) as responses:
@@ -191,7 +191,7 @@ class Writes:
                         # Attempts are younger than anything that is forgotten.
                         return int(response.compact_revision) - 1
                     if response.canceled:
-                        raise Unanswered(f"etcd cancelled a watch: {response.cancel_reason}")
+                        raise OutcomeUnknown(f"etcd cancelled a watch: {response.cancel_reason}")
                     for event in response.events:
                         since = event.kv.mod_revision
                         if attempt := attempts.get(event.kv.value):
@@ -199,7 +199,7 @@ class Writes:
                     if since >= until:
                         break
             return since
-        except Left:
+        except MemberChanged:
             return since
         except grpc.aio.AioRpcError as error:
             self.calls.leave(self.calls.members.chosen)

@@ -14,12 +14,12 @@ from kajitori.storage.interface import (
     Change,
     Event,
     Key,
+    OutcomeUnknown,
     Page,
     Put,
     Record,
     Revision,
     StorageError,
-    Unanswered,
     Unavailable,
 )
 from kajitori.storage.replica_wire import CLOSED, EVENTS, Row, error_of, event_of, record_of
@@ -147,7 +147,7 @@ class ReplicaStorage:
         try:
             error, results = response.result()
         except LinkError as failure:
-            _fail(waiting, Unanswered(f"{_UNREACHABLE} and the write may have been applied: {failure}"))
+            _fail(waiting, OutcomeUnknown(f"{_UNREACHABLE} and the write may have been applied: {failure}"))
             return
         for future, result in zip(waiting, results or [error] * len(waiting), strict=True):
             if future.done():

@@ -26,7 +26,7 @@ from kajitori.storage.interface import (
     StorageError,
     Unavailable,
 )
-from kajitori.storage.sqlite_check import LaterCheck
+from kajitori.storage.sqlite_check import BackgroundCheck
 from kajitori.storage.sqlite_checkpoint import Checkpoints
 from kajitori.storage.sqlite_file import (
     FileLock,
@@ -64,7 +64,7 @@ class SqliteStorage:
             writer = open_writer(path, whole=whole)
             if doubted:
                 suspicion(path).unlink()
-            check = None if whole else LaterCheck(open_reader(path))
+            check = None if whole else BackgroundCheck(open_reader(path))
             self._reader = Reader(open_reader(path))
             checkpoints = Checkpoints(writer, open_beside(path))
         except BaseException:
@@ -73,7 +73,7 @@ class SqliteStorage:
         self._reading = ThreadPoolExecutor(1, thread_name_prefix="store-reader")
         self._writer = Writer(path, writer, self._publish, history_revisions, checkpoints)
         self._log = EventLog(self._writer.newest, self._older)
-        self._room = asyncio.Semaphore(UNANSWERED_MAX)
+        self._slots = asyncio.Semaphore(UNANSWERED_MAX)
         self._unanswered: deque[asyncio.Future[Revision]] = deque()
         self._closed: Unavailable | None = None
         self._ended = False
@@ -83,7 +83,7 @@ class SqliteStorage:
         if check is None:
             self._writer.start()
         else:
-            self._checking = self._loop.create_task(self._look_at_the_rest(check), name="check of the store's file")
+            self._checking = self._loop.create_task(self._check_in_background(check), name="check of the store's file")
 
     @classmethod
     async def open(cls, path: Path, *, history_revisions: int = HISTORY_REVISIONS) -> "SqliteStorage":
@@ -92,16 +92,16 @@ class SqliteStorage:
 
     async def read(self, key: Key, at: Revision = LATEST) -> Record | None:
         if at not in (LATEST, self._log.newest):
-            await self._whole()
+            await self._wait_for_check()
         return await self._read(lambda: self._reader.read(key, at))
 
     async def scan(self, prefix: Key, start: Key = "", limit: int = 0, at: Revision = LATEST) -> Page:
         if at not in (LATEST, self._log.newest):
-            await self._whole()
+            await self._wait_for_check()
         return await self._read(lambda: self._reader.scan(prefix, start, limit, at))
 
     async def commit(self, change: Change, expect: Revision | None = None) -> Revision:
-        await self._take_room()
+        await self._acquire_slot()
         return await self._submit(Commit(change, expect))
 
     async def commit_together(self, commits: Sequence[Commit]) -> list[Revision | StorageError]:
@@ -109,7 +109,7 @@ class SqliteStorage:
         answers: list[asyncio.Future[Revision]] = []
         with suppress(Unavailable):  # the store is closed
             for commit in commits:
-                await self._take_room()
+                await self._acquire_slot()
                 answers.append(self._submit(commit))
         results: list[Revision | StorageError] = []
         for answer in answers:
@@ -143,7 +143,7 @@ class SqliteStorage:
     async def compact(self, before: Revision) -> None:
         if before > self._log.newest:
             raise FutureRevision(before, self._log.newest)
-        await self._take_room()
+        await self._acquire_slot()
         await self._submit(Compact(before))
         self._log.forget(before)
 
@@ -173,7 +173,7 @@ class SqliteStorage:
         self._reading.shutdown(wait=False)
         self._lock.release()
 
-    async def _look_at_the_rest(self, check: LaterCheck) -> None:
+    async def _check_in_background(self, check: BackgroundCheck) -> None:
         """Check the rest of the file. Until that is done nothing is written, and no old revision is read."""
         logger.info("checking %s (%d MB); writes wait until that is done", self._path, _size_bytes(self._path) >> 20)
         found = await asyncio.to_thread(check.run)
@@ -189,7 +189,7 @@ class SqliteStorage:
         with suppress(OSError):
             suspicion(self._path).write_text(found)
 
-    async def _whole(self) -> None:
+    async def _wait_for_check(self) -> None:
         if self._check is not None and self._checking is not None:
             await asyncio.shield(self._checking)
 
@@ -203,16 +203,16 @@ class SqliteStorage:
             return query()
 
     async def _older(self, prefix: Key, after: Revision) -> tuple[Sequence[Event], Revision]:
-        await self._whole()
+        await self._wait_for_check()
         return await self._read(lambda: self._reader.events(prefix, after))
 
-    async def _take_room(self) -> None:
+    async def _acquire_slot(self) -> None:
         """Waits until a request may be submitted. Raises Unavailable if the store is closed."""
         if self._check is not None:
-            await self._whole()
-        await self._room.acquire()
+            await self._wait_for_check()
+        await self._slots.acquire()
         if self._closed is not None:
-            self._room.release()
+            self._slots.release()
             raise self._closed
 
     def _submit(self, request: Request) -> asyncio.Future[Revision]:
@@ -242,7 +242,7 @@ class SqliteStorage:
             if outcome.event is not None:
                 self._log.append(outcome.event)
         for outcome in outcomes:
-            self._room.release()
+            self._slots.release()
             answer = self._unanswered.popleft()
             if answer.cancelled():
                 continue

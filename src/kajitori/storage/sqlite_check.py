@@ -18,7 +18,7 @@ def fault(connection: apsw.Connection, table: str = "") -> str:
     return "" if found == "ok" else found.splitlines()[-1]
 
 
-class LaterCheck:
+class BackgroundCheck:
     """A check of the whole file over its own connection; call `run` in its own thread."""
 
     def __init__(self, connection: apsw.Connection) -> None:

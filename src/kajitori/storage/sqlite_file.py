@@ -16,7 +16,7 @@ from typing import IO, Any
 
 import apsw
 
-from kajitori.storage.interface import FIRST, CannotOpen, Key, Revision, Unanswered, Unavailable
+from kajitori.storage.interface import FIRST, CannotOpen, Key, OutcomeUnknown, Revision, Unavailable
 from kajitori.storage.sqlite_check import fault
 
 FORMAT = 1
@@ -171,13 +171,13 @@ def read_meta(connection: apsw.Connection) -> dict[str, Any]:
 def unavailable(path: Path) -> Iterator[None]:
     """Turn SQLite's errors into Unavailable that names the path, the reason and the remedy.
 
-    A failed sync is Unanswered: the commit may be in the log, and would reappear after a power failure before the next
-    one. A full disk is not: the record that completes a commit is written last, so it is missing.
+    A failed sync is OutcomeUnknown: the commit may be in the log, and would reappear after a power failure before the
+    next one. A full disk is not: the record that completes a commit is written last, so it is missing.
     """
     try:
         yield
     except apsw.IOError as error:
-        raise Unanswered(f"{path}: {_explain(error)}") from error
+        raise OutcomeUnknown(f"{path}: {_explain(error)}") from error
     except apsw.Error as error:
         raise Unavailable(f"{path}: {_explain(error)}") from error
 

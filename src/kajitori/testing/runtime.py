@@ -122,14 +122,14 @@ class FakeRuntime:
         record = self.found[container_id]
         self._check("start_container", record.name)
         if self.list_lag_s and record.name in self.ends_at_once:
-            self._tell(RuntimeEventKind.STARTED, container_id)
-            self._tell(RuntimeEventKind.EXITED, container_id)
+            self._emit(RuntimeEventKind.STARTED, container_id)
+            self._emit(RuntimeEventKind.EXITED, container_id)
             await self.clock.sleep(self.list_lag_s)
             self.found[container_id] = replace(record, state=ContainerState.RUNNING, started_s=self.clock.now())
             self.clock.call_later(self.list_lag_s, lambda: self._end(container_id, self.ends_at_once[record.name]))
             return
         self.found[container_id] = replace(record, state=ContainerState.RUNNING, started_s=self.clock.now())
-        self._tell(RuntimeEventKind.STARTED, container_id)
+        self._emit(RuntimeEventKind.STARTED, container_id)
         if record.name in self.ends_at_once:
             self.exit(container_id, self.ends_at_once[record.name])
 
@@ -215,13 +215,13 @@ class FakeRuntime:
                 raise RuntimeUnavailable("the event stream was interrupted")
             yield event
 
-    def _tell(self, kind: RuntimeEventKind, container_id: str) -> None:
+    def _emit(self, kind: RuntimeEventKind, container_id: str) -> None:
         self._events.put_nowait(RuntimeEvent(kind, container_id))
 
     def exit(self, container_id: str, code: int, reason: str = "") -> None:
         """End a container's main process."""
         self._end(container_id, code, reason)
-        self._tell(RuntimeEventKind.EXITED, container_id)
+        self._emit(RuntimeEventKind.EXITED, container_id)
 
     def _end(self, container_id: str, code: int, reason: str = "") -> None:
         record = self.found[container_id]

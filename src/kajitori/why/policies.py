@@ -7,7 +7,7 @@ from kajitori.api.meta import Object, key_of, labels_of, name_of, namespace_of
 from kajitori.api.selectors import EVERYTHING
 from kajitori.network.family import family_of
 from kajitori.network.policy.blocks import contains
-from kajitori.network.policy.documents import Direction, Ends, Peers, Port, read_policy
+from kajitori.network.policy.documents import Direction, Peers, PeerSet, Port, read_policy
 from kajitori.network.policy.pods import pod_of
 from kajitori.network.policy.selections import Pod
 from kajitori.why.chain import Hop, State
@@ -74,7 +74,7 @@ def _is_port(allowed: Port, port: tuple[str, int], server: Pod | None) -> bool:
     return allowed.protocol == protocol and allowed.first <= number <= allowed.last
 
 
-def _includes(ends: Ends, other: End | None) -> bool | None:
+def _includes(ends: PeerSet, other: End | None) -> bool | None:
     """None if that depends on unknown labels."""
     if ends.anywhere or other is None:
         return ends.anywhere

@@ -109,7 +109,7 @@ def test_examples_and_links_of_custom_kinds() -> None:
 
 
 def test_every_keyword_of_a_custom_schema_can_be_written() -> None:
-    for keyword in custom_schemas.SAID_IN_VERSION_2:
+    for keyword in custom_schemas.VERSION_2_KEYWORDS:
         assert len(read(schema({keyword: VALUES.get(keyword, 1)}))) == 1, keyword
 
 

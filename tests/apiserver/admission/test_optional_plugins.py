@@ -15,7 +15,7 @@ from kajitori.api.errors import Forbidden, NotFound, StatusError, TooManyRequest
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.default_plugins import default_plugins
-from kajitori.apiserver.admission.evaluation_context import Surroundings
+from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
 from kajitori.apiserver.admission.images import ImagePolicyWebhook
 from kajitori.apiserver.admission.plugin_settings import (
     ImagePolicy,
@@ -27,7 +27,7 @@ from kajitori.apiserver.admission.plugin_settings import (
 from kajitori.apiserver.admission.quotas import QuotaLedger
 from kajitori.apiserver.admission.versions import Versions
 from kajitori.apiserver.admission.webhook_calls import CallFailed
-from kajitori.apiserver.outside.remote import Unanswered
+from kajitori.apiserver.outside.remote import RemoteError
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Attributes, Operation, User, Verdict
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
@@ -71,7 +71,7 @@ class World:
         self.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "default", "namespace": "default"}})
         registry = Registry()
         ledger = QuotaLedger(self.objects, registry, self.clock)
-        around = Surroundings(self.objects, rights or Rights(), registry, Versions(registry), self.clock)
+        around = AdmissionDependencies(self.objects, rights or Rights(), registry, Versions(registry), self.clock)
         every = default_plugins(around, ledger, Unreachable(), random.Random(1), settings)
         self.chain = every.configured(frozenset(on), frozenset())
 
@@ -321,7 +321,7 @@ class Judge:
 
     async def post(self, document: dict[str, Any]) -> dict[str, Any]:
         if not self._answers:
-            raise Unanswered("images.example refused")
+            raise RemoteError("images.example refused")
         self.asked.append(document["spec"])
         bad = [c["image"] for c in document["spec"]["containers"] if not c["image"].startswith("own/")]
         return {"status": {"allowed": not bad, "reason": f"{bad} come from elsewhere" if bad else ""}}

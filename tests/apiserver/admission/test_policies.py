@@ -9,7 +9,7 @@ from kajitori.api.meta import Object
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission import mutating_policies, validating_policies
-from kajitori.apiserver.admission.evaluation_context import Surroundings
+from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
 from kajitori.apiserver.admission.mutating_policies import MutatingPolicies
 from kajitori.apiserver.admission.plugin import run_mutating
 from kajitori.apiserver.admission.policy_status import PolicyStatus
@@ -45,7 +45,7 @@ class World:
         self.objects.put(core.NAMESPACE, {"metadata": {"name": "default", "labels": {"team": "a"}}})
         self.authorizer = Rules(*verbs)
         registry = Registry()
-        around = Surroundings(self.objects, self.authorizer, registry, Versions(registry), VirtualClock())
+        around = AdmissionDependencies(self.objects, self.authorizer, registry, Versions(registry), VirtualClock())
         self.figures = around.figures
         self.mutating, self.validating = MutatingPolicies(around), ValidatingPolicies(around)
 

@@ -9,7 +9,7 @@ import pytest
 from kajitori.api import autoscaling, core
 from kajitori.api.errors import BadRequest, Forbidden, InternalError, StatusError, Timeout
 from kajitori.api.registry import Registry
-from kajitori.apiserver.admission.evaluation_context import Surroundings
+from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
 from kajitori.apiserver.admission.plugin import run_mutating
 from kajitori.apiserver.admission.versions import Versions
 from kajitori.apiserver.admission.webhook_calls import CallFailed
@@ -34,7 +34,9 @@ class World:
         self.objects.put(core.NAMESPACE, {"metadata": {"name": "default", "labels": {"team": "a"}}})
         registry = Registry()
         self.clock = VirtualClock()
-        self.around = Surroundings(self.objects, EverythingIsAllowed(), registry, Versions(registry), self.clock)
+        self.around = AdmissionDependencies(
+            self.objects, EverythingIsAllowed(), registry, Versions(registry), self.clock
+        )
         self.timeouts: list[float] = []
         self.versions: list[str] = []
         self.asked: list[str] = []

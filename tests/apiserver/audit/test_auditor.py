@@ -11,7 +11,7 @@ import pytest
 from kajitori.api.errors import Unauthorized
 from kajitori.apiserver.audit.auditor import Auditor
 from kajitori.apiserver.audit.policy import Decision, Level, Policy, Resources, Rule
-from kajitori.apiserver.audit.sinks import Entry, Losses
+from kajitori.apiserver.audit.sinks import DropCounter, Entry
 from kajitori.apiserver.extension import ADMIN, Extension
 from kajitori.apiserver.requests.info import request_info
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Attributes, Credentials, User, Verdict
@@ -32,7 +32,7 @@ class Kept:
     def __init__(self) -> None:
         self.entries: list[Entry] = []
         self.works = True
-        self.losses = Losses("log", VirtualClock())
+        self.losses = DropCounter("log", VirtualClock())
 
     def put(self, entry: Entry) -> bool:
         self.entries.append(entry)

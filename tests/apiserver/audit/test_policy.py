@@ -122,7 +122,7 @@ def test_unaudited_requests_are_recognized_without_the_user(tmp_path: Path, aske
     file = tmp_path / "policy.yaml"
     file.write_text(POLICY)
     policy = read_policy(file)
-    assert policy.may_tell(asked) == may
+    assert policy.may_log(asked) == may
     if not may:
         assert policy.decide(asked).level is Level.NONE
 
@@ -131,8 +131,8 @@ def test_none_rule_for_some_users_does_not_affect_others(tmp_path: Path) -> None
     file = tmp_path / "policy.yaml"
     file.write_text(POLICY + "- level: Metadata\n")
     policy = read_policy(file)
-    assert policy.may_tell(resource("services", "watch", user=User("system:kube-proxy")))
-    assert not policy.may_tell(Attributes(JANE, "get", path="/version"))
+    assert policy.may_log(resource("services", "watch", user=User("system:kube-proxy")))
+    assert not policy.may_log(Attributes(JANE, "get", path="/version"))
 
 
 def test_unknown_fields_are_reported_and_ignored(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:

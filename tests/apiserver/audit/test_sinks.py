@@ -11,12 +11,12 @@ import orjson
 import pytest
 
 from kajitori.apiserver.audit import sinks
-from kajitori.apiserver.audit.event import Facts, Stage, json_line, legacy_line
+from kajitori.apiserver.audit.event import EventData, Stage, json_line, legacy_line
 from kajitori.apiserver.audit.log_file import LogFile, Rotation
 from kajitori.apiserver.audit.policy import Decision, Level
 from kajitori.apiserver.audit.sinks import Batches, BatchFile, BlockingFile, Entry, Sink, Webhook
 from kajitori.apiserver.audit.truncation import Limits
-from kajitori.apiserver.outside.remote import Unanswered
+from kajitori.apiserver.outside.remote import RemoteError
 from kajitori.apiserver.requests.interfaces import Attributes, User
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
@@ -26,7 +26,7 @@ NOW_S = 1_800_000_000.0
 
 
 def entry(number: int = 0, body: bytes = b"") -> Entry:
-    facts = Facts(str(number), ASKED, Decision(Level.REQUEST), "/p", (), "", NOW_S, request_body=body)
+    facts = EventData(str(number), ASKED, Decision(Level.REQUEST), "/p", (), "", NOW_S, request_body=body)
     return Entry(facts, Stage("ResponseComplete", NOW_S, 200), {})
 
 
@@ -165,7 +165,7 @@ class Calls:
 
     async def post(self, document: dict[str, Any]) -> dict[str, Any]:
         if not self.works:
-            raise Unanswered("down")
+            raise RemoteError("down")
         self.lists.append(document)
         return {}
 

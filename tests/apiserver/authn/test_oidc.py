@@ -16,7 +16,7 @@ from kajitori.apiserver.authn.oidc.keys import IssuerKeys
 from kajitori.apiserver.authn.oidc.tokens import IdTokens
 from kajitori.apiserver.authn.settings import OidcFlags, issuer_of_flags, read_authentication
 from kajitori.apiserver.outside.expressions import compiled
-from kajitori.apiserver.outside.remote import Unanswered
+from kajitori.apiserver.outside.remote import RemoteError
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
@@ -40,7 +40,7 @@ class IssuerServer:
     async def fetch(self, url: str) -> bytes:
         self.asked.append(url)
         if not self.works:
-            raise Unanswered("down")
+            raise RemoteError("down")
         if url.endswith("/.well-known/openid-configuration"):
             return orjson.dumps({"issuer": self.issuer, "jwks_uri": "https://issuer.example.org/keys"})
         listed = [VerifyingKey(key.public_key()).jwk() for key in self.keys]

@@ -58,13 +58,13 @@ def test_old_and_new_credentials_work_at_every_step(tmp_path: Path) -> None:
                 (lambda: (rotation.switch(clock.now()), keys.switch(clock.now())), 2),
             ):
                 step()
-                await server.guard.trust_anew()
+                await server.guard.reload_trust()
                 assert await published() == trusted
                 for credentials in (before, _shown(tmp_path)):
                     assert (await authenticator.authenticate(credentials)).name == "jane"
             assert await legacy_token(server) != first, "tokens without an end are signed by the new key"
             rotation.finish()
-            await server.guard.trust_anew()
+            await server.guard.reload_trust()
             assert await published() == 1
             assert (await authenticator.authenticate(_shown(tmp_path))).name == "jane"
             with pytest.raises(Unauthorized):

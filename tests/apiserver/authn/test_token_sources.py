@@ -19,7 +19,7 @@ from kajitori.apiserver.authn.service_accounts import ServiceAccountAuthenticato
 from kajitori.apiserver.authn.static_tokens import StaticTokens
 from kajitori.apiserver.authn.webhook import WebhookTokens
 from kajitori.apiserver.authn.x509 import CertificateAuthenticator
-from kajitori.apiserver.outside.remote import Unanswered
+from kajitori.apiserver.outside.remote import RemoteError
 from kajitori.apiserver.requests.interfaces import Credentials, User
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
@@ -96,7 +96,7 @@ class Reviews:
         if self.answer is not None:
             return self.answer
         if document["spec"]["token"] == "down":
-            raise Unanswered("down")
+            raise RemoteError("down")
         if document["spec"]["token"] != "good":
             return {"status": {"authenticated": False}}
         user = {"username": "jane", "uid": "7", "groups": ["dev"], "extra": {"a": ["b"]}}

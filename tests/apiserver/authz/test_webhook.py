@@ -10,7 +10,7 @@ from kajitori.apiserver.authz.settings import RBAC, Webhook, build_authorizers, 
 from kajitori.apiserver.authz.union import Always, UnionAuthorizer
 from kajitori.apiserver.authz.webhook import WebhookAuthorizer, WebhookPolicy, review_spec
 from kajitori.apiserver.outside.expressions import compiled
-from kajitori.apiserver.outside.remote import Unanswered
+from kajitori.apiserver.outside.remote import RemoteError
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict, decided
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
@@ -30,7 +30,7 @@ class Server:
         self.asked.append(document)
         await asyncio.sleep(0)
         if self.status is None:
-            raise Unanswered("down")
+            raise RemoteError("down")
         return {"status": self.status}
 
 

@@ -13,7 +13,7 @@ from kajitori.api.coordination import LEASE
 from kajitori.api.errors import ServiceUnavailable
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.apiserver.bootstrap import presence
-from kajitori.apiserver.bootstrap.presence import GONE_S, RENEW_S, Place, Presence, lease_name
+from kajitori.apiserver.bootstrap.presence import GONE_S, RENEW_S, ServerLocation, ServerRegistration, lease_name
 from kajitori.client.servers import servers_of
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
@@ -28,18 +28,20 @@ class Servers:
         self.clock = VirtualClock()
         self.objects = FakeObjects()
         self.objects.shared = shared
-        self.running: dict[str, tuple[Presence, asyncio.Task[None]]] = {}
+        self.running: dict[str, tuple[ServerRegistration, asyncio.Task[None]]] = {}
         self.histories: list[list[str]] = []
 
     async def start(self, *addresses: str, hostname: str = "") -> None:
         for address in addresses:
             name = hostname or f"host-{address}"
-            place = Place(hostname=name, port=6443, endpoint=address, server=partial("{}:6443".format, address))
-            server = Presence(self.objects, self.clock, place, random.Random(address))
+            place = ServerLocation(
+                hostname=name, port=6443, endpoint=address, server=partial("{}:6443".format, address)
+            )
+            server = ServerRegistration(self.objects, self.clock, place, random.Random(address))
             self.running[address] = server, asyncio.ensure_future(server.run())
         await self.clock.advance(0.1)
 
-    async def kill(self, address: str) -> Presence:
+    async def kill(self, address: str) -> ServerRegistration:
         server, task = self.running.pop(address)
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)

@@ -3,7 +3,7 @@ from hypothesis import strategies as st
 
 from kajitori.api.meta import name_of
 from kajitori.apiserver.bootstrap.flowcontrol import flow_control
-from kajitori.apiserver.flow.limits import SeatLimits, Wish, allocate, seat_limits
+from kajitori.apiserver.flow.limits import Demand, SeatLimits, allocate, seat_limits
 
 DEFAULTS = {name_of(obj): obj["spec"] for _, obj in flow_control() if obj["kind"] == "PriorityLevelConfiguration"}
 
@@ -37,11 +37,11 @@ def test_fractional_seats_round_up():
 
 
 def test_idle_levels_lend_up_to_their_lendable_limit():
-    assert allocate(100, [Wish(500, 40, 100), Wish(0, 10, 100), Wish(0, 20, 100)]) == [70, 10, 20]
+    assert allocate(100, [Demand(500, 40, 100), Demand(0, 10, 100), Demand(0, 20, 100)]) == [70, 10, 20]
 
 
 def test_two_busy_levels_borrow_proportionally():
-    assert allocate(90, [Wish(200, 10, 90), Wish(100, 10, 90)]) == [60, 30]
+    assert allocate(90, [Demand(200, 10, 90), Demand(100, 10, 90)]) == [60, 30]
 
 
 @given(
@@ -49,7 +49,7 @@ def test_two_busy_levels_borrow_proportionally():
     st.lists(st.tuples(st.floats(0, 1e4), st.floats(0, 200), st.floats(0, 800)), min_size=1, max_size=8),
 )
 def test_bounds_hold_and_the_total_of_seats_is_conserved(total, drawn):
-    wishes = [Wish(max(target, lower), lower, lower + more) for target, lower, more in drawn]
+    wishes = [Demand(max(target, lower), lower, lower + more) for target, lower, more in drawn]
     given_seats = allocate(total, wishes)
     for wish, seats in zip(wishes, given_seats, strict=True):
         assert wish.lower - 1 <= seats <= wish.upper + 1

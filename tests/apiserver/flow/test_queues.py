@@ -3,13 +3,13 @@ from collections import Counter
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kajitori.apiserver.flow.queues import FairQueues, QueueShape, Waiting, deal
+from kajitori.apiserver.flow.queues import FairQueues, QueuedRequest, QueueShape, deal
 
 SHAPE = QueueShape(64, 6, 50)
 
 
 def waiting(flow, width=1):
-    return Waiting(flow, width, 0.0, None)
+    return QueuedRequest(flow, width, 0.0, None)
 
 
 def join(queues, flow, shape=SHAPE, width=1):

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.apiserver.outside.reload import LOOK_S, SETTLE_S, Reload, Reloader, ReloadFigures, server_id_hash
+from kajitori.apiserver.outside.reload import POLL_INTERVAL_S, SETTLE_S, Reload, Reloader, ReloadFigures, server_id_hash
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.exposition import exposition
@@ -83,7 +83,7 @@ def run(folder: Path, scenario: Callable[[World], Awaitable[None]]) -> None:
 
 def test_changed_file_is_reloaded_immediately_and_only_then(tmp_path: Path) -> None:
     async def scenario(w: World) -> None:
-        await w.clock.advance(10 * LOOK_S)
+        await w.clock.advance(10 * POLL_INTERVAL_S)
         assert w.taken == []
         w.write(b"two")
         await w.clock.advance(SETTLE_S)
@@ -105,7 +105,7 @@ def test_polling_finds_a_change_that_inotify_missed(tmp_path: Path) -> None:
             task = asyncio.create_task(Reloader([Reload("f", (w.file,), take_up)], w.clock, watched).run())  # type: ignore[arg-type]
             await w.clock.settle()
             w.write(b"two")
-            await w.clock.advance(LOOK_S - 1)
+            await w.clock.advance(POLL_INTERVAL_S - 1)
             assert taken == []
             await w.clock.advance(1 + SETTLE_S)
             assert taken == [b"two"]
@@ -133,7 +133,7 @@ def test_invalid_file_is_counted_once_and_changes_nothing(tmp_path: Path) -> Non
     async def scenario(w: World) -> None:
         before = w.shown()
         w.write(b"bad")
-        await w.clock.advance(5 * LOOK_S)
+        await w.clock.advance(5 * POLL_INTERVAL_S)
         assert (w.taken, w.count("failure")) == ([], "1")
         name = "apiserver_authorization_config_controller_last_config_info"
         assert [line for line in w.shown() if line.startswith(name)] == [x for x in before if x.startswith(name)]
@@ -151,7 +151,7 @@ def test_missing_file_is_retried(tmp_path: Path) -> None:
         await w.clock.advance(SETTLE_S)
         assert w.count("failure") == "1"
         w.write(b"one")
-        await w.clock.advance(LOOK_S + SETTLE_S)
+        await w.clock.advance(POLL_INTERVAL_S + SETTLE_S)
         assert w.taken == []  # the content is the same as before
         w.write(b"two")
         await w.clock.advance(SETTLE_S)
@@ -169,6 +169,6 @@ def test_file_changed_during_startup_is_reloaded(tmp_path, read_after_s, reloads
         taken.append(1)
 
     reload = Reload("the configuration", (path,), take_up)
-    reload.doubt_since(path.stat().st_ctime + read_after_s)
-    asyncio.run(reload.look())
+    reload.recheck_since(path.stat().st_ctime + read_after_s)
+    asyncio.run(reload.check())
     assert len(taken) == reloads

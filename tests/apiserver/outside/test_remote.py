@@ -8,7 +8,7 @@ from pathlib import Path
 import orjson
 import pytest
 
-from kajitori.apiserver.outside.remote import Answers, ReviewCaller, Unanswered
+from kajitori.apiserver.outside.remote import Answers, RemoteError, ReviewCaller
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import SystemClock, VirtualClock
 
@@ -89,7 +89,7 @@ def test_transient_errors_are_retried(
             if works:
                 assert await caller.post({}) == {}
             else:
-                with pytest.raises(Unanswered):
+                with pytest.raises(RemoteError):
                     await caller.post({})
             assert len(seen) == asked
             await caller.close()
@@ -100,7 +100,7 @@ def test_transient_errors_are_retried(
 def test_unreachable_server_raises_an_error(tmp_path: Path) -> None:
     async def main() -> None:
         caller = ReviewCaller(kubeconfig(tmp_path, 1), Quick())
-        with pytest.raises(Unanswered, match=r"127\.0\.0\.1:1"):
+        with pytest.raises(RemoteError, match=r"127\.0\.0\.1:1"):
             await caller.post({})
 
     asyncio.run(main())

@@ -316,7 +316,7 @@ def test_unavailable_history_forces_a_relist(monkeypatch):
 
         monkeypatch.setattr(storage, "history", silent)
         waiting = [asyncio.ensure_future(told(world, before, 4)) for _ in range(3)]
-        await world.clock.advance(events_before_start.PATIENCE_S)
+        await world.clock.advance(events_before_start.TIMEOUT_S)
         for one in waiting:
             with pytest.raises(Expired):
                 await one

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from kajitori.app.components.isolation import PATIENCE, Parts
+from kajitori.app.components.isolation import FAILURES_MAX, Parts
 from kajitori.kit.clock import VirtualClock
 from kajitori.network.errors import AddressTaken
 
@@ -81,7 +81,7 @@ def test_node_readiness_waits_for_services_except_one_that_keeps_failing() -> No
         ready.set()
         await clock.settle()
         assert waiting.done()
-        assert len(told) >= PATIENCE
+        assert len(told) >= FAILURES_MAX
         assert "ss -lnp" in told[0]
         keeping.cancel()
 

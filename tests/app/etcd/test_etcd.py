@@ -18,7 +18,7 @@ from kajitori.app.etcd.cluster import refuse_superseded
 from kajitori.app.etcd.member import known_members, permit_birth, remember_members, store_url
 from kajitori.app.etcd.move import forget_servers
 from kajitori.app.etcd.process import command, read_record
-from kajitori.app.etcd.upkeep import UNBORN_MAX_S, Upkeep
+from kajitori.app.etcd.upkeep import UNBORN_MAX_S, Maintenance
 from kajitori.app.etcd.versions import refuse_incompatible
 from kajitori.app.state.known_servers import write_servers
 from kajitori.app.state.layout import Layout
@@ -118,7 +118,7 @@ def test_server_without_a_quorum_does_not_continue_alone(layout: Layout, monkeyp
         asyncio.run(membership.go_on_alone(layout, ALONE, SystemClock()))
     faults["192.0.2.8:2379"] = "does not answer"
     with pytest.raises(CommandError, match=r"no etcd with a quorum.*rejoin ADDRESS.*store force-new-cluster"):
-        asyncio.run(membership.begin_anew(layout, ALONE, SystemClock()))
+        asyncio.run(membership.replace_member(layout, ALONE, SystemClock()))
     asyncio.run(membership.go_on_alone(layout, ALONE, SystemClock()))
     assert known_members(layout) == ("127.0.0.1:2379",)
 
@@ -195,14 +195,14 @@ def test_member_that_never_started_is_removed(layout: Layout) -> None:
 
     async def main() -> None:
         clock, cluster = VirtualClock(), Cluster()
-        kept = Upkeep(layout, EtcdStorage(EtcdAddress.parse(store_url(layout)), clock), clock)
+        kept = Maintenance(layout, EtcdStorage(EtcdAddress.parse(store_url(layout)), clock), clock)
         kept._cluster = cast(EtcdCluster, cluster)
-        await kept.look()
+        await kept.run_once()
         await clock.advance(UNBORN_MAX_S)
-        await kept.look()
+        await kept.run_once()
         assert unborn in cluster.found, "its machine may be slow"
         await clock.advance(1)
-        await kept.look()
+        await kept.run_once()
         assert cluster.found == (voter,)
 
     asyncio.run(main())

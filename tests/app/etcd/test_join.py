@@ -7,7 +7,7 @@ import pytest
 from kajitori.app.etcd.membership import LOOK_S, _add_learner
 from kajitori.kit.clock import VirtualClock
 from kajitori.storage.etcd_cluster import Member
-from kajitori.storage.interface import Unanswered
+from kajitori.storage.interface import OutcomeUnknown
 
 OWN = Member(2, "", ("https://192.0.2.7:2380",), ())
 
@@ -23,7 +23,7 @@ def test_a_learner_is_added_once_although_a_request_times_out(took_effect: bool,
         async def add_learner(self, url: str) -> Member:
             asked.append(url)
             if len(asked) == 1:
-                raise Unanswered("etcd 192.0.2.1:2379: no response")
+                raise OutcomeUnknown("etcd 192.0.2.1:2379: no response")
             return OWN
 
     async def main() -> Member:

@@ -14,7 +14,7 @@ from kajitori.api.machines import MACHINE_IP
 from kajitori.api.meta import Object
 from kajitori.api.times import micro_timestamp
 from kajitori.app.etcd import cluster
-from kajitori.app.etcd.membership import Namesake, _remove_dead, leaving_member
+from kajitori.app.etcd.membership import MemberNameConflict, _remove_dead, leaving_member
 from kajitori.app.nodes import name_conflict, self_removal
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
@@ -112,7 +112,7 @@ def test_leaving_server_removes_only_its_own_etcd_member() -> None:
     assert leaving_member((first, own), "web-2", own_url) is own
     assert leaving_member((first, unborn), "web-2", own_url) is unborn
     assert leaving_member((first,), "web-2", own_url) is None
-    with pytest.raises(Namesake, match=r"etcd member web-2 is at 192\.0\.2\.8, not on this machine"):
+    with pytest.raises(MemberNameConflict, match=r"etcd member web-2 is at 192\.0\.2\.8, not on this machine"):
         leaving_member((first, new), "web-2", own_url)
     assert leaving_member((first, new), "web-2", "") is new
 

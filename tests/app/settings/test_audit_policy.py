@@ -12,7 +12,7 @@ import pytest
 from kajitori.api.registry import BUILTIN
 from kajitori.apiserver.audit.auditor import Auditor
 from kajitori.apiserver.audit.policy import Level, Policy, read_policy
-from kajitori.apiserver.audit.sinks import Entry, Losses
+from kajitori.apiserver.audit.sinks import DropCounter, Entry
 from kajitori.apiserver.requests.interfaces import Attributes, User
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.types import Request
@@ -66,7 +66,7 @@ def served() -> Iterator[tuple[str, str, str]]:
 def test_every_write_of_a_user_is_logged(policy: Policy, user: User) -> None:
     writes = [Attributes(user, verb, group, "v1", *rest) for group, *rest in served() for verb in WRITES]
     writes += [Attributes(user, verb, path="/debug/flags/v") for verb in ("post", "put", "patch", "delete")]
-    assert [each for each in writes if policy.decide(each).level is Level.NONE or not policy.may_tell(each)] == []
+    assert [each for each in writes if policy.decide(each).level is Level.NONE or not policy.may_log(each)] == []
 
 
 def test_built_in_controllers_and_reviews_are_not_logged(policy: Policy) -> None:
@@ -74,13 +74,13 @@ def test_built_in_controllers_and_reviews_are_not_logged(policy: Policy) -> None
         assert policy.decide(Attributes(account("kube-system", name), "create", "", "v1", "pods")).level is Level.NONE
     for resource in BUILTIN:
         if resource.group in REVIEW_GROUPS:
-            assert not policy.may_tell(Attributes(JANE, "create", resource.group, "v1", resource.plural))
+            assert not policy.may_log(Attributes(JANE, "create", resource.group, "v1", resource.plural))
 
 
 class Log:
     def __init__(self) -> None:
         self.entries: list[Entry] = []
-        self.losses = Losses("log", VirtualClock())
+        self.losses = DropCounter("log", VirtualClock())
 
     def put(self, entry: Entry) -> bool:
         self.entries.append(entry)

@@ -8,11 +8,11 @@ from kajitori.api.apps import DEPLOYMENT
 from kajitori.api.autoscaling import HORIZONTAL_POD_AUTOSCALER
 from kajitori.api.errors import Conflict
 from kajitori.api.times import timestamp
-from kajitori.controllers.autoscaling.behavior import HIGHER, TOO_FAST_UP, TOO_MANY, Memory, limit
+from kajitori.controllers.autoscaling.behavior import HIGHER, TOO_FAST_UP, TOO_MANY, ScalingHistory, limit
 from kajitori.controllers.autoscaling.replicas import (
     NoMetrics,
+    ReplicaInputs,
     Sample,
-    Scene,
     Tolerances,
     by_average,
     by_utilization,
@@ -38,7 +38,7 @@ def samples(**millicores: int) -> dict[str, Sample]:
 
 def half(current: int, pods: list[dict[str, Any]], **millicores: int) -> int:
     """The size that an autoscaler with a target of 50 % asks for."""
-    return by_utilization(Scene(current, pods, NOW_S), samples(**millicores), "cpu", 50).replicas
+    return by_utilization(ReplicaInputs(current, pods, NOW_S), samples(**millicores), "cpu", 50).replicas
 
 
 @pytest.mark.parametrize(
@@ -73,7 +73,7 @@ def test_starting_pods_count_as_idle_for_scale_up() -> None:
 
 def test_requests_are_those_of_the_pod_or_of_all_its_running_containers() -> None:
     def utilization(pod: dict[str, Any], container: str = "") -> int | None:
-        return by_utilization(Scene(1, [pod], NOW_S), samples(a=100), "cpu", 50, container).utilization
+        return by_utilization(ReplicaInputs(1, [pod], NOW_S), samples(a=100), "cpu", 50, container).utilization
 
     pod = make_pod("a")
     pod["spec"]["initContainers"] = [
@@ -88,7 +88,7 @@ def test_requests_are_those_of_the_pod_or_of_all_its_running_containers() -> Non
 
 
 def test_an_average_value_needs_no_requests_but_utilization_does() -> None:
-    scene = Scene(1, [make_pod("a", request=None)], NOW_S)
+    scene = ReplicaInputs(1, [make_pod("a", request=None)], NOW_S)
     assert by_average(scene, samples(a=150), 50).replicas == 3
     with pytest.raises(NoMetrics, match="missing request for cpu in container c of Pod a"):
         by_utilization(scene, samples(a=150), "cpu", 50)
@@ -98,7 +98,7 @@ def test_an_average_value_needs_no_requests_but_utilization_does() -> None:
 
 def test_value_target_applies_to_all_replicas() -> None:
     pods = [make_pod("a"), make_pod("b"), make_pod("c", ready="False")]
-    scene = Scene(3, pods, NOW_S)
+    scene = ReplicaInputs(3, pods, NOW_S)
     assert by_value(scene, 30_000, 10_000).replicas == 6  # three times the number of ready pods
     assert by_value(scene, 10_500, 10_000).replicas == 3
     assert by_value_per_pod(scene, 30_000, 5_000, 3).replicas == 6
@@ -110,7 +110,7 @@ def test_tolerances_may_differ_by_direction() -> None:
     pods = [make_pod("a"), make_pod("b")]
 
     def size(millicores: int) -> int:
-        scene = Scene(2, pods, NOW_S, Tolerances(down=0.5, up=0.0))
+        scene = ReplicaInputs(2, pods, NOW_S, Tolerances(down=0.5, up=0.0))
         return by_utilization(scene, samples(a=millicores, b=millicores), "cpu", 50).replicas
 
     assert (size(26), size(52)) == (2, 3)
@@ -118,14 +118,14 @@ def test_tolerances_may_differ_by_direction() -> None:
 
 def test_default_scale_up_is_limited_to_four_or_double() -> None:
     autoscaler = make_autoscaler(maxReplicas=30)
-    first = limit(autoscaler, 1, 100, Memory(), NOW_S)
+    first = limit(autoscaler, 1, 100, ScalingHistory(), NOW_S)
     assert (first.replicas, first.limited, first.is_limited) == (4, TOO_FAST_UP, True)
-    assert limit(autoscaler, 10, 100, Memory(), NOW_S).replicas == 20
-    assert limit(make_autoscaler(maxReplicas=3), 2, 100, Memory(), NOW_S).limited == TOO_MANY
+    assert limit(autoscaler, 10, 100, ScalingHistory(), NOW_S).replicas == 20
+    assert limit(make_autoscaler(maxReplicas=3), 2, 100, ScalingHistory(), NOW_S).limited == TOO_MANY
 
 
 def test_behavior_policies_limit_scale_up() -> None:
-    autoscaler, memory = make_autoscaler(maxReplicas=30, behavior={"scaleUp": {}, "scaleDown": {}}), Memory()
+    autoscaler, memory = make_autoscaler(maxReplicas=30, behavior={"scaleUp": {}, "scaleDown": {}}), ScalingHistory()
     assert limit(autoscaler, 1, 100, memory, NOW_S).replicas == 5
     memory.note_change(4, NOW_S)
     assert limit(autoscaler, 5, 100, memory, NOW_S + 5).replicas == 5
@@ -134,7 +134,7 @@ def test_behavior_policies_limit_scale_up() -> None:
 
 @pytest.mark.parametrize("behavior", [None, {"scaleDown": {"selectPolicy": "Max"}}])
 def test_no_scale_down_for_five_minutes_after_a_controller_start(behavior: Any) -> None:
-    autoscaler, memory = make_autoscaler(behavior=behavior), Memory()
+    autoscaler, memory = make_autoscaler(behavior=behavior), ScalingHistory()
     memory.begin(10, NOW_S)
     held = limit(autoscaler, 10, 1, memory, NOW_S)
     assert (held.replicas, held.stabilized) == (10, HIGHER)
@@ -144,9 +144,9 @@ def test_no_scale_down_for_five_minutes_after_a_controller_start(behavior: Any) 
 
 def test_custom_scaling_policies() -> None:
     down = {"stabilizationWindowSeconds": 0, "policies": [{"type": "Pods", "value": 1, "periodSeconds": 60}]}
-    assert limit(make_autoscaler(behavior={"scaleDown": down}), 6, 1, Memory(), NOW_S).replicas == 5
+    assert limit(make_autoscaler(behavior={"scaleDown": down}), 6, 1, ScalingHistory(), NOW_S).replicas == 5
     frozen = make_autoscaler(behavior={"scaleDown": {"stabilizationWindowSeconds": 0, "selectPolicy": "Disabled"}})
-    assert limit(frozen, 6, 1, Memory(), NOW_S).replicas == 6
+    assert limit(frozen, 6, 1, ScalingHistory(), NOW_S).replicas == 6
 
 
 def test_scales_up_under_load_and_down_after_stabilization(loops: Any) -> None:

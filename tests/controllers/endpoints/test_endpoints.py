@@ -12,7 +12,7 @@ from kajitori.controllers.endpoints.mirroring import EndpointSliceMirroringContr
 from kajitori.controllers.endpoints.service_pods import endpoint, ports
 
 OWNER = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "namespace": "default", "uid": "s1"}}
-DRESS = slices.Dress(OWNER, "web", {"a": "b"}, {})
+DRESS = slices.SliceTemplate(OWNER, "web", {"a": "b"}, {})
 
 
 def make_service(**spec: Any) -> dict[str, Any]:
@@ -113,7 +113,7 @@ def test_foreign_metadata_and_port_order_cause_no_update() -> None:
     one, two = {"name": "a", "port": 1}, {"name": "b", "port": 2}
     present = stored("a", [entry(0)]) | {"ports": [two, one]}
     present["metadata"]["annotations"] = {"mine": "1"}
-    dress = slices.Dress(OWNER, "web", {"a": "b"})
+    dress = slices.SliceTemplate(OWNER, "web", {"a": "b"})
     assert slices.plan([slices.Group("IPv4", [one, two], [entry(0)])], [present], dress) == slices.Plan([], [], [])
     (changed,) = slices.plan([slices.Group("IPv4", [one, two], [entry(0), entry(1)])], [present], dress).update
     assert changed["metadata"]["annotations"] == {"mine": "1"}

@@ -6,7 +6,7 @@ from kajitori.api.errors import ServiceUnavailable
 from kajitori.api.resource import Resource
 from kajitori.controllers.discovery import DiscoveryController
 from kajitori.controllers.garbage.collector import GarbageCollector
-from kajitori.controllers.garbage.graph import Delete, DropOwners, Graph, Keep, judge, node_of
+from kajitori.controllers.garbage.graph import Delete, DropOwners, Graph, Keep, decide, node_of
 
 WIDGET = Resource(group="example.com", version="v1", kind="Widget", plural="widgets")
 LOOPS = [DiscoveryController, GarbageCollector]
@@ -39,14 +39,14 @@ def graph_of(*objects: dict[str, Any]) -> Graph:
 def test_dependent_is_kept_while_one_owner_exists_and_loses_dead_references() -> None:
     obj = make("c", owner("a"), owner("b"))
     graph = graph_of(make("a"), make("b"), obj)
-    assert judge(obj, frozenset(), graph) == Keep()
-    assert judge(obj, frozenset({"a"}), graph) == DropOwners(frozenset({"a"}))
-    assert judge(obj, frozenset({"a", "b"}), graph) == Delete("Background")
+    assert decide(obj, frozenset(), graph) == Keep()
+    assert decide(obj, frozenset({"a"}), graph) == DropOwners(frozenset({"a"}))
+    assert decide(obj, frozenset({"a", "b"}), graph) == Delete("Background")
 
 
 def test_finalizers_select_the_propagation_policy() -> None:
-    assert judge(make("c", owner("a"), finalizers=["orphan"]), frozenset({"a"}), Graph()) == Delete("Orphan")
-    assert judge(make("c", owner("a"), finalizers=["foregroundDeletion"]), frozenset({"a"}), Graph()) == Delete(
+    assert decide(make("c", owner("a"), finalizers=["orphan"]), frozenset({"a"}), Graph()) == Delete("Orphan")
+    assert decide(make("c", owner("a"), finalizers=["foregroundDeletion"]), frozenset({"a"}), Graph()) == Delete(
         "Foreground"
     )
 
@@ -55,14 +55,14 @@ def test_a_foreground_deletion_runs_down_the_tree() -> None:
     root = deleting("root", finalizer="foregroundDeletion")
     middle, leaf = make("middle", owner("root", blocks=True)), make("leaf", owner("middle", blocks=True))
     graph = graph_of(root, middle, leaf)
-    assert judge(middle, frozenset(), graph) == Delete("Foreground")
-    assert judge(leaf, frozenset(), graph) == Keep()
+    assert decide(middle, frozenset(), graph) == Delete("Foreground")
+    assert decide(leaf, frozenset(), graph) == Keep()
 
 
 def test_ownership_cycle_is_broken() -> None:
     first = make("a", owner("b", blocks=True))
     second = deleting("b", owner("a", blocks=True), finalizer="foregroundDeletion")
-    assert judge(first, frozenset(), graph_of(first, second)) == Delete("Foreground", unblock=True)
+    assert decide(first, frozenset(), graph_of(first, second)) == Delete("Foreground", unblock=True)
 
 
 def test_removal_requeues_dependents_and_blocked_owners() -> None:

@@ -12,7 +12,7 @@ from kajitori.controllers.job.failures import Failures
 from kajitori.controllers.job.orphans import OrphanedJobPodController
 from kajitori.controllers.job.plan import plan
 from kajitori.controllers.job.pods import FINALIZER, INDEX_FAILURES_ANNOTATION, make_pod
-from kajitori.controllers.job.policies import early_success, judge_failure
+from kajitori.controllers.job.policies import early_success, match_failure_policy
 
 NOW_S = 1_800_000_000.0
 
@@ -258,7 +258,7 @@ def test_the_pod_failure_policy() -> None:
         {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]},
     ]
     job = make_job(podFailurePolicy={"rules": rules})
-    assert judge_failure(job, pod("a", "Failed", code=1)).action == "Count"
+    assert match_failure_policy(job, pod("a", "Failed", code=1)).action == "Count"
     evicted = pod("a", "Failed", code=1, conditions=[{"type": "DisruptionTarget", "status": "True"}])
     ignored = plan(job, [evicted], NOW_S)
     assert ignored.status["uncountedTerminatedPods"] == {} and ignored.release == [evicted]

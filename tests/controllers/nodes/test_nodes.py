@@ -10,7 +10,7 @@ from kajitori.api.meta import condition_of
 from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp
 from kajitori.client.interface import Disconnected
-from kajitori.controllers.nodes.eviction import TaintEvictionController, patience_s
+from kajitori.controllers.nodes.eviction import TaintEvictionController, pod_toleration_s
 from kajitori.controllers.nodes.health import taints_for
 from kajitori.controllers.nodes.ipam import NodeIpamController, Ranges
 from kajitori.controllers.nodes.lifecycle import NodeLifecycleController
@@ -78,7 +78,7 @@ TAINT = {"key": "k", "effect": "NoExecute", "timeAdded": timestamp(NOW_S - 3600)
     ],
 )
 def test_toleration_time_of_a_pod(tolerations: list[dict[str, Any]], expected: float | None) -> None:
-    assert patience_s(make_pod(tolerations=tolerations), [TAINT]) == expected
+    assert pod_toleration_s(make_pod(tolerations=tolerations), [TAINT]) == expected
 
 
 def test_toleration_seconds_count_from_the_pods_arrival_on_the_tainted_node(loops: Any) -> None:

@@ -76,7 +76,7 @@ class World:
             for duty in self.duties:
                 with suppress(OSError):
                     if duty.concerns(volume):
-                        await duty.look(volume)
+                        await duty.reconcile(volume)
         await self.clock.advance(1)
 
     async def claim(self, name, snapshot="", namespace="default", size="1Gi"):
@@ -279,7 +279,7 @@ async def test_a_source_stays_until_its_snapshot_has_started_and_is_copied(world
     await world.delete(PERSISTENT_VOLUME, source.parent.name)
     volumes = (await world.client.list(PERSISTENT_VOLUME)).items
     cleanup = LocalPathCleanup(world.node, "n1", lambda path: any(path in local_path.being_cloned(v) for v in volumes))
-    assert await cleanup.look(volumes[0])
+    assert await cleanup.reconcile(volumes[0])
     assert source.read_text() == "first"
 
 

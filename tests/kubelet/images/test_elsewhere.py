@@ -10,7 +10,7 @@ import pytest
 from kajitori.api.machines import MACHINE_IP
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.http_messages import Failure, Request
-from kajitori.kubelet.images.elsewhere import ASKED_MAX, Giver, ImagesElsewhere, givers
+from kajitori.kubelet.images.elsewhere import ASKED_MAX, Peer, PeerImages, peers
 from kajitori.kubelet.server.access import Access
 from kajitori.kubelet.server.loaded_images import LoadedImages
 from kajitori.testing.node import fake_node, pod_object
@@ -39,9 +39,9 @@ def node(name: str, *images: str, ready: str = "True", ours: bool = True, server
 def test_nodes_that_list_the_image_are_asked_first_then_servers() -> None:
     own, lost, foreign = node("own", LOADED), node("lost", LOADED, ready="Unknown"), node("kubeadm", LOADED, ours=False)
     others = [node("d"), node("cc"), node("server", server=True), node("has", LOADED)]
-    found = givers([own, lost, foreign, *others], "own", LOADED)
+    found = peers([own, lost, foreign, *others], "own", LOADED)
     assert [giver.name for giver in found] == ["has", "server", "cc"]
-    assert found[0] == Giver("has", "192.0.2.3", 10250)
+    assert found[0] == Peer("has", "192.0.2.3", 10250)
     assert len(found) == ASKED_MAX
 
 
@@ -178,8 +178,8 @@ def test_a_node_that_is_no_server_cannot_replace_an_image_of_a_registry(registry
 def test_only_servers_are_asked_before_a_registry() -> None:
     asked = []
 
-    class Asking(ImagesElsewhere):
-        def _copy(self, giver: Giver, image: str) -> bool:
+    class Asking(PeerImages):
+        def _copy(self, giver: Peer, image: str) -> bool:
             asked.append(giver.name)
             if giver.name == "has":
                 raise TimeoutError

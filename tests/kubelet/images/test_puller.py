@@ -11,7 +11,7 @@ from kajitori.api.core import SECRET
 from kajitori.kit.clock import VirtualClock
 from kajitori.kubelet.config import Verification
 from kajitori.kubelet.images.pull_records import PullRecords
-from kajitori.kubelet.images.pull_turns import SLOW_S, PullTurns
+from kajitori.kubelet.images.pull_turns import SLOW_S, PullLimiter
 from kajitori.kubelet.runtime.credentials import (
     BadCredentials,
     Credential,
@@ -117,7 +117,7 @@ def test_cached_image_requires_credentials_by_policy(tmp_path, verification, loa
 def test_a_slow_pull_lets_others_pass():
     async def main():
         clock = VirtualClock()
-        turns, began = PullTurns(clock, at_once=1), []
+        turns, began = PullLimiter(clock, at_once=1), []
 
         async def pull(name, takes_s):
             async with turns.turn(name):

@@ -10,11 +10,11 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.kubelet.images.garbage_collection import ImageCollector, ImageLimits
 from kajitori.kubelet.node.eviction import (
     DEFAULT_MARKS,
-    Mark,
+    Availability,
     Pressure,
     PressureWatch,
-    Room,
     Signal,
+    Threshold,
     eviction_message,
     marks_of,
     refusal_under,
@@ -31,19 +31,19 @@ GIB, MIB = 1024**3, 1024**2
 @pytest.mark.parametrize(
     ("headroom", "pressure"),
     [
-        ({Signal.MEMORY: Room(GIB, 8 * GIB), Signal.DISK: Room(50 * GIB, 100 * GIB)}, Pressure()),
-        ({Signal.MEMORY: Room(99 * MIB, 8 * GIB)}, Pressure(memory=True)),
-        ({Signal.DISK: Room(GIB // 2, 100 * GIB)}, Pressure(disk=True)),
-        ({Signal.DISK: Room(3 * GIB, 100 * GIB)}, Pressure()),
-        ({Signal.DISK: Room(GIB // 2, 2 * GIB)}, Pressure()),
-        ({Signal.INODES: Room(4, 100)}, Pressure(disk=True)),
-        ({Signal.IMAGE_DISK: Room(GIB // 2, 100 * GIB)}, Pressure(disk=True)),
-        ({Signal.PROCESSES: Room(1, 100)}, Pressure()),
+        ({Signal.MEMORY: Availability(GIB, 8 * GIB), Signal.DISK: Availability(50 * GIB, 100 * GIB)}, Pressure()),
+        ({Signal.MEMORY: Availability(99 * MIB, 8 * GIB)}, Pressure(memory=True)),
+        ({Signal.DISK: Availability(GIB // 2, 100 * GIB)}, Pressure(disk=True)),
+        ({Signal.DISK: Availability(3 * GIB, 100 * GIB)}, Pressure()),
+        ({Signal.DISK: Availability(GIB // 2, 2 * GIB)}, Pressure()),
+        ({Signal.INODES: Availability(4, 100)}, Pressure(disk=True)),
+        ({Signal.IMAGE_DISK: Availability(GIB // 2, 100 * GIB)}, Pressure(disk=True)),
+        ({Signal.PROCESSES: Availability(1, 100)}, Pressure()),
     ],
 )
 def test_pressure_is_detected_below_the_threshold(headroom, pressure):
     watch = PressureWatch(DEFAULT_MARKS, 0.0)
-    assert bool(watch.look(headroom, 0.0)) is bool(pressure.names)
+    assert bool(watch.observe(headroom, 0.0)) is bool(pressure.names)
     assert watch.pressure == pressure
 
 
@@ -51,18 +51,18 @@ def test_thresholds_follow_the_configuration():
     hard, soft = {"pid.available": "10%", "containerfs.available": "1%"}, {"memory.available": "1Gi"}
     marks = marks_of(hard, soft, {"memory.available": 90.0}, {"memory.available": "500Mi"})
     assert marks == (
-        Mark(Signal.PROCESSES, ("10%",)),
-        Mark(Signal.MEMORY, ("1Gi",), 90.0, "500Mi"),
+        Threshold(Signal.PROCESSES, ("10%",)),
+        Threshold(Signal.MEMORY, ("1Gi",), 90.0, "500Mi"),
     )
     assert marks_of(None, {}, {}, {}) == DEFAULT_MARKS
 
 
 def test_soft_threshold_has_a_grace_period_and_a_minimum_reclaim():
-    mark = Mark(Signal.MEMORY, ("1Gi",), 90.0, "500Mi")
+    mark = Threshold(Signal.MEMORY, ("1Gi",), 90.0, "500Mi")
     watch = PressureWatch([mark], 300.0)
 
     def look(available, now_s):
-        return bool(watch.look({Signal.MEMORY: Room(available, 8 * GIB)}, now_s)), watch.pressure.memory
+        return bool(watch.observe({Signal.MEMORY: Availability(available, 8 * GIB)}, now_s)), watch.pressure.memory
 
     assert look(GIB - 1, 0) == (False, True)
     assert look(GIB + 1, 50) == (False, True)
@@ -94,9 +94,9 @@ def test_pid_pressure_evicts_by_priority_then_process_count():
 
 
 def test_eviction_message_names_containers_above_their_requests():
-    mark = Mark(Signal.MEMORY, ("100Mi",))
+    mark = Threshold(Signal.MEMORY, ("100Mi",))
     greedy = pod("greedy", memory="50Mi")
-    message = eviction_message(mark, Room(90 * MIB, GIB), greedy, {"c": 60 * MIB})
+    message = eviction_message(mark, Availability(90 * MIB, GIB), greedy, {"c": 60 * MIB})
     assert message == (
         "The node was low on resource: memory. Threshold quantity: 100Mi, available: 90Mi. "
         "Container c was using 60Mi, request is 50Mi, has larger consumption of memory. "
@@ -143,16 +143,16 @@ def test_images_are_deleted_until_the_disk_is_below_the_threshold():
         clock, used = VirtualClock(), {"old", "older", "busy"}
         store = Store(*map(image, ("old", "busy", "older")), image("loaded", ()))
         collector = ImageCollector(store, clock, ImageLimits(85, 80, 120.0), lambda: used)
-        await collector.look(10, 100)
+        await collector.collect(10, 100)
         used.discard("older")
         await clock.advance(300)
-        await collector.look(10, 100)
+        await collector.collect(10, 100)
         used.discard("old")
         await clock.advance(300)
         store.kept["new"] = image("new")
-        await collector.look(84, 100)
+        await collector.collect(84, 100)
         assert len(store.kept) == 5
-        await collector.look(88, 100)
+        await collector.collect(88, 100)
         assert set(store.kept) == {"old", "busy", "loaded", "new"}
         await collector.remove_unused()
         assert set(store.kept) == {"busy", "loaded", "new"}
@@ -167,11 +167,11 @@ def test_images_unused_beyond_the_maximum_age_are_deleted():
     async def main():
         clock, store = VirtualClock(), Store(image("unused"))
         collector = ImageCollector(store, clock, ImageLimits(max_age_s=3600.0), lambda: ())
-        assert await collector.look(0, 100) == ["unused"]
+        assert await collector.collect(0, 100) == ["unused"]
         await clock.advance(3599)
-        assert await collector.look(0, 100) == ["unused"]
+        assert await collector.collect(0, 100) == ["unused"]
         await clock.advance(10)
-        assert await collector.look(0, 100) == []
+        assert await collector.collect(0, 100) == []
 
     asyncio.run(main())
 
@@ -224,14 +224,14 @@ def test_memory_pressure_evicts_one_pod_at_a_time():
 
             node.runtime.usage = usage
             housekeeping = node.kubelet._housekeeping
-            housekeeping.headroom = lambda: {Signal.MEMORY: Room(50 * MIB, 8 * GIB)}
+            housekeeping.headroom = lambda: {Signal.MEMORY: Availability(50 * MIB, 8 * GIB)}
             await node.advance(10)
             assert [(await node.pod(name))["status"]["phase"] for name in sizes] == ["Running", "Running", "Failed"]
             found = await node.client.get(NODE, "node-a")
             assert condition_of(found, "MemoryPressure")["reason"] == "KubeletHasInsufficientMemory"
             await node.create(pod_object("late"))
             assert (await node.pod("late"))["status"]["reason"] == "Evicted"
-            housekeeping.headroom = lambda: {Signal.MEMORY: Room(GIB, 8 * GIB)}
+            housekeeping.headroom = lambda: {Signal.MEMORY: Availability(GIB, 8 * GIB)}
             await node.advance(30)
             assert [(await node.pod(name))["status"]["phase"] for name in sizes] == ["Running", "Running", "Failed"]
             await node.kubelet._context.events.flush()

@@ -11,7 +11,7 @@ from kajitori.api.meta import Object, uid_of
 from kajitori.kubelet.node.volume_growth import wanted_size
 from kajitori.kubelet.volumes import in_tree
 from kajitori.kubelet.volumes.host_mounts import growing_command
-from kajitori.kubelet.volumes.problems import CannotGrow
+from kajitori.kubelet.volumes.problems import ExpansionFailed
 from kajitori.testing.node import FakeNode, fake_node, pod_object
 
 DEVICE, PLACE = Path("/dev/sdb"), Path("/mnt")
@@ -113,7 +113,7 @@ def test_failed_expansion_is_reported_and_retried_with_backoff(tmp_path: Path, m
 
     async def refuse(device: Path, mounted_at: Path) -> None:
         tries.append(device)
-        raise CannotGrow("resize of device /dev/sdb failed: exit status 1. resize2fs output: no")
+        raise ExpansionFailed("resize of device /dev/sdb failed: exit status 1. resize2fs output: no")
 
     async def story() -> None:
         async with fake_node() as node:

@@ -17,7 +17,7 @@ from kajitori.kubelet.cgroups.limits import (
 )
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.images.puller import normalise
-from kajitori.kubelet.pods.admission import HostAbilities, refusal
+from kajitori.kubelet.pods.admission import HostFeatures, refusal
 from kajitori.kubelet.pods.dns import parse_resolv_conf, pod_dns, read_host_dns
 from kajitori.kubelet.pods.environment import ConfigProblem
 from kajitori.kubelet.pods.hosts_file import LongHostname, hosts_text, kernel_hostname, pod_hostname, with_node
@@ -430,9 +430,9 @@ def test_node_admits_a_pod_with_supported_features():
     strict = {"supplementalGroupsPolicy": "Strict"}
     assert refusal(pod(os={"name": "linux"}, securityContext=strict), [], {}, able) is None
     profile = {"securityContext": {"appArmorProfile": {"type": "Localhost", "localhostProfile": "ours"}}}
-    assert refusal(pod([{"name": "main", **profile}]), [], {}, None, HostAbilities(apparmor=True)) is None
+    assert refusal(pod([{"name": "main", **profile}]), [], {}, None, HostFeatures(apparmor=True)) is None
     sysctls = {"sysctls": [{"name": "kernel.msgmax", "value": "1"}]}
-    allowed = HostAbilities(unsafe_sysctls=("kernel.msg*",))
+    allowed = HostFeatures(unsafe_sysctls=("kernel.msg*",))
     assert refusal(pod(securityContext=sysctls), [], {}, None, allowed) is None
 
 

@@ -7,7 +7,7 @@ import pytest
 from kajitori.kit.clock import SystemClock
 from kajitori.kubelet.probes.hooks import HookFailed, HookTarget, run_hook
 from kajitori.kubelet.probes.http import HttpRequest, ProbeError, probe_http, redirected, request_of
-from kajitori.kubelet.probes.prober import Beat
+from kajitori.kubelet.probes.prober import Ticker
 
 
 def served(answers, ask):
@@ -156,7 +156,7 @@ class Watch:
 def test_probes_start_one_period_apart_regardless_of_their_duration():
     async def main():
         clock = Watch()
-        beat, began = Beat(clock, 10.0), []
+        beat, began = Ticker(clock, 10.0), []
         for took_s in (0, 4, 25, 1, 1):
             began.append(clock.now_s)
             clock.now_s += took_s

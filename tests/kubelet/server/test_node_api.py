@@ -16,7 +16,7 @@ from kajitori.kubelet.runtime.log_lines import parse_line
 from kajitori.kubelet.server.agent_metrics import agent_families
 from kajitori.kubelet.server.logs import LogOptions, nanoseconds_trimmed, read_log
 from kajitori.kubelet.server.stats import CpuRates, NodeUsage, PodContainers, read_node_usage, resource_families
-from kajitori.kubelet.server.summary import Surroundings, summary
+from kajitori.kubelet.server.summary import OtherStats, summary
 
 STAMP = "2026-11-22T10:00:0{}.123456789Z"
 
@@ -187,7 +187,7 @@ VOLUMES = {"u": [{"name": "data", **DISK, "pvcRef": {"name": "data", "namespace"
 def test_the_summary_has_network_volumes_and_disks():
     pod = {**POD.pod, "spec": {"volumes": [{"name": "tmp", "emptyDir": {}}, {"name": "data"}]}}
     network = [(f"network_{way}_bytes_total", {"interface": "eth0"}, 5) for way in ("receive", "transmit")]
-    around = Surroundings({"u": network}, VOLUMES, {"u": {"main": (3, 1)}}, disk=DISK, image_disk=DISK)
+    around = OtherStats({"u": network}, VOLUMES, {"u": {"main": (3, 1)}}, disk=DISK, image_disk=DISK)
     entry = PodContainers(pod, POD.containers, 890.0)
     found = summary("n", NODE, [entry], usage(1000.0, 10**9), CpuRates(), around)
     shown = found["pods"][0]
@@ -199,7 +199,7 @@ def test_the_summary_has_network_volumes_and_disks():
 
 def test_summary_reports_swap_and_pressure():
     stalls = {"cpu": {"some": {"avg10": 1.5, "total": 7}}, "io": {"full": {"avg10": 0.0, "total": 9}}}
-    around = Surroundings(stalls={"": stalls, "c1": stalls}, swap={"": Swap(3, 10), "c1": Swap(2)})
+    around = OtherStats(stalls={"": stalls, "c1": stalls}, swap={"": Swap(3, 10), "c1": Swap(2)})
     found = summary("n", NODE, [POD], usage(1000.0, 10**9), CpuRates(), around)
     node, container = found["node"], found["pods"][0]["containers"][0]
     assert {key: node["swap"][key] for key in ("swapUsageBytes", "swapAvailableBytes")} == {

@@ -7,7 +7,7 @@ import pytest
 
 from kajitori.api.core import POD
 from kajitori.kit.http_messages import Failure
-from kajitori.kubelet.server.lookup import LOOK_MAX_S, Lookup
+from kajitori.kubelet.server.lookup import WAIT_MAX_S, Lookup
 from kajitori.testing.node import fake_node, pod_object
 
 
@@ -60,7 +60,7 @@ def test_a_pod_is_found_as_soon_as_a_new_agent_answers():
         await node.settle()
         assert not any(task.done() for task in asked)
         del node.runtime.refuse["sandboxes"]
-        await node.advance(LOOK_MAX_S / 2)
+        await node.advance(WAIT_MAX_S / 2)
         container, sandbox, _ = [task.result() for task in asked]
         assert container.sandbox_id == sandbox.id
 

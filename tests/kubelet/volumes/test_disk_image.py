@@ -42,7 +42,7 @@ async def scenario(top: Path) -> None:
             volume = make_volume(claim, storage_class, {"metadata": {"name": NODE_NAME}}, str(top), source=source)
             volume = await plane.client.create(PERSISTENT_VOLUME, volume)
             assert creation.concerns(volume)
-            await creation.look(volume)
+            await creation.reconcile(volume)
             assert not creation.concerns(await plane.client.get(PERSISTENT_VOLUME, f"pvc-{uid}"))
             return volume, Path(local_path.path_of(volume))
 
@@ -69,7 +69,7 @@ async def scenario(top: Path) -> None:
         assert await writer.wait() == 0
         node, key = {"metadata": {"name": NODE_NAME}}, ObjectKey("default", "nightly")
         snapshot = snapshot_volume("snapshot-1", volume, node, key, is_consistent=True)
-        await creation.look(await plane.client.create(PERSISTENT_VOLUME, snapshot))
+        await creation.reconcile(await plane.client.create(PERSISTENT_VOLUME, snapshot))
         (one / "late").unlink()
         assert sorted(path.name for path in (top / "snapshot-1").iterdir()) == ["file", "late"]
         (top / "large").mkdir()

@@ -6,7 +6,7 @@ import dns.name
 import dns.rdatatype
 import pytest
 
-from kajitori.network.dns.corefile import Directive, SyntaxMistake, parse
+from kajitori.network.dns.corefile import CorefileSyntaxError, Directive, parse
 from kajitori.network.dns.custom_rules import CustomRules, ZoneRules
 from kajitori.network.dns.custom_rules_sources import read_custom_rules
 from kajitori.network.dns.rewrites import rewrite
@@ -45,7 +45,7 @@ def test_a_block_may_be_laid_out_in_many_ways(text: str) -> None:
 
 @pytest.mark.parametrize("text", ["a {\n", "}\n", 'a "b\n', "a {\n" * 20])
 def test_a_mistake_names_its_line(text: str) -> None:
-    with pytest.raises(SyntaxMistake):
+    with pytest.raises(CorefileSyntaxError):
         parse(text)
 
 

@@ -24,7 +24,7 @@ from kajitori.network.envoy.xds.stream import CERTIFICATES, ENDPOINTS, LISTENERS
 from kajitori.network.gateway.addresses import Pool
 from kajitori.network.gateway.controller import GatewayConfig, Gateways
 from kajitori.network.gateway.envoy_listeners import LISTENER_PREFIX
-from kajitori.network.gateway.statuses import Wanted
+from kajitori.network.gateway.statuses import StatusUpdate
 from kajitori.network.ingress.controller import IngressConfig, IngressController
 from kajitori.network.sync.single_objects import SingleObjects
 from kajitori.testing.cluster import ControlPlane
@@ -262,7 +262,7 @@ def test_rejected_status_write_is_not_retried() -> None:
     async def settled(error: StatusError) -> bool:
         client, clock = cast(Client, Refusing(error)), VirtualClock()
         gateways = Gateways(GatewayConfig((POOL,), "bridge"), client, Cache(client, clock), clock)
-        return await gateways._write(Wanted(kinds.GATEWAY, gateway(HTTP), {}))
+        return await gateways._write(StatusUpdate(kinds.GATEWAY, gateway(HTTP), {}))
 
     assert asyncio.run(settled(Invalid("too many addresses")))
     assert not asyncio.run(settled(StatusError("the store does not answer")))

@@ -9,7 +9,7 @@ from kajitori.api.gateway.gateways import GATEWAY
 from kajitori.api.meta import Object, key_of
 from kajitori.network.gateway.addresses import Pool, give
 from kajitori.network.gateway.compiler import compile_gateways
-from kajitori.network.gateway.statuses import Places, statuses
+from kajitori.network.gateway.statuses import GatewayAddresses, statuses
 from tests.support.network.gateways import (
     NOW,
     POOL,
@@ -37,7 +37,7 @@ def test_a_gateway_gets_an_address_and_is_served() -> None:
 def test_gateway_status_addresses_are_capped_at_the_api_limit() -> None:
     seen = world(gateway(HTTP), http=[route("web")])
     given = give(seen.gateways, [POOL])
-    places = Places(given, tuple(f"192.0.2.{number}" for number in range(20)), given.keys())
+    places = GatewayAddresses(given, tuple(f"192.0.2.{number}" for number in range(20)), given.keys())
     found = {wanted.resource.kind: wanted for wanted in statuses(seen, compile_gateways(seen, given), places, NOW)}
     addresses = [address["value"] for address in found["Gateway"].status["addresses"]]
     assert addresses[:2] == ["10.89.0.254", "192.0.2.0"]

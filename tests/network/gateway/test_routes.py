@@ -3,7 +3,7 @@
 from typing import Any
 
 from kajitori.api.meta import Object
-from kajitori.network.gateway.model import World
+from kajitori.network.gateway.model import GatewayObjects
 from tests.support.network.gateways import (
     TO_WEB,
     compiled,
@@ -21,7 +21,7 @@ from tests.support.network.ingresses import of_rules
 HTTP = listener("http", "HTTP", 80)
 
 
-def hosts(seen: World) -> dict[str, list[Object]]:
+def hosts(seen: GatewayObjects) -> dict[str, list[Object]]:
     """The Envoy routes of the only route configuration, by host."""
     (found,) = compiled(seen).route_configurations.values()
     return {host["name"]: of_rules(host["routes"]) for host in found["virtual_hosts"]}

@@ -6,7 +6,7 @@ import pytest
 
 from kajitori.api.networking import INGRESS
 from kajitori.client.cache import Cache
-from kajitori.network.ingress.status_controller import StatusKeeper
+from kajitori.network.ingress.status_controller import IngressStatusController
 from kajitori.testing.cluster import ControlPlane
 from tests.support.network.ingresses import ingress
 
@@ -38,7 +38,7 @@ def test_ingress_status_has_the_machines_external_address(
             document["metadata"]["namespace"] = "default"
             await plane.add({**head, "kind": "Ingress", **document})
             cache = Cache(plane.client, plane.clock)
-            keeper = StatusKeeper(plane.client, cache, plane.clock, "node-1", OWN, is_outside=True)
+            keeper = IngressStatusController(plane.client, cache, plane.clock, "node-1", OWN, is_outside=True)
             tasks = [asyncio.ensure_future(part.run()) for part in (cache, keeper)]
             await plane.virtual.advance(1)
             found = await plane.client.get(INGRESS, "web", "default")

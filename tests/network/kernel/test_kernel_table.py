@@ -67,7 +67,7 @@ def test_check_right_after_a_repair_is_deferred(monkeypatch: pytest.MonkeyPatch)
         began_s = clock.monotonic()
         for _ in range(3):
             assert await table.check()
-            table.look_later(lambda: looks.append(clock.monotonic() - began_s))
+            table.check_later(lambda: looks.append(clock.monotonic() - began_s))
         await clock.advance(60)
         assert looks == [AFTER_REPAIR_S]
 

@@ -12,7 +12,7 @@ from kajitori.api.meta import annotations_of, name_of
 from kajitori.client.cache import Cache
 from kajitori.network.layout import ClusterNetwork
 from kajitori.network.podnet.machine_address import MachineAddress
-from kajitori.network.podnet.next_hop import Way
+from kajitori.network.podnet.next_hop import NextHop
 from kajitori.testing.cluster import ControlPlane
 
 ADDRESSES = {"node-1": "10.89.0.1", "node-2": "10.89.0.2", "joined": "192.0.2.12"}
@@ -28,14 +28,14 @@ class Machine:
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.default = "10.0.2.15"
-        self.ways: dict[str, Way] = {}
+        self.ways: dict[str, NextHop] = {}
         for name in ("outside_address", "observe_ways", "observe_links"):
             monkeypatch.setattr(f"kajitori.network.podnet.machine_address.{name}", getattr(self, f"_{name}"))
 
     async def _outside_address(self, family: int) -> str:
         return self.default if family == 4 else "2001:db8::15"
 
-    async def _observe_ways(self, addresses: Collection[str], _links: object) -> dict[str, Way]:
+    async def _observe_ways(self, addresses: Collection[str], _links: object) -> dict[str, NextHop]:
         return {address: self.ways[address] for address in addresses if address in self.ways}
 
     async def _observe_links(self) -> dict[str, Any]:
@@ -62,7 +62,7 @@ def test_the_first_machines_nodes_carry_one_address_that_the_joined_machines_rea
 
             assert await told() == {"node-1": "10.0.2.15", "node-2": "10.0.2.15"}
             # The machines share another network than the one with the default route.
-            machine.ways = {"192.0.2.12": Way(is_direct=True, source="192.0.2.11")}
+            machine.ways = {"192.0.2.12": NextHop(is_direct=True, source="192.0.2.11")}
             await plane.add(node("joined"))
             assert await told() == {"node-1": "192.0.2.11", "node-2": "192.0.2.11", "joined": "192.0.2.12"}
             serving = [n for n in (await plane.client.list(NODE)).items if SERVES_INGRESS in annotations_of(n)]

@@ -5,7 +5,7 @@ from typing import Any
 
 from kajitori.client.cache import Cache
 from kajitori.network.layout import ClusterNetwork
-from kajitori.network.podnet.reachability import EVERY_S, PATIENCE_S, Reachability
+from kajitori.network.podnet.reachability import EVERY_S, TIMEOUT_S, Reachability
 from kajitori.testing.cluster import ControlPlane
 
 NETWORK = ClusterNetwork(machine_ip="192.0.2.12")
@@ -40,17 +40,17 @@ def test_live_but_unreachable_node_is_reported_until_it_responds() -> None:
             cache = Cache(plane.client, plane.clock)
             check = Reachability("own", NETWORK, cache, plane.clock, failing, lambda: changes.append(1), ask)
             tasks = [asyncio.ensure_future(part.run()) for part in (cache, check)]
-            await plane.virtual.advance(EVERY_S + PATIENCE_S)
+            await plane.virtual.advance(EVERY_S + TIMEOUT_S)
             assert failing == {}, "one silence may be a restart"
-            await plane.virtual.advance(EVERY_S + PATIENCE_S)
+            await plane.virtual.advance(EVERY_S + TIMEOUT_S)
             assert failing.keys() == {"the node walled"}
             assert "via 192.0.2.14: allow UDP 8472" in failing["the node walled"]
             assert asked == {"10.244.3.1", "192.0.2.13", "10.244.4.1"}, "neither itself nor a dead one"
             silent = {"192.0.2.14"}
-            await plane.virtual.advance(EVERY_S + PATIENCE_S)
+            await plane.virtual.advance(EVERY_S + TIMEOUT_S)
             assert "allow TCP 10250 to 192.0.2.14" in failing["the node walled"]
             silent = set()
-            await plane.virtual.advance(EVERY_S + PATIENCE_S)
+            await plane.virtual.advance(EVERY_S + TIMEOUT_S)
             assert (failing, len(changes)) == ({}, 3)
             for task in tasks:
                 task.cancel()

@@ -11,9 +11,9 @@ from kajitori.api.meta import Object
 from kajitori.api.networking import NETWORK_POLICY
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPV6, IPFamily
-from kajitori.network.policy.controller import IDLE_S, PATIENCE_S, PolicyKeeper
+from kajitori.network.policy.controller import IDLE_S, START_TIMEOUT_S, PolicyController
 from kajitori.network.policy.enforcement import INTERVAL_S, LEAVING_S, POLICIES_AT_ONCE
-from kajitori.network.policy.port_names import LOOK_AFTER_S
+from kajitori.network.policy.port_names import GRACE_S
 from kajitori.network.policy.table import TABLE
 from kajitori.testing.cluster import ControlPlane
 
@@ -43,7 +43,7 @@ class Kernel:
 class Bench:
     def __init__(self, plane: ControlPlane, kernel: Kernel, families: Collection[IPFamily]) -> None:
         self.plane, self.kernel = plane, kernel
-        self.keeper = PolicyKeeper("here", plane.client, plane.clock, families=families)
+        self.keeper = PolicyController("here", plane.client, plane.clock, families=families)
         self.task = asyncio.ensure_future(self.keeper.run())
 
     async def pod(self, name: str, ip: str = "", **labels: str) -> Object:
@@ -146,14 +146,14 @@ def test_while_the_kernel_refuses_everything_only_pods_with_policies_wait(monkey
             asyncio.ensure_future(bench.keeper.admit(pod, [f"10.244.0.{number}"]))
             for number, pod in enumerate((web, other), start=2)
         ]
-        await bench.plane.virtual.advance(PATIENCE_S + 1)
+        await bench.plane.virtual.advance(START_TIMEOUT_S + 1)
         assert [answer.result() for answer in answers] == [
             "its NetworkPolicies are not enforced yet: deny",
             "",
         ]
         bench.kernel.unknown = "nonsense"
         again = asyncio.ensure_future(bench.keeper.admit(web, ["10.244.0.2"]))
-        await bench.plane.virtual.advance(PATIENCE_S - 1)
+        await bench.plane.virtual.advance(START_TIMEOUT_S - 1)
         assert again.result() == ""
 
     during(monkeypatch, scenario)
@@ -235,9 +235,9 @@ def test_port_that_no_selected_pod_has_gets_an_event(monkeypatch: pytest.MonkeyP
         await add_pod(bench, "db", "10.244.0.2", "here")
         for policy, port in (("typo", "htpp"), ("right", "http"), ("number", 80)):
             await bench.policy(policy, ingress=[{"ports": [{"port": port}]}])
-        await bench.plane.virtual.advance(LOOK_AFTER_S / 2)
+        await bench.plane.virtual.advance(GRACE_S / 2)
         await add_pod(bench, "web", "10.244.1.2", "elsewhere", "http")
-        await bench.plane.virtual.advance(LOOK_AFTER_S)
+        await bench.plane.virtual.advance(GRACE_S)
         assert await bench.events() == {"typo": "PortUnknown"}, (
             "a pod of another node has the port, though it came late"
         )
@@ -262,11 +262,11 @@ def test_port_that_no_allowed_pod_has_gets_an_event(monkeypatch: pytest.MonkeyPa
             ("wrong-later", [db], "mysql"),
         ):
             await bench.policy(policy, policyTypes=["Egress"], egress=[{"to": ends, "ports": [{"port": port}]}])
-        await bench.plane.virtual.advance(LOOK_AFTER_S + 1)
+        await bench.plane.virtual.advance(GRACE_S + 1)
         told = dict.fromkeys(("typo", "selected", "none", "outside"), "PortUnknown")
         assert await bench.events() == told, "no pod of the database is there yet"
         await add_pod(bench, "db", "10.244.1.3", "elsewhere", "sql")
-        await bench.plane.virtual.advance(LOOK_AFTER_S + 1)
+        await bench.plane.virtual.advance(GRACE_S + 1)
         assert await bench.events() == {**told, "wrong-later": "PortUnknown"}
 
     during(monkeypatch, scenario)

@@ -6,7 +6,7 @@ from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.network.family import IPV4
-from kajitori.network.policy.grants import TOLD_AT_ONCE, Grants
+from kajitori.network.policy.grants import EVENTS_PER_BATCH, Grants
 
 
 class Policies(dict[ObjectKey, Object]):
@@ -35,9 +35,9 @@ def grants_of(count: int, **rule: Any) -> tuple[Grants, Events]:
 
 
 def test_every_invalid_policy_is_reported_even_if_there_are_many() -> None:
-    count = 2 * TOLD_AT_ONCE + 7
+    count = 2 * EVENTS_PER_BATCH + 7
     grants, events = grants_of(count, **{"from": [{"ipBlock": {"cidr": "10.0.0.0/99"}}]})
-    rounds = [grants.tell(lambda _: True) for _ in range(3)]
+    rounds = [grants.write_events(lambda _: True) for _ in range(3)]
     assert rounds == [True, True, False]
     assert sorted(map(int, events)) == list(range(count))
 

@@ -9,7 +9,7 @@ from kajitori.api import core
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.default_plugins import default_plugins
-from kajitori.apiserver.admission.evaluation_context import Surroundings
+from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
 from kajitori.apiserver.admission.quotas import QuotaLedger
 from kajitori.apiserver.admission.versions import Versions
 from kajitori.apiserver.admission.webhook_calls import CallFailed
@@ -37,7 +37,7 @@ class World:
         self.objects.put(core.SERVICE_ACCOUNT, {"metadata": {"name": "default", "namespace": "default"}})
         registry = Registry()
         ledger = QuotaLedger(self.objects, registry, self.clock)
-        around = Surroundings(self.objects, PrivilegedGroup(), registry, Versions(registry), self.clock)
+        around = AdmissionDependencies(self.objects, PrivilegedGroup(), registry, Versions(registry), self.clock)
         self.chain = default_plugins(around, ledger, Unreachable(), random.Random(1))
 
     def admit(

@@ -2,7 +2,7 @@
 
 import hashlib
 
-from kajitori.apiserver.encryption.envelope import Wrapped, wrapped
+from kajitori.apiserver.encryption.envelope import EncryptedSeed, wrapped
 from kajitori.apiserver.encryption.kms_service import PluginFailed, Status
 
 
@@ -27,12 +27,12 @@ class Plugin:
         self._called("status")
         return Status(self.version, self.healthz, self.key_id)
 
-    async def encrypt(self, secret: bytes) -> Wrapped:
+    async def encrypt(self, secret: bytes) -> EncryptedSeed:
         self._called("encrypt")
         key_id = self.encrypts_with or self.key_id
         return wrapped(key_id, masked(secret, key_id), {"vault.example.com": b"1"})
 
-    async def decrypt(self, wrap: Wrapped) -> bytes:
+    async def decrypt(self, wrap: EncryptedSeed) -> bytes:
         self._called("decrypt")
         return masked(wrap.source, wrap.key_id)
 

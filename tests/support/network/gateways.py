@@ -13,8 +13,8 @@ from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.network.envoy.xds.encoding import encode_any
 from kajitori.network.gateway.addresses import Pool, give
 from kajitori.network.gateway.compiler import Compiled, compile_gateways
-from kajitori.network.gateway.model import World
-from kajitori.network.gateway.statuses import Places, statuses
+from kajitori.network.gateway.model import GatewayObjects
+from kajitori.network.gateway.statuses import GatewayAddresses, statuses
 from tests.support.network.ingresses import WEB, WEB_SLICE, key_pair, tls_secret
 
 POOL = Pool(IPv4Network("10.89.0.0/24"))
@@ -61,11 +61,11 @@ def _secret() -> Object:
     return tls_secret("t", *key_pair(ec.generate_private_key(ec.SECP256R1()), "a.test"))
 
 
-def world(*gateways: Object, others: Iterable[Object] = (), **routes: Iterable[Object]) -> World:
+def world(*gateways: Object, others: Iterable[Object] = (), **routes: Iterable[Object]) -> GatewayObjects:
     """`routes` by the first part of their kind's name: `http`, `tls`; `others` are found by their key."""
     found = {key_of(each): each for each in (WEB, *others)}
     controller = {"metadata": {"name": "kajitori", "generation": 1}, "spec": {"controllerName": kinds.CONTROLLER}}
-    return World(
+    return GatewayObjects(
         classes=[controller],
         gateways=gateways,
         listener_sets=[],
@@ -80,7 +80,7 @@ def world(*gateways: Object, others: Iterable[Object] = (), **routes: Iterable[O
     )
 
 
-def compiled(seen: World) -> Compiled:
+def compiled(seen: GatewayObjects) -> Compiled:
     found = compile_gateways(seen, give(seen.gateways, [POOL]))
     for kind in (found.listeners, found.route_configurations, found.clusters, found.endpoints, found.certificates):
         for resource in kind.values():
@@ -88,11 +88,11 @@ def compiled(seen: World) -> Compiled:
     return found
 
 
-def told(seen: World, **changes: Any) -> dict[str, Object]:
+def told(seen: GatewayObjects, **changes: Any) -> dict[str, Object]:
     """The statuses that are written, by the names of the objects."""
     seen = replace(seen, **changes)
     given = give(seen.gateways, [POOL])
-    found = statuses(seen, compile_gateways(seen, given), Places(given), NOW)
+    found = statuses(seen, compile_gateways(seen, given), GatewayAddresses(given), NOW)
     return {wanted.document["metadata"]["name"]: wanted.status for wanted in found}
 
 

@@ -74,7 +74,7 @@ def _errors(
         )
         return
     for index, rule in enumerate(compile_rules(schema, declared)):
-        yield from _judged(rule, f"{path}.{RULES}[{index}]", _often(times, declared), uncorrelated, total)
+        yield from _rule_errors(rule, f"{path}.{RULES}[{index}]", _often(times, declared), uncorrelated, total)
 
 
 def _occurrences(schema: Object, times: int) -> int | None:
@@ -93,7 +93,7 @@ def _often(times: int | None, declared: Declared) -> int:
     return REQUEST_BYTES_MAX // (declared.size_min + 1) if times is None else times
 
 
-def _judged(rule: Rule, path: str, times: int, uncorrelated: str | None, total: _Total) -> Iterator[FieldError]:
+def _rule_errors(rule: Rule, path: str, times: int, uncorrelated: str | None, total: _Total) -> Iterator[FieldError]:
     cost = min(rule.cost_max * times, MOST)
     if cost > RULE_LIMIT:
         yield forbidden(f"{path}.rule", _too_expensive("estimated rule cost", cost, RULE_LIMIT))

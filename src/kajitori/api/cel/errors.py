@@ -63,11 +63,11 @@ class CostExceeded(EvaluationError):
         super().__init__("operation cancelled: actual cost limit exceeded")
 
 
-class Unfinished(Exception):
+class SoftLimitReached(Exception):
     """The caller's `patience` ran out before the cost limit did. Evaluate again outside the event loop."""
 
 
-PATIENCE = 400_000
+EVENT_LOOP_COST_MAX = 400_000
 """The cost that may be spent on the event loop: about a tenth of a second. One authorization check fits into it."""
 
 NO_OVERLOAD = "no such overload"

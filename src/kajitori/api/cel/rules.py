@@ -13,7 +13,7 @@ from math import inf
 from typing import Any
 
 from kajitori.api.cel.costs import CALL_LIMIT, OBJECT_LIMIT
-from kajitori.api.cel.errors import NO_OVERLOAD, CostExceeded, EvaluationError, Unfinished
+from kajitori.api.cel.errors import NO_OVERLOAD, CostExceeded, EvaluationError, SoftLimitReached
 from kajitori.api.cel.program import Program, Result
 from kajitori.api.cel.rule_compiling import OLD_SELF, SELF, SELF_TYPE, Rule, compile_rules
 from kajitori.api.cel.schemas import declare
@@ -94,7 +94,7 @@ def _property(declared: Declared, properties: Object, name: str) -> Declared | N
     return None if found is None else found.type
 
 
-class _Spent(Exception):
+class _BudgetExhausted(Exception):
     """The budget is used up; the remaining rules are not checked."""
 
 
@@ -119,8 +119,8 @@ class _Place:
 def validate(
     level: Level, obj: Object, old: Object | None = None, budget: int = OBJECT_LIMIT, patience: float = inf
 ) -> list[FieldError]:
-    """An error for every rule that does not hold. `old` is given on an update. Raises Unfinished when `patience` runs
-    out before the budget."""
+    """An error for every rule that does not hold. `old` is given on an update. Raises SoftLimitReached when
+    `patience` runs out before the budget."""
     return _Validation(budget, patience).errors(level, obj, old)
 
 
@@ -131,14 +131,14 @@ class _Validation:
         self._errors: list[FieldError] = []
 
     def errors(self, level: Level, obj: Object, old: Object | None) -> list[FieldError]:
-        with suppress(_Spent):
+        with suppress(_BudgetExhausted):
             self._visit(level, _Place("", obj, old, (obj, old)))
         return self._errors
 
     def _visit(self, level: Level, place: _Place) -> None:
         if place.value is None:
             return
-        self._judge(level, place)
+        self._evaluate(level, place)
         for each in level.all_of:
             self._visit(each, place)
         for below, at in _children(level, place):
@@ -147,13 +147,13 @@ class _Validation:
     def _fail(self, place: _Place, kind: str, detail: str) -> None:
         self._errors.append(invalid(place.path or "<nil>", kind, detail))
 
-    def _judge(self, level: Level, place: _Place) -> None:
+    def _evaluate(self, level: Level, place: _Place) -> None:
         if not level.rules:
             return
         kind = level.schema.get("type") or ""
         if self._budget <= 0:
             self._fail(place, kind, _OUT_OF_BUDGET)
-            raise _Spent
+            raise _BudgetExhausted
         given: tuple[Mapping[str, Any], Mapping[str, Any]] | EvaluationError
         try:
             given = _variables(level.declared, place)
@@ -176,12 +176,12 @@ class _Validation:
         error = result.error
         if result.cost > self._budget:
             self._fail(place, kind, _OUT_OF_BUDGET)
-            raise _Spent
+            raise _BudgetExhausted
         self._budget -= result.cost
         if isinstance(error, CostExceeded):
             words = "no further validation rules will be run due to call cost exceeds limit for rule"
             self._fail(place, kind, f"'{error}': {words}: {rule.text}")
-            raise _Spent
+            raise _BudgetExhausted
         if error is not None:
             self._fail(place, kind, _failure(error, rule))
         elif result.value is not True:
@@ -191,7 +191,7 @@ class _Validation:
         result = program.run(variables, int(min(CALL_LIMIT, self._patience)))
         self._patience -= result.cost
         if self._patience < 0:
-            raise Unfinished
+            raise SoftLimitReached
         return result
 
     def _refuse(self, rule: Rule, kind: str, place: _Place, variables: Mapping[str, Any]) -> None:
@@ -200,14 +200,14 @@ class _Validation:
         path = place.path
         if rule.field_path:
             path = f"{path}.{rule.field_path}" if path else rule.field_path
-        detail = self._said(rule, kind, path, variables) or _default_message(rule)
+        detail = self._evaluate_message(rule, kind, path, variables) or _default_message(rule)
         shown = OMITTED if kind in ("object", "array") else place.value
         reason = rule.rule.get("reason") or "FieldValueInvalid"
         if reason == "FieldValueDuplicate":
             detail = ""  # upstream gives no detail for this kind of error
         self._errors.append(FieldError(reason, path or "<nil>", shown, detail))
 
-    def _said(self, rule: Rule, kind: str, path: str, variables: Mapping[str, Any]) -> str:
+    def _evaluate_message(self, rule: Rule, kind: str, path: str, variables: Mapping[str, Any]) -> str:
         """The text of the messageExpression; "" if it fails or is unusable."""
         if rule.message is None:
             return ""
@@ -222,7 +222,7 @@ class _Validation:
                 "rules will be run"
             )
             self._errors.append(invalid(path or "<nil>", kind, words))
-            raise _Spent
+            raise _BudgetExhausted
         self._budget -= result.cost
         text = result.value.strip() if result.error is None and isinstance(result.value, str) else ""
         return text if len(text.encode()) <= _MESSAGE_BYTES_MAX and not re.search(r"\n", text) else ""

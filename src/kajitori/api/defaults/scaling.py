@@ -32,7 +32,7 @@ def prepare_autoscaler(autoscaler: Object) -> None:
     autoscaler["status"] = {"desiredReplicas": 0, "currentMetrics": None}
 
 
-def tell_metrics(new: Object, old: Object, now: str) -> None:
+def default_status_metrics(new: Object, old: Object, now: str) -> None:
     """Sets status fields of an autoscaler that upstream always writes, because a merge patch cannot set them to
     null."""
     fill(part(new, "status"), desiredReplicas=0)

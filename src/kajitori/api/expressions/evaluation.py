@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from kajitori.api.cel.costs import CALL_LIMIT, OBJECT_LIMIT
-from kajitori.api.cel.errors import CostExceeded, EvaluationError, Unfinished
+from kajitori.api.cel.errors import CostExceeded, EvaluationError, SoftLimitReached
 from kajitori.api.cel.program import Program, Result
 from kajitori.api.expressions.compiled import Expression
 from kajitori.api.expressions.declarations import VARIABLES
@@ -37,14 +37,14 @@ class Evaluation:
         """The cost of the last expression, with the variables that it evaluated."""
         self.limit = CALL_LIMIT
         """The cost limit of one expression. If it is below CALL_LIMIT, an expression that exceeds it raises
-        `Unfinished`."""
+        `SoftLimitReached`."""
         self._spent_inside = 0
         self._variables: dict[str, Any] = dict(seen)
         if own:
             self._variables[VARIABLES] = _Variables(own, self)
 
     def of(self, expression: Expression) -> Outcome:
-        """Evaluates an expression. Raises OutOfBudget or Unfinished."""
+        """Evaluates an expression. Raises OutOfBudget or SoftLimitReached."""
         if expression.program is None:
             return Outcome(error=f"compilation error: {expression.error}")
         result = self._run(expression.program)
@@ -58,7 +58,7 @@ class Evaluation:
         return Outcome(result.value)
 
     def variable(self, name: str, expression: Expression) -> Any:
-        """Evaluates one of the policy's own variables. Raises EvaluationError or Unfinished."""
+        """Evaluates one of the policy's own variables. Raises EvaluationError or SoftLimitReached."""
         if expression.program is None:
             raise EvaluationError(f'composited variable "{name}" fails to compile: {expression.error}')
         result = self._run(expression.program)
@@ -72,7 +72,7 @@ class Evaluation:
     def _run(self, program: Program) -> Result:
         result = program.run(self._variables, self.limit)
         if self.limit < CALL_LIMIT and isinstance(result.error, CostExceeded):
-            raise Unfinished
+            raise SoftLimitReached
         return result
 
 

@@ -43,10 +43,10 @@ _KEPT = (
     "type",
     "uniqueItems",
 )
-SAID_IN_VERSION_2 = tuple(key for key in _KEPT if key not in ("default", "nullable"))
-_SAID_EMPTY = ("default", "enum", "example", *(key for key in _KEPT if key.startswith(("max", "min", "multiple"))))
+VERSION_2_KEYWORDS = tuple(key for key in _KEPT if key not in ("default", "nullable"))
+_KEPT_WHEN_EMPTY = ("default", "enum", "example", *(key for key in _KEPT if key.startswith(("max", "min", "multiple"))))
 _JUNCTORS = ("allOf", "anyOf", "oneOf")
-_UNSAID_IN_VERSION_2 = frozenset((*_JUNCTORS, "not", *(key for key in _KEPT if key not in SAID_IN_VERSION_2)))
+_UNSAID_IN_VERSION_2 = frozenset((*_JUNCTORS, "not", *(key for key in _KEPT if key not in VERSION_2_KEYWORDS)))
 _ANYTHING, _EMBEDDED, _EITHER = (
     f"x-kubernetes-{name}" for name in ("preserve-unknown-fields", "embedded-resource", "int-or-string")
 )
@@ -101,8 +101,8 @@ def _pointer(name: str, prefix: str, description: str) -> Object:
 
 def _custom(schema: Any, prefix: str) -> Object:
     if prefix == V2:
-        schema = _said_in_version_2(schema)
-    found: Object = {key: schema[key] for key in _KEPT if key in schema and (schema[key] or key in _SAID_EMPTY)}
+        schema = _as_version_2(schema)
+    found: Object = {key: schema[key] for key in _KEPT if key in schema and (schema[key] or key in _KEPT_WHEN_EMPTY)}
     found |= {key: value for key, value in schema.items() if key.startswith("x-kubernetes-") and value}
     if schema.get("properties"):
         found["properties"] = {key: _custom(child, prefix) for key, child in schema["properties"].items()}
@@ -113,14 +113,14 @@ def _custom(schema: Any, prefix: str) -> Object:
         found["additionalProperties"] = True
     found |= {key: [_custom(child, prefix) for child in schema[key]] for key in _JUNCTORS if schema.get(key)}
     if prefix == V3 and schema.get(_EITHER):
-        _say_either(found)
+        _expand_int_or_string(found)
     if schema.get(_EMBEDDED) and not (prefix == V2 and schema.get(_ANYTHING)):
         found.setdefault("properties", {}).update(_head(prefix))
         found["required"] = list(dict.fromkeys([*found.get("required", ()), "kind", "apiVersion"]))
     return found
 
 
-def _say_either(schema: Object) -> None:
+def _expand_int_or_string(schema: Object) -> None:
     """Expresses x-kubernetes-int-or-string as anyOf, unless the schema already has it."""
     every = schema.get("allOf", [])
     if schema.get("anyOf") == _INTEGER_OR_STRING or (every and every[0].get("anyOf") == _INTEGER_OR_STRING):
@@ -131,7 +131,7 @@ def _say_either(schema: Object) -> None:
         schema["anyOf"] = _INTEGER_OR_STRING
 
 
-def _said_in_version_2(schema: Object) -> Object:
+def _as_version_2(schema: Object) -> Object:
     """The schema without keywords that version 2 lacks. Nullable values and those with unknown fields lose their
     fields, too."""
     found = {key: value for key, value in schema.items() if key not in _UNSAID_IN_VERSION_2}

@@ -68,7 +68,7 @@ def general_version_3(path: Path, version: str) -> Object:
 def _version_3(paths: list[Path], kinds: list[Resource], version: str) -> Object:
     schemas = _definitions(kinds, paths)
     for schema in schemas.values():
-        _tell_own_version(schema, kinds)
+        _keep_own_version(schema, kinds)
     items = {path.path: _path_item(path, schemas) for path in paths}
     components: Object = {"schemas": schemas} if schemas else {}
     custom = _are_custom(kinds)
@@ -82,7 +82,7 @@ def _are_custom(kinds: list[Resource]) -> bool:
     return bool(kinds) and all(kind.schema is not None for kind in kinds)
 
 
-def _tell_own_version(schema: Object, kinds: list[Resource]) -> None:
+def _keep_own_version(schema: Object, kinds: list[Resource]) -> None:
     """Shortens the list of group versions that DeleteOptions and WatchEvent belong to. A document lists only its own;
     documents of custom kinds, which are not in the list, keep all groups of upstream's main server."""
     key = "x-kubernetes-group-version-kind"

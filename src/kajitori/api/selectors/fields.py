@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
 from kajitori.api.errors import BadRequest
-from kajitori.api.selectors.many import MANY, Together
+from kajitori.api.selectors.many import MANY, CombinedRequirements
 from kajitori.kit.text_cache import text_cache
 
 
@@ -27,11 +27,13 @@ class FieldSelector:
     """A conjunction of requirements. An absent field counts as the empty string."""
 
     requirements: tuple[FieldRequirement, ...] = ()
-    _together: Together | None = field(default=None, init=False, compare=False, repr=False)
+    _together: CombinedRequirements | None = field(default=None, init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
         if len(self.requirements) > MANY:
-            together = Together((r.field, "In" if r.equal else "NotIn", (r.value,)) for r in self.requirements)
+            together = CombinedRequirements(
+                (r.field, "In" if r.equal else "NotIn", (r.value,)) for r in self.requirements
+            )
             object.__setattr__(self, "_together", together)
 
     @property

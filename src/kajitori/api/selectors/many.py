@@ -15,7 +15,7 @@ Condition = tuple[str, str, tuple[str, ...]]
 """A label or field, an operator of the API, and its values."""
 
 
-class _OnOne:
+class _LabelRequirements:
     """All conditions on one label, for an object that has it."""
 
     __slots__ = ("above", "absent", "allowed", "banned", "below")
@@ -62,14 +62,14 @@ class _OnOne:
         )
 
 
-class Together:
+class CombinedRequirements:
     """Combined conditions. Immutable."""
 
     def __init__(self, conditions: Iterable[Condition]) -> None:
-        self._by_key: dict[str, _OnOne] = {}
+        self._by_key: dict[str, _LabelRequirements] = {}
         needed = set()
         for key, operator, values in conditions:
-            self._by_key.setdefault(key, _OnOne()).add(operator, values)
+            self._by_key.setdefault(key, _LabelRequirements()).add(operator, values)
             if operator not in ("NotIn", "DoesNotExist"):
                 needed.add(key)
         self._needed = frozenset(needed)

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from kajitori.api.field_errors import invalid
 from kajitori.api.selectors.label_syntax import label_value_errors
-from kajitori.api.selectors.many import MANY, Together, integer
+from kajitori.api.selectors.many import MANY, CombinedRequirements, integer
 
 IN, NOT_IN, EXISTS, DOES_NOT_EXIST = "In", "NotIn", "Exists", "DoesNotExist"
 GREATER_THAN, LESS_THAN = "Gt", "Lt"
@@ -56,11 +56,13 @@ class LabelSelector:
 
     requirements: tuple[Requirement, ...] = ()
     nothing: bool = False
-    _together: Together | None = field(default=None, init=False, compare=False, repr=False)
+    _together: CombinedRequirements | None = field(default=None, init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
         if len(self.requirements) > MANY or any(len(r.values) > MANY for r in self.requirements):
-            object.__setattr__(self, "_together", Together((r.key, r.operator, r.values) for r in self.requirements))
+            object.__setattr__(
+                self, "_together", CombinedRequirements((r.key, r.operator, r.values) for r in self.requirements)
+            )
 
     @property
     def empty(self) -> bool:

@@ -38,7 +38,7 @@ def root_schema(path: str, schema: Object, judged: list[Object | None], *, statu
     )
     yield from structure
     unsound: set[str] = set()
-    yield from _judged(path, schema, _Place(is_root=True), unsound)
+    yield from _schema_errors(path, schema, _Place(is_root=True), unsound)
     if unusable and not unsound:
         yield invalid(path, "", unusable)
     if not structure and not unusable and is_new and has_rules(schema):
@@ -64,7 +64,7 @@ def has_defaults(schema: Object) -> bool:
     return any(isinstance(child, dict) and has_defaults(child) for child in below)
 
 
-def _judged(path: str, schema: Object, place: _Place, unsound: set[str]) -> Errors:
+def _schema_errors(path: str, schema: Object, place: _Place, unsound: set[str]) -> Errors:
     """Errors of a schema. Its path is added to `unsound` if there are any in or below it; its rules are then not
     compiled."""
     found = False
@@ -98,7 +98,7 @@ def _schema(path: str, schema: Object, place: _Place, unsound: set[str]) -> Erro
     if properties and additional not in (None, True):
         yield forbidden(f"{path}.additionalProperties", "additionalProperties and properties are mutual exclusive")
     for below, child, stands in _children(path, schema, replace(place, is_root=False), is_root=place.is_root):
-        yield from _judged(below, child, stands, unsound)
+        yield from _schema_errors(below, child, stands, unsound)
     if schema.get("x-kubernetes-preserve-unknown-fields") is False:
         yield invalid(f"{path}.x-kubernetes-preserve-unknown-fields", False, "must be true or undefined")
     yield from _list_type(path, schema)

@@ -61,7 +61,7 @@ def settle_families(spec: Object, before: Object | None = None, cluster: Sequenc
     families += [_family(ip) for ip in addresses[len(families) :]]
     families = families or [cluster[0]]
     # The endpoints of a Service that stands aside are managed by hand and may be of any family.
-    if policy != SINGLE_STACK and len(families) == 1 and (len(cluster) > 1 or _is_aside(spec)):
+    if policy != SINGLE_STACK and len(families) == 1 and (len(cluster) > 1 or _is_headless_without_selector(spec)):
         families += [family for family in FAMILIES if family not in families]
     spec["ipFamilies"] = families
 
@@ -104,13 +104,13 @@ def is_headless(spec: Object) -> bool:
     return (spec.get("clusterIPs") or [spec.get("clusterIP")]) == [NONE]
 
 
-def _is_aside(spec: Object) -> bool:
+def _is_headless_without_selector(spec: Object) -> bool:
     return spec.get("clusterIP") == NONE and not spec.get("selector")
 
 
 def _policy(spec: Object, before: Object | None) -> str:
     said = spec.get("ipFamilyPolicy") or (before or {}).get("ipFamilyPolicy")
-    return str(said or (REQUIRE_DUAL_STACK if _is_aside(spec) else SINGLE_STACK))
+    return str(said or (REQUIRE_DUAL_STACK if _is_headless_without_selector(spec) else SINGLE_STACK))
 
 
 def _family(address: str) -> str:
@@ -194,7 +194,7 @@ def _choice(spec: Object, before: Object | None, cluster: Sequence[str]) -> Erro
 
 
 def _within_the_cluster(spec: Object, before: Object | None, cluster: Sequence[str]) -> Errors:
-    if _is_aside(spec):
+    if _is_headless_without_selector(spec):
         return
     if _policy(spec, before) == REQUIRE_DUAL_STACK and len(cluster) < 2:
         detail = "this cluster is not configured for dual-stack services"

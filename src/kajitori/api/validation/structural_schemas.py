@@ -118,11 +118,11 @@ def _type(path: str, schema: Object, where: str) -> Errors:
         found = (properties.get(name) or {}).get("type") or ""
         if name in properties and (where == _ROOT or embedded) and found != wanted:
             yield invalid(f"{path}.properties[{name}].type", found, f"must be {wanted}")
-    if where == _ROOT and _says_more_than_names(properties.get("metadata") or {}):
+    if where == _ROOT and _constrains_more_than_names(properties.get("metadata") or {}):
         yield forbidden(f"{path}.properties[metadata]", _IMPLICIT)
 
 
-def _says_more_than_names(metadata: Object) -> bool:
+def _constrains_more_than_names(metadata: Object) -> bool:
     named = set(metadata.get("properties") or ()) <= {"name", "generateName"}
     ignored = {"type", "default", "properties"} if named else {"type", "default"}
     return any(value for keyword, value in metadata.items() if keyword not in ignored)
@@ -160,12 +160,12 @@ def _completeness(path: str, structure: Object | None, said_at: str, said: Objec
     """Checks that every field mentioned in a junctor is declared outside of it."""
     for junctor in ("allOf", "anyOf", "oneOf"):
         for child, at in each(said, junctor, said_at):
-            yield from _spoken_of(path, structure, at, child)
+            yield from _undeclared_fields(path, structure, at, child)
     if isinstance(said.get("not"), dict):
-        yield from _spoken_of(path, structure, f"{said_at}.not", said["not"])
+        yield from _undeclared_fields(path, structure, f"{said_at}.not", said["not"])
 
 
-def _spoken_of(path: str, structure: Object | None, said_at: str, said: Object) -> Errors:
+def _undeclared_fields(path: str, structure: Object | None, said_at: str, said: Object) -> Errors:
     if structure is None:
         yield required(path, f"because it is defined in {said_at}")
         return
@@ -173,11 +173,11 @@ def _spoken_of(path: str, structure: Object | None, said_at: str, said: Object) 
     if isinstance(said.get("items"), dict):
         items = structure.get("items")
         known = items if isinstance(items, dict) else None
-        yield from _spoken_of(f"{path}.items", known, f"{said_at}.items", said["items"])
+        yield from _undeclared_fields(f"{path}.items", known, f"{said_at}.items", said["items"])
     properties = structure.get("properties") or {}
     for name, child in (said.get("properties") or {}).items():
         below = f"properties[{name}]"
-        yield from _spoken_of(f"{path}.{below}", properties.get(name), f"{said_at}.{below}", child)
+        yield from _undeclared_fields(f"{path}.{below}", properties.get(name), f"{said_at}.{below}", child)
 
 
 def default_errors(path: str, schema: Object) -> Iterator[FieldError]:

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from kajitori.api.meta import Object
-from kajitori.apiserver.admission.evaluation_context import Scene
+from kajitori.apiserver.admission.evaluation_context import EvaluationContext
 
 if TYPE_CHECKING:
     from kajitori.api.expressions.compiled import Composition, Expression
@@ -29,14 +29,14 @@ class Conditions:
         self._composition = composition
         self._compiled: list[Expression] | None = None
 
-    async def judge(self, scene: Scene) -> Verdict:
+    async def evaluate(self, inputs: EvaluationContext) -> Verdict:
         """Evaluates all conditions. If one is false, errors of the others do not matter."""
         from kajitori.api.cel.costs import MATCH_CONDITIONS_LIMIT
         from kajitori.api.expressions.evaluation import OutOfBudget
-        from kajitori.apiserver.admission.evaluator import Asking
+        from kajitori.apiserver.admission.evaluator import Evaluator
 
         expressions, own = self._expressions(), self._composition.compiled if self._composition else {}
-        evaluation = Asking(scene, own, MATCH_CONDITIONS_LIMIT)
+        evaluation = Evaluator(inputs, own, MATCH_CONDITIONS_LIMIT)
         try:
             outcomes = [await evaluation.of(expression) for expression in expressions]
         except OutOfBudget as error:

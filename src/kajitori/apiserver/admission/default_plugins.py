@@ -11,7 +11,7 @@ from kajitori.apiserver.admission.certificates import (
     CertificateSubjectRestriction,
 )
 from kajitori.apiserver.admission.default_classes import DefaultIngressClass, DefaultStorageClass
-from kajitori.apiserver.admission.evaluation_context import Surroundings
+from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
 from kajitori.apiserver.admission.event_rates import EventRateLimit
 from kajitori.apiserver.admission.external_addresses import DenyServiceExternalIPs
 from kajitori.apiserver.admission.images import AlwaysPullImages, ImagePolicyWebhook
@@ -61,7 +61,7 @@ _OFF = frozenset(
 
 
 def default_plugins(
-    around: Surroundings,
+    around: AdmissionDependencies,
     ledger: QuotaLedger,
     webhooks: Caller,
     rng: random.Random,

@@ -18,7 +18,7 @@ from kajitori.kit.clock import Clock
 
 
 @dataclass(frozen=True, slots=True)
-class Surroundings:
+class AdmissionDependencies:
     """The parts of the server that webhooks and policies use. `versions` and `registry` have the same kinds."""
 
     objects: Objects
@@ -34,7 +34,7 @@ class Surroundings:
 
 
 @dataclass(slots=True)
-class Scene:
+class EvaluationContext:
     """The data for evaluating one rule on one request. `asked` is the AdmissionRequest without its objects."""
 
     request: AdmissionRequest
@@ -43,18 +43,18 @@ class Scene:
     object: Object | None
     old: Object | None
     namespace: Object | None
-    around: Surroundings
+    around: AdmissionDependencies
     answers: dict[Any, Any]
     """Authorization checks that were already answered."""
     params: Object | None = None
 
 
-async def scene_of(
-    around: Surroundings, request: AdmissionRequest, version: Resource, namespace: Object | None
-) -> Scene:
+async def evaluation_context_of(
+    around: AdmissionDependencies, request: AdmissionRequest, version: Resource, namespace: Object | None
+) -> EvaluationContext:
     """Raises StatusError if the objects cannot be converted to this version."""
     obj, old = await shown_in(request, version)
-    return Scene(request, version, admission_request(request, version), obj, old, namespace, around, {})
+    return EvaluationContext(request, version, admission_request(request, version), obj, old, namespace, around, {})
 
 
 async def namespace_of(objects: Objects, request: AdmissionRequest) -> Object | None:

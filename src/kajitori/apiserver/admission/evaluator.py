@@ -5,8 +5,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from kajitori.api.cel.costs import CALL_LIMIT
-from kajitori.api.cel.errors import PATIENCE, Unfinished
-from kajitori.api.cel.library.authorizer import Answer, Answers, Query, Undecided, decided
+from kajitori.api.cel.errors import EVENT_LOOP_COST_MAX, SoftLimitReached
+from kajitori.api.cel.library.authorizer import Answer, Answers, AuthorizationPending, Query, decided
 from kajitori.api.cel.library.authorizer import Authorizer as AuthorizerValue
 from kajitori.api.expressions.compiled import Expression
 from kajitori.api.expressions.declarations import (
@@ -20,7 +20,7 @@ from kajitori.api.expressions.declarations import (
 )
 from kajitori.api.expressions.evaluation import Evaluation, Outcome
 from kajitori.api.meta import Object
-from kajitori.apiserver.admission.evaluation_context import Scene
+from kajitori.apiserver.admission.evaluation_context import EvaluationContext
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict
 from kajitori.apiserver.requests.interfaces import decided as verdict_of
 
@@ -42,26 +42,26 @@ _NAMESPACE_METADATA = (
 )
 
 
-class Asking:
+class Evaluator:
     """Evaluates expressions within a budget. If one needs an authorization check, the check is made, its response
     stored in the scene, and the expression evaluated again. Expensive expressions run in another thread."""
 
-    def __init__(self, scene: Scene, own: Mapping[str, Expression], budget: int) -> None:
-        self._scene = scene
-        self._answers: Answers = scene.answers
-        self._evaluation = Evaluation(_seen(scene), own, budget)
+    def __init__(self, inputs: EvaluationContext, own: Mapping[str, Expression], budget: int) -> None:
+        self._inputs = inputs
+        self._answers: Answers = inputs.answers
+        self._evaluation = Evaluation(_seen(inputs), own, budget)
         self._spent = 0
 
     async def of(self, expression: Expression) -> Outcome:
         """Evaluates an expression. Raises OutOfBudget."""
-        self._evaluation.limit = PATIENCE
+        self._evaluation.limit = EVENT_LOOP_COST_MAX
         try:
             outcome = await decided(lambda: self._evaluation.of(expression), self._answers, self._ask)
-        except Unfinished:
+        except SoftLimitReached:
             outcome = await self._of_dear(expression)
         else:
             self._spent += max(self._evaluation.cost, _LEAST)
-        if self._spent > PATIENCE:
+        if self._spent > EVENT_LOOP_COST_MAX:
             self._spent = 0
             await asyncio.sleep(0)  # lets other tasks run, without a delay
         return outcome
@@ -71,24 +71,26 @@ class Asking:
         while True:
             try:
                 return await asyncio.to_thread(self._evaluation.of, expression)
-            except Undecided as waiting:
+            except AuthorizationPending as waiting:
                 self._answers[waiting.query] = await self._ask(waiting.query)
 
     async def _ask(self, query: Query) -> Answer:
-        verdict, reason = await verdict_of(self._scene.around.authorizer, _attributes(self._scene.request.user, query))
+        verdict, reason = await verdict_of(
+            self._inputs.around.authorizer, _attributes(self._inputs.request.user, query)
+        )
         return Answer(verdict is Verdict.ALLOW, reason)
 
 
-def _seen(scene: Scene) -> dict[str, Any]:
-    authorizer = AuthorizerValue(scene.answers)
+def _seen(inputs: EvaluationContext) -> dict[str, Any]:
+    authorizer = AuthorizerValue(inputs.answers)
     return {
-        OBJECT: scene.object,
-        OLD_OBJECT: scene.old,
-        REQUEST: scene.asked,
-        PARAMS: scene.params,
-        NAMESPACE: _shown(scene.namespace) if scene.request.namespace else None,
+        OBJECT: inputs.object,
+        OLD_OBJECT: inputs.old,
+        REQUEST: inputs.asked,
+        PARAMS: inputs.params,
+        NAMESPACE: _shown(inputs.namespace) if inputs.request.namespace else None,
         AUTHORIZER: authorizer,
-        REQUEST_RESOURCE: authorizer.resource(_query(scene)),
+        REQUEST_RESOURCE: authorizer.resource(_query(inputs)),
     }
 
 
@@ -101,8 +103,8 @@ def _shown(namespace: Object | None) -> Object | None:
     return {"metadata": kept, "spec": namespace.get("spec") or {}, "status": namespace.get("status") or {}}
 
 
-def _query(scene: Scene) -> Query:
-    request = scene.request
+def _query(inputs: EvaluationContext) -> Query:
+    request = inputs.request
     resource = request.resource
     return Query(
         group=resource.group,

@@ -10,7 +10,7 @@ from kajitori.api.errors import Forbidden
 from kajitori.api.meta import Object, annotations_of
 from kajitori.apiserver.admission.plugin import PODS, Plugin, refusal, subject
 from kajitori.apiserver.admission.plugin_settings import ImagePolicy
-from kajitori.apiserver.outside.remote import Answers, Unanswered
+from kajitori.apiserver.outside.remote import Answers, RemoteError
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 from kajitori.kit.clock import Clock
 
@@ -72,7 +72,7 @@ def _brings_images(request: AdmissionRequest) -> bool:
 
 class Caller(Protocol):
     async def post(self, document: Object) -> Object:
-        """Sends a review and returns its status. Raises Unanswered."""
+        """Sends a review and returns its status. Raises RemoteError."""
 
     async def close(self) -> None: ...
 
@@ -97,7 +97,7 @@ class ImagePolicyWebhook(Plugin):
         spec: Object = {"containers": images, "annotations": told, "namespace": request.namespace}
         try:
             status = await self._reviewed(spec)
-        except Unanswered as error:
+        except RemoteError as error:
             if self._policy.default_allow:
                 log.warning("the image policy webhook did not respond, so the pod is admitted: %s", error)
                 request.annotations[f"{_AUDIT}failed-open"] = "true"
@@ -119,7 +119,7 @@ class ImagePolicyWebhook(Plugin):
             review = {"apiVersion": "imagepolicy.k8s.io/v1alpha1", "kind": "ImageReview", "spec": spec}
             status = (await self._caller.post(review)).get("status")
             if not isinstance(status, dict):
-                raise Unanswered("the image policy webhook's response has no status")
+                raise RemoteError("the image policy webhook's response has no status")
             return status, self._policy.allowed_s if status.get("allowed") is True else self._policy.denied_s
 
         return await self._answers.of(orjson.dumps(spec, option=orjson.OPT_SORT_KEYS), ask)

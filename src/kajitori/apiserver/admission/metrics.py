@@ -21,7 +21,7 @@ UNANSWERED, INTERNAL, DENIED = "calling_webhook_error", "apiserver_internal_erro
 """Reasons for which a webhook caused a request to be rejected."""
 
 
-class Asked(NamedTuple):
+class CallLabels(NamedTuple):
     """Labels of a webhook call. `step` is "admit" or "validating"."""
 
     webhook: str
@@ -70,15 +70,15 @@ class AdmissionFigures:
             "decision policy_level policy_version mode request_operation resource subresource",
         )
 
-    def answered(self, asked: Asked, duration_s: float, code: int, *, rejected: bool) -> None:
+    def answered(self, asked: CallLabels, duration_s: float, code: int, *, rejected: bool) -> None:
         shown = "true" if rejected else "false"
         self._requests.add(*asked, _code(code), shown)
         self._durations.add(duration_s, *asked, shown)
 
-    def refused(self, asked: Asked, why: str, code: int) -> None:
+    def refused(self, asked: CallLabels, why: str, code: int) -> None:
         self._refusals.add(*asked, why, _code(code))
 
-    def failed_open(self, asked: Asked) -> None:
+    def failed_open(self, asked: CallLabels) -> None:
         self._failed_open.add(asked.webhook, asked.step)
 
     def checked(self, policy: str, binding: str, error: str, action: str) -> None:
@@ -90,7 +90,9 @@ class AdmissionFigures:
         self._mutations.add(policy, binding, error)
         self._mutation_durations.add(duration_s, policy, binding, error)
 
-    def judged(self, decision: str, level: str, version: str, mode: str, operation: str, subresource: str) -> None:
+    def count_evaluation(
+        self, decision: str, level: str, version: str, mode: str, operation: str, subresource: str
+    ) -> None:
         """Counts the PodSecurity evaluation of a pod for one mode."""
         self._pods.add(decision, level, version, mode, operation.lower(), "pod", subresource)
 

@@ -5,9 +5,9 @@ from typing import TYPE_CHECKING
 
 from kajitori.api import admissionregistration
 from kajitori.api.meta import Object, name_of, namespace_of
-from kajitori.apiserver.admission.evaluation_context import Scene, Surroundings
+from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies, EvaluationContext
 from kajitori.apiserver.admission.plugin import Configured, RestsOn, refusal
-from kajitori.apiserver.admission.policy_matching import Matching, Question
+from kajitori.apiserver.admission.policy_matching import Matching, PolicyEvaluation
 from kajitori.apiserver.admission.policy_source import PolicySource, is_outside
 from kajitori.apiserver.admission.versions import converted, kind_of_document
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
@@ -27,7 +27,7 @@ def _compiled(spec: Object) -> "MutationRules":
 
 
 class MutatingPolicies(Configured):
-    def __init__(self, around: Surroundings) -> None:
+    def __init__(self, around: AdmissionDependencies) -> None:
         self._around = around
         self._source: PolicySource[MutationRules] = PolicySource(around, POLICIES, BINDINGS, _compiled)
         self.stop = self._source.stop
@@ -47,21 +47,21 @@ class MutatingPolicies(Configured):
         if request.rounds is None:
             request.rounds = Rounds()
         matching: Matching[MutationRules] = Matching(self._around, request)
-        questions = [question async for question in matching.questions(self._source)]
+        evaluations = [evaluation async for evaluation in matching.evaluations(self._source)]
         turn = _Turn(request, request.rounds, matching)
-        for question in questions:
-            if question.error:
-                turn.fail(question, question.error)
-        if asked := [question for question in questions if not question.error]:
+        for evaluation in evaluations:
+            if evaluation.error:
+                turn.fail(evaluation, evaluation.error)
+        if asked := [evaluation for evaluation in evaluations if not evaluation.error]:
             await turn.run(asked)
         turn.give()
 
 
-def _key(question: "Question[MutationRules]") -> str:
-    assert question.binding is not None
-    params = question.params
+def _key(evaluation: "PolicyEvaluation[MutationRules]") -> str:
+    assert evaluation.binding is not None
+    params = evaluation.params
     place = f"{namespace_of(params)}/{name_of(params)}" if params is not None else ""
-    return f"{question.policy.name} {question.binding.name} {place}"
+    return f"{evaluation.policy.name} {evaluation.binding.name} {place}"
 
 
 @dataclass(slots=True)
@@ -75,76 +75,78 @@ class _Turn:
     failures: list[str] = field(default_factory=list)
     reason: str = ""
 
-    async def run(self, questions: "list[Question[MutationRules]]") -> None:
+    async def run(self, evaluations: "list[PolicyEvaluation[MutationRules]]") -> None:
         memory = self.rounds.policies
         if self.rounds.second:
             memory.begin(self.request.object)
-        for question in questions:
-            await self._ask(question)
+        for evaluation in evaluations:
+            await self._ask(evaluation)
         if self.mutated:
             memory.changed()
             self.rounds.again = True
         memory.end(self.request.object)
 
-    async def _ask(self, question: "Question[MutationRules]") -> None:
-        memory, rules = self.rounds.policies, await question.policy.ready()
+    async def _ask(self, evaluation: "PolicyEvaluation[MutationRules]") -> None:
+        memory, rules = self.rounds.policies, await evaluation.policy.ready()
         if rules.conditions is not None:
-            verdict = await rules.conditions.judge(await self.matching.scene(question))
+            verdict = await rules.conditions.evaluate(await self.matching.inputs(evaluation))
             if verdict.error:
-                self.fail(question, verdict.error, "Invalid")
+                self.fail(evaluation, verdict.error, "Invalid")
             if not verdict.holds:
                 return
-        key = _key(question)
+        key = _key(evaluation)
         if self.rounds.second and key not in memory.due:
             return
         before = state_of(self.request.object)
         for number in range(len(rules.mutations)):
-            await self._mutate(question, number)
+            await self._mutate(evaluation, number)
         if state_of(self.request.object) != before:
             memory.changed()
-            self.rounds.mutators.append(f"policy {question.policy.name}")
-        if question.policy.spec.get("reinvocationPolicy") == "IfNeeded":
+            self.rounds.mutators.append(f"policy {evaluation.policy.name}")
+        if evaluation.policy.spec.get("reinvocationPolicy") == "IfNeeded":
             memory.eligible.add(key)
 
-    async def _mutate(self, question: "Question[MutationRules]", number: int) -> None:
+    async def _mutate(self, evaluation: "PolicyEvaluation[MutationRules]", number: int) -> None:
         """Applies one mutation; the next sees its result. Raises StatusError for errors that failurePolicy cannot
         ignore."""
         from kajitori.apiserver.admission.mutations import MutationFailed
 
-        scene = await self.matching.scene(question)
-        if scene.object is None or self.request.object is None:
+        inputs = await self.matching.inputs(evaluation)
+        if inputs.object is None or self.request.object is None:
             return
-        around, bound = scene.around, question.binding.name if question.binding is not None else ""
+        around, bound = inputs.around, evaluation.binding.name if evaluation.binding is not None else ""
         began_s, error_type = around.clock.monotonic(), "no_error"
         try:
-            changed = await question.policy.compiled.mutated(
-                number, scene, kind_of_document(self.request, scene.version)
+            changed = await evaluation.policy.compiled.mutated(
+                number, inputs, kind_of_document(self.request, inputs.version)
             )
         except MutationFailed as error:
             error_type = "invalid_error"
-            self.fail(question, str(error), "Invalid")
+            self.fail(evaluation, str(error), "Invalid")
             return
         finally:
-            around.figures.mutated(question.policy.name, bound, error_type, around.clock.monotonic() - began_s)
-        await self._take(scene, changed)
-        await self.matching.scene(question, fresh=True)
+            around.figures.mutated(evaluation.policy.name, bound, error_type, around.clock.monotonic() - began_s)
+        await self._take(inputs, changed)
+        await self.matching.inputs(evaluation, fresh=True)
         self.mutated = True
 
-    async def _take(self, scene: Scene, changed: Object) -> None:
+    async def _take(self, inputs: EvaluationContext, changed: Object) -> None:
         request = self.request
         assert request.object is not None
-        back = changed if request.document else await converted(changed, scene.version, request.resource)
+        back = changed if request.document else await converted(changed, inputs.version, request.resource)
         assert back is not None
         if back is not request.object:
             kept = {**back}
             request.object.clear()
             request.object.update(kept)
 
-    def fail(self, question: "Question[MutationRules]", why: str, reason: str = "") -> None:
-        if question.policy.may_fail:
+    def fail(self, evaluation: "PolicyEvaluation[MutationRules]", why: str, reason: str = "") -> None:
+        if evaluation.policy.may_fail:
             return
-        name = question.policy.name
-        bound = f"policy '{name}' with binding '{question.binding.name}'" if question.binding else f'policy "{name}"'
+        name = evaluation.policy.name
+        bound = (
+            f"policy '{name}' with binding '{evaluation.binding.name}'" if evaluation.binding else f'policy "{name}"'
+        )
         if not self.failures:
             self.reason = reason
         self.failures.append(f"{bound} denied request: {why}")

@@ -23,8 +23,8 @@ from kajitori.api.schema import Undecodable, conform
 from kajitori.api.schema.nodes import ANY, LIST, MAP, STRUCT, Node
 from kajitori.api.schema.structural import resource_node
 from kajitori.apiserver.admission.conditions import Conditions
-from kajitori.apiserver.admission.evaluation_context import Scene
-from kajitori.apiserver.admission.evaluator import Asking
+from kajitori.apiserver.admission.evaluation_context import EvaluationContext
+from kajitori.apiserver.admission.evaluator import Evaluator
 
 _FIELDS = {"ApplyConfiguration": ("applyConfiguration", MUTATED), "JSONPatch": ("jsonPatch", PATCHES)}
 
@@ -48,10 +48,10 @@ class MutationRules:
             expression = compile_expression(mutation[field]["expression"], environment, gives)
             self.mutations.append((mutation["patchType"], expression))
 
-    async def mutated(self, number: int, scene: Scene, kind: Resource) -> Object:
+    async def mutated(self, number: int, inputs: EvaluationContext, kind: Resource) -> Object:
         """Returns the object after mutation `number`, with defaults. Raises MutationFailed or StatusError."""
-        assert scene.object is not None
-        if scene.request.document is None and not kind.definition and kind.schema is None:
+        assert inputs.object is not None
+        if inputs.request.document is None and not kind.definition and kind.schema is None:
             what = _shown(kind)
             delay = (
                 "There can be a delay between when CustomResourceDefinitions are created and when they are available."
@@ -61,14 +61,14 @@ class MutationRules:
         if expression.error:
             raise MutationFailed(expression.error)
         try:
-            outcome = await Asking(scene, self._own, OBJECT_LIMIT).of(expression)
+            outcome = await Evaluator(inputs, self._own, OBJECT_LIMIT).of(expression)
         except OutOfBudget as error:
             raise MutationFailed(str(error)) from error
         if outcome.error:
             raise MutationFailed(outcome.error)
-        obj = deepcopy(scene.object)  # it may share its spec with the stored object
+        obj = deepcopy(inputs.object)  # it may share its spec with the stored object
         if patch_type == "ApplyConfiguration":
-            result = _applied(obj, outcome.value, kind, described=_is_described(scene))
+            result = _applied(obj, outcome.value, kind, described=_is_described(inputs))
         else:
             result = _patched(obj, outcome.value, kind)
         if kind.default is not None:
@@ -76,11 +76,11 @@ class MutationRules:
         return result
 
 
-def _is_described(scene: Scene) -> bool:
+def _is_described(inputs: EvaluationContext) -> bool:
     """Whether upstream has a schema for the object's kind in its group and version. It has none for bodies of
     subresources that belong to another group, such as a Scale or an Eviction, nor for the options of a connection."""
-    document = scene.request.document
-    return document is None or (bool(document.definition) and document.group == scene.request.resource.group)
+    document = inputs.request.document
+    return document is None or (bool(document.definition) and document.group == inputs.request.resource.group)
 
 
 def _applied(obj: Object, value: Any, kind: Resource, *, described: bool = True) -> Object:

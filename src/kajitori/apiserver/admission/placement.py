@@ -92,7 +92,7 @@ class PodTolerationRestriction(Plugin):
             return
         pod, added = subject(request), []
         if request.operation is Operation.CREATE:
-            found = await self._said(request, self._DEFAULTS)
+            found = await self._annotated_tolerations(request, self._DEFAULTS)
             added = list(self._cluster.default if found is None else found)
         if qos_class(pod) != BEST_EFFORT:
             added.append(self._MEMORY_PRESSURE)
@@ -103,7 +103,7 @@ class PodTolerationRestriction(Plugin):
     async def validate(self, request: AdmissionRequest) -> None:
         if not _is_pod(request) or not (present := subject(request)["spec"].get("tolerations")):
             return
-        found = await self._said(request, self._ALLOWED)
+        found = await self._annotated_tolerations(request, self._ALLOWED)
         whose, allowed = ("cluster", self._cluster.allowed) if found is None else ("namespace", found)
         if allowed and not all(any(covers(each, one) for each in allowed) for one in present):
             raise StatusError(
@@ -111,7 +111,7 @@ class PodTolerationRestriction(Plugin):
                 f"conflict with its {whose} whitelist"
             )
 
-    async def _said(self, request: AdmissionRequest, annotation: str) -> Sequence[Object] | None:
+    async def _annotated_tolerations(self, request: AdmissionRequest, annotation: str) -> Sequence[Object] | None:
         """The tolerations in an annotation of the namespace; None if it does not have the annotation."""
         text = (await _annotations(self._objects, request.namespace)).get(annotation)
         if not text:

@@ -93,7 +93,7 @@ def _goes_round_again(request: AdmissionRequest) -> bool:
     return True
 
 
-class _Concerned(NamedTuple):
+class _ApplicablePlugins(NamedTuple):
     """The plugins that apply to a kind, by the method that they implement."""
 
     mutating: tuple[Plugin, ...]
@@ -112,7 +112,7 @@ class Chain(Plugin):
         self._off = frozenset(off)
         self._plugins = tuple(plugin for plugin in plugins if name_of_plugin(plugin) not in off)
         self._figures = figures
-        self._by_kind: dict[tuple[str, str, bool], _Concerned] = {}
+        self._by_kind: dict[tuple[str, str, bool], _ApplicablePlugins] = {}
 
     async def mutate(self, request: AdmissionRequest) -> None:
         plugins, figures = self._for(request).mutating, self._figures
@@ -121,13 +121,13 @@ class Chain(Plugin):
         step, began_s = figures.step("admit", request.operation._value_), figures.now_s()
         plugin: Plugin = self
         try:
-            if (laps := step.laps(began_s)) is None:
+            if (timer := step.timer(began_s)) is None:
                 for plugin in plugins:
                     await plugin.mutate(request)
             else:
                 for plugin in plugins:
                     await plugin.mutate(request)
-                    laps.passed(plugin)
+                    timer.passed(plugin)
             if _goes_round_again(request):
                 for plugin in plugins:
                     await plugin.mutate(request)
@@ -145,13 +145,13 @@ class Chain(Plugin):
         step, began_s = figures.step("validate", request.operation._value_), figures.now_s()
         plugin: Plugin = self
         try:
-            if (laps := step.laps(began_s)) is None:
+            if (timer := step.timer(began_s)) is None:
                 for plugin in plugins:
                     await plugin.validate(request)
             else:
                 for plugin in plugins:
                     await plugin.validate(request)
-                    laps.passed(plugin)
+                    timer.passed(plugin)
         except StatusError:
             step.refused(plugin, figures.now_s() - began_s)
             raise
@@ -209,13 +209,13 @@ class Chain(Plugin):
             )
         return Chain([*self._offered, *more], self._figures, (self._off - {*on}) | {*off})
 
-    def _for(self, request: AdmissionRequest) -> _Concerned:
+    def _for(self, request: AdmissionRequest) -> _ApplicablePlugins:
         resource, is_status = request.resource, request.subresource == "status"
         found = self._by_kind.get(key := (resource.group, resource.plural, is_status))
         if found is None:
             of_kind = (p for p in self._plugins if p.kinds is None or kind_of(request) in p.kinds)
             caring = [p for p in of_kind if not (is_status and p.ignores_status)]
-            found = self._by_kind[key] = _Concerned(
+            found = self._by_kind[key] = _ApplicablePlugins(
                 tuple(p for p in caring if type(p).mutate is not Plugin.mutate),
                 tuple(p for p in caring if type(p).validate is not Plugin.validate),
                 tuple(p for p in caring if p.judges_copies),

@@ -80,14 +80,14 @@ class PluginSettings:
 def read_plugin_settings(path: Path) -> PluginSettings:
     """Reads the file. Raises BadConfiguration."""
     found, read = PluginSettings(), set()
-    for name, settings in _told(path):
+    for name, settings in _read_plugins(path):
         if name not in read and name in _READERS and settings is not None:  # only a plugin's first entry counts
             found = replace(found, **_READERS[name](replace(settings, lenient=name not in _STRICT)))
         read.add(name)
     return found
 
 
-def _told(path: Path) -> Iterator[tuple[str, Section | None]]:
+def _read_plugins(path: Path) -> Iterator[tuple[str, Section | None]]:
     """The plugins and their settings; None for a plugin without settings."""
     top = Section.read(path)
     if not top.has("kind") and not top.has("apiVersion"):

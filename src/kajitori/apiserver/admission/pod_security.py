@@ -78,7 +78,7 @@ class PodSecurity(Plugin):
             found = violations(level, pod["metadata"], pod["spec"], minor_of(version)) if policy else ()
             if self._figures is not None and (found or mode == "enforce"):
                 decision = "deny" if found else "allow"
-                self._figures.judged(decision, level, version, mode, request.operation, request.subresource)
+                self._figures.count_evaluation(decision, level, version, mode, request.operation, request.subresource)
             if not found:
                 continue
             text = f'PodSecurity "{level}:{version}": {", ".join(map(str, found))}'

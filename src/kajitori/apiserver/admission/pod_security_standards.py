@@ -72,8 +72,8 @@ def violations(level: str, metadata: Object, spec: Object, minor: int = LATEST) 
     apart = minor >= _USER_NAMESPACES_SINCE and spec.get("hostUsers") is False
     spared = {*(_NOT_OF_WINDOWS if windows else ()), *(_NOT_OF_OWN_USERS if apart else ())}
     asked = (check for check in checks if minor >= _SINCE.get(check, 0) and check not in spared)
-    judged = (_sysctls(spec, minor) if check is _all_sysctls else check(metadata, spec) for check in asked)
-    return [found for found in judged if found is not None]
+    count_evaluation = (_sysctls(spec, minor) if check is _all_sysctls else check(metadata, spec) for check in asked)
+    return [found for found in count_evaluation if found is not None]
 
 
 def _containers(spec: Object) -> Iterator[Object]:

@@ -7,7 +7,12 @@ from typing import Any, Generic, TypeVar
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
-from kajitori.apiserver.admission.evaluation_context import Scene, Surroundings, namespace_of, scene_of
+from kajitori.apiserver.admission.evaluation_context import (
+    AdmissionDependencies,
+    EvaluationContext,
+    evaluation_context_of,
+    namespace_of,
+)
 from kajitori.apiserver.admission.matching import namespace_of_request
 from kajitori.apiserver.admission.policy_params import BadConfiguration, kind_of_params, params_of
 from kajitori.apiserver.admission.policy_source import Binding, Policy, PolicySource
@@ -17,7 +22,7 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
-class Question(Generic[T]):
+class PolicyEvaluation(Generic[T]):
     """One evaluation of a policy: with one binding and one parameter object. If `error` is set, it cannot be evaluated;
     without a binding, this holds for all bindings."""
 
@@ -31,57 +36,57 @@ class Question(Generic[T]):
 class Matching(Generic[T]):
     """Matches one request against all policies. Its objects are converted to each version only once."""
 
-    def __init__(self, around: Surroundings, request: AdmissionRequest) -> None:
+    def __init__(self, around: AdmissionDependencies, request: AdmissionRequest) -> None:
         self._around = around
         self._request = request
-        self._scenes: dict[str, Scene] = {}
+        self._scenes: dict[str, EvaluationContext] = {}
         self._answers: dict[Any, Any] = {}
         self._namespace: Object | None = None
 
-    async def questions(self, source: PolicySource[T]) -> AsyncIterator[Question[T]]:
+    async def evaluations(self, source: PolicySource[T]) -> AsyncIterator[PolicyEvaluation[T]]:
         self._namespace = await namespace_of(self._around.objects, self._request)
         for policy in source.bound:
             try:
                 version = policy.criteria.version_of(self._request, self._namespace)
             except StatusError as error:
-                yield Question(policy, None, error=f"failed to configure policy: {error.message}")
+                yield PolicyEvaluation(policy, None, error=f"failed to configure policy: {error.message}")
                 continue
             if version is None:
                 continue
             try:
                 params = kind_of_params(self._around, policy.param_kind)
             except BadConfiguration as error:
-                yield Question(policy, None, error=f"failed to configure policy: {error}")
+                yield PolicyEvaluation(policy, None, error=f"failed to configure policy: {error}")
                 continue
             for binding in policy.bindings:
-                async for question in self._bound(policy, binding, version, params):
-                    yield question
+                async for evaluation in self._bound(policy, binding, version, params):
+                    yield evaluation
 
     async def _bound(
         self, policy: Policy[T], binding: Binding, version: Resource, kind: Resource | None
-    ) -> AsyncIterator[Question[T]]:
+    ) -> AsyncIterator[PolicyEvaluation[T]]:
         try:
             if binding.criteria is not None and binding.criteria.version_of(self._request, self._namespace) is None:
                 return
             namespace = namespace_of_request(self._request)
             for params in await params_of(self._around, kind, binding.spec.get("paramRef"), namespace):
-                yield Question(policy, binding, version, params)
+                yield PolicyEvaluation(policy, binding, version, params)
         except StatusError as error:
-            yield Question(policy, binding, error=f"failed to configure binding: {error.message}")
+            yield PolicyEvaluation(policy, binding, error=f"failed to configure binding: {error.message}")
         except BadConfiguration as error:
-            yield Question(policy, binding, error=f"failed to configure binding: {error}")
+            yield PolicyEvaluation(policy, binding, error=f"failed to configure binding: {error}")
 
-    async def scene(self, question: Question[T], *, fresh: bool = False) -> Scene:
+    async def inputs(self, evaluation: PolicyEvaluation[T], *, fresh: bool = False) -> EvaluationContext:
         """The data for the policy's expressions. Set `fresh` if the request's object has changed since the last call.
 
         Raises StatusError if the object cannot be converted.
         """
-        assert question.version is not None
+        assert evaluation.version is not None
         if fresh:
             self._scenes.clear()
-        found = self._scenes.get(question.version.api_version)
+        found = self._scenes.get(evaluation.version.api_version)
         if found is None:
-            found = await scene_of(self._around, self._request, question.version, self._namespace)
+            found = await evaluation_context_of(self._around, self._request, evaluation.version, self._namespace)
             found.answers = self._answers
-            self._scenes[question.version.api_version] = found
-        return replace(found, params=question.params)
+            self._scenes[evaluation.version.api_version] = found
+        return replace(found, params=evaluation.params)

@@ -7,7 +7,7 @@ import orjson
 from kajitori.api.meta import Object, labels_of
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import from_label_selector
-from kajitori.apiserver.admission.evaluation_context import Surroundings
+from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
 from kajitori.apiserver.store.documents import stored_resource
 
 
@@ -15,7 +15,7 @@ class BadConfiguration(Exception):
     """A policy or binding is configured wrongly; the message says how."""
 
 
-def kind_of_params(around: Surroundings, kind: Object | None) -> Resource | None:
+def kind_of_params(around: AdmissionDependencies, kind: Object | None) -> Resource | None:
     """The kind of a policy's parameters; None if it has none. Raises BadConfiguration."""
     if kind is None:
         return None
@@ -28,7 +28,7 @@ def kind_of_params(around: Surroundings, kind: Object | None) -> Resource | None
 
 
 async def params_of(
-    around: Surroundings, resource: Resource | None, reference: Object | None, namespace: str
+    around: AdmissionDependencies, resource: Resource | None, reference: Object | None, namespace: str
 ) -> Sequence[Object | None]:
     """The parameter objects. Contains a single None if the policy runs without parameters; empty if it does not run at
     all.
@@ -54,7 +54,7 @@ async def params_of(
     return found
 
 
-async def _found(around: Surroundings, resource: Resource, reference: Object, namespace: str) -> list[Object]:
+async def _found(around: AdmissionDependencies, resource: Resource, reference: Object, namespace: str) -> list[Object]:
     kept = stored_resource(resource) if resource.conversion is not None else resource
     if name := reference.get("name"):
         named = around.objects.cached(kept, name, namespace)

@@ -12,7 +12,7 @@ import orjson
 
 from kajitori.api.meta import Object, name_of
 from kajitori.api.resource import Resource
-from kajitori.apiserver.admission.evaluation_context import Surroundings
+from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
 from kajitori.apiserver.admission.matching import Criteria
 from kajitori.apiserver.admission.plugin import kind_of
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
@@ -86,7 +86,7 @@ class PolicySource(Generic[T]):
     """Follows the stored policies and bindings of one kind."""
 
     def __init__(
-        self, around: Surroundings, policies: Resource, bindings: Resource, compile: Callable[[Object], T]
+        self, around: AdmissionDependencies, policies: Resource, bindings: Resource, compile: Callable[[Object], T]
     ) -> None:
         self._equivalents = around.versions.others
         self._compile = compile

@@ -46,7 +46,7 @@ class _Asked:
     answer: asyncio.Future[None]
 
 
-class _Overtaken(Exception):
+class _ReservationConflict(Exception):
     """Another server has changed the reservations in the meantime."""
 
 
@@ -137,7 +137,7 @@ class SharedReservations:
             listed = {uid: one.document() for uid, one in self._reservations.active(namespace).items()} | reserved
             try:
                 await self._write(namespace, version, listed)
-            except (_Overtaken, AlreadyExists, NotFound):
+            except (_ReservationConflict, AlreadyExists, NotFound):
                 await self._objects.caught_up()
                 continue
             await self._objects.caught_up()
@@ -168,7 +168,7 @@ class SharedReservations:
 
         def change(current: Object) -> Object:
             if current["metadata"]["resourceVersion"] != version:
-                raise _Overtaken
+                raise _ReservationConflict
             return {**current, **content}
 
         await self._objects.update(QUOTA_RESERVATIONS, namespace, "", change)

@@ -92,9 +92,9 @@ class QuotaStatus:
             if quota.get("status") != status:
                 await self._write(quota, status)
             if (end_s := self._ledger.next_end_s(quota)) is not None:
-                self._look_again(namespace, end_s - self._clock.now())
+                self._schedule_recount(namespace, end_s - self._clock.now())
 
-    def _look_again(self, namespace: str, delay_s: float) -> None:
+    def _schedule_recount(self, namespace: str, delay_s: float) -> None:
         """Sets the namespace's only timer to the time when the next deleted pod stops counting."""
         if (timer := self._timers.pop(namespace, None)) is not None:
             timer.cancel()

@@ -72,13 +72,13 @@ class Step:
         self._timed_s = figures.now_s() - _TIMED_EVERY_S
         self._stands_for = 0
 
-    def laps(self, began_s: float) -> "Laps | None":
+    def timer(self, began_s: float) -> "PluginTimer | None":
         """A timer for the single plugins of this write, or None if it is not sampled."""
         self._stands_for += 1
         if began_s - self._timed_s < _TIMED_EVERY_S:
             return None
         stands_for, self._stands_for, self._timed_s = self._stands_for, 0, began_s
-        return Laps(self._figures, self, began_s, stands_for)
+        return PluginTimer(self._figures, self, began_s, stands_for)
 
     def passed(self, duration_s: float) -> None:
         self._passed[0 if duration_s <= _BUCKETS_S[0] else bisect_left(_BUCKETS_S, duration_s)] += 1
@@ -95,7 +95,7 @@ class Step:
         self._figures.plugin(plugin, self, "true", duration_s, 1)
 
 
-class Laps:
+class PluginTimer:
     """Times the plugins of one sampled write."""
 
     def __init__(self, figures: StepFigures, step: Step, began_s: float, stands_for: int) -> None:

@@ -7,10 +7,10 @@ import orjson
 
 from kajitori.api import admissionregistration
 from kajitori.api.errors import StatusError
-from kajitori.apiserver.admission.evaluation_context import Surroundings
+from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
 from kajitori.apiserver.admission.metrics import AdmissionFigures
 from kajitori.apiserver.admission.plugin import Configured, RestsOn, refusal
-from kajitori.apiserver.admission.policy_matching import Matching, Question
+from kajitori.apiserver.admission.policy_matching import Matching, PolicyEvaluation
 from kajitori.apiserver.admission.policy_source import PolicySource, is_outside
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
 
@@ -31,7 +31,7 @@ def _compiled(spec: dict[str, object]) -> "ValidationRules":
 
 
 class ValidatingPolicies(Configured):
-    def __init__(self, around: Surroundings) -> None:
+    def __init__(self, around: AdmissionDependencies) -> None:
         self._around = around
         self._source: PolicySource[ValidationRules] = PolicySource(around, POLICIES, BINDINGS, _compiled)
         self.stop = self._source.stop
@@ -49,25 +49,25 @@ class ValidatingPolicies(Configured):
             return
         answer = _Answer(request, self._around.figures)
         matching: Matching[ValidationRules] = Matching(self._around, request)
-        async for question in matching.questions(self._source):
-            if question.error:
-                answer.misconfigured(question)
+        async for evaluation in matching.evaluations(self._source):
+            if evaluation.error:
+                answer.misconfigured(evaluation)
                 continue
             try:
-                scene = await matching.scene(question)
+                inputs = await matching.inputs(evaluation)
             except StatusError as error:
                 why = f"failed to configure binding: failed to convert object version: {error.message}"
-                answer.misconfigured(question, why)
+                answer.misconfigured(evaluation, why)
                 continue
-            rules = await question.policy.ready()
-            judgement = await rules.judge(scene, may_fail=question.policy.may_fail)
-            for decision in judgement.denials:
-                answer.denied(question, decision)
-            for kind in judgement.forgiven:
-                answer.forgiven(question, kind)
-            for why in judgement.failures:
-                answer.refuse(question, why)
-            answer.note(question.policy.name, judgement.notes)
+            rules = await evaluation.policy.ready()
+            policy_result = await rules.evaluate(inputs, may_fail=evaluation.policy.may_fail)
+            for decision in policy_result.denials:
+                answer.denied(evaluation, decision)
+            for kind in policy_result.forgiven:
+                answer.forgiven(evaluation, kind)
+            for why in policy_result.failures:
+                answer.refuse(evaluation, why)
+            answer.note(evaluation.policy.name, policy_result.notes)
         answer.give()
 
 
@@ -80,18 +80,22 @@ class _Answer:
         self._refusal: tuple[str, str] | None = None
         self._notes: dict[str, list[str]] = {}
 
-    def misconfigured(self, question: "Question[ValidationRules]", why: str = "") -> None:
-        if not question.policy.may_fail:
-            self.refuse(question, why or question.error)
+    def misconfigured(self, evaluation: "PolicyEvaluation[ValidationRules]", why: str = "") -> None:
+        if not evaluation.policy.may_fail:
+            self.refuse(evaluation, why or evaluation.error)
 
-    def denied(self, question: "Question[ValidationRules]", decision: "Decision") -> None:
+    def denied(self, evaluation: "PolicyEvaluation[ValidationRules]", decision: "Decision") -> None:
         """Applies the binding's `validationActions`."""
-        assert question.binding is not None
-        policy, binding, actions = question.policy.name, question.binding, question.binding.spec["validationActions"]
+        assert evaluation.binding is not None
+        policy, binding, actions = (
+            evaluation.policy.name,
+            evaluation.binding,
+            evaluation.binding.spec["validationActions"],
+        )
         for action in actions:
             self._figures.checked(policy, binding.name, decision.error, action.lower())
             if action == "Deny":
-                self.refuse(question, decision.message, decision.reason)
+                self.refuse(evaluation, decision.message, decision.reason)
             elif action == "Warn":
                 where = f"ValidatingAdmissionPolicy '{policy}' with binding '{binding.name}'"
                 self._request.warnings.append(f"Validation failed for {where}: {decision.message}")
@@ -105,14 +109,14 @@ class _Answer:
                 }
                 self._request.annotations.setdefault(_FAILURE, orjson.dumps([noted]).decode())
 
-    def forgiven(self, question: "Question[ValidationRules]", error: str) -> None:
-        assert question.binding is not None
-        self._figures.checked(question.policy.name, question.binding.name, error, "allow")
+    def forgiven(self, evaluation: "PolicyEvaluation[ValidationRules]", error: str) -> None:
+        assert evaluation.binding is not None
+        self._figures.checked(evaluation.policy.name, evaluation.binding.name, error, "allow")
 
-    def refuse(self, question: "Question[ValidationRules]", why: str, reason: str = "") -> None:
+    def refuse(self, evaluation: "PolicyEvaluation[ValidationRules]", why: str, reason: str = "") -> None:
         if self._refusal is None:
-            bound = f" with binding '{question.binding.name}'" if question.binding is not None else ""
-            text = f"ValidatingAdmissionPolicy '{question.policy.name}'{bound} denied request: {why}"
+            bound = f" with binding '{evaluation.binding.name}'" if evaluation.binding is not None else ""
+            text = f"ValidatingAdmissionPolicy '{evaluation.policy.name}'{bound} denied request: {why}"
             self._refusal = (text, reason or "Invalid")
 
     def note(self, policy: str, notes: Iterable[tuple[str, str]]) -> None:

@@ -17,8 +17,8 @@ from kajitori.api.expressions.compiled import (
 from kajitori.api.expressions.evaluation import OutOfBudget
 from kajitori.api.meta import Object
 from kajitori.apiserver.admission.conditions import Conditions
-from kajitori.apiserver.admission.evaluation_context import Scene
-from kajitori.apiserver.admission.evaluator import Asking
+from kajitori.apiserver.admission.evaluation_context import EvaluationContext
+from kajitori.apiserver.admission.evaluator import Evaluator
 
 _MESSAGE_BYTES_MAX = 5 * 1024
 NO_ERROR, _COMPILE_ERROR, _INVALID_ERROR, _OUT_OF_BUDGET = "no_error", "compile_error", "invalid_error", "out_of_budget"
@@ -37,7 +37,7 @@ class Decision:
 
 
 @dataclass(slots=True)
-class Judgement:
+class PolicyResult:
     """The result of a policy. `denials` are subject to the binding's actions, `failures` always reject the request, and
     `notes` are audit annotations. `forgiven` has the types of errors that failurePolicy ignores."""
 
@@ -78,49 +78,49 @@ class ValidationRules:
             for note in spec.get("auditAnnotations") or ()
         ]
 
-    async def judge(self, scene: Scene, *, may_fail: bool) -> Judgement:
-        judgement = Judgement()
+    async def evaluate(self, inputs: EvaluationContext, *, may_fail: bool) -> PolicyResult:
+        policy_result = PolicyResult()
         if self._conditions is not None:
-            verdict = await self._conditions.judge(scene)
+            verdict = await self._conditions.evaluate(inputs)
             if verdict.error:
-                judgement.denials.append(Decision(verdict.error, error=_INVALID_ERROR))
+                policy_result.denials.append(Decision(verdict.error, error=_INVALID_ERROR))
             if not verdict.holds:
-                return judgement
+                return policy_result
         try:
-            await self._validate(scene, judgement, may_fail)
-            await self._annotate(scene, judgement, may_fail)
+            await self._validate(inputs, policy_result, may_fail)
+            await self._annotate(inputs, policy_result, may_fail)
         except OutOfBudget as error:
             if may_fail:
-                return Judgement(forgiven=[_OUT_OF_BUDGET])
-            return Judgement([Decision(str(error), error=_OUT_OF_BUDGET)])
-        return judgement
+                return PolicyResult(forgiven=[_OUT_OF_BUDGET])
+            return PolicyResult([Decision(str(error), error=_OUT_OF_BUDGET)])
+        return policy_result
 
-    async def _validate(self, scene: Scene, judgement: Judgement, may_fail: bool) -> None:
-        evaluation = Asking(scene, self._own, OBJECT_LIMIT)
+    async def _validate(self, inputs: EvaluationContext, policy_result: PolicyResult, may_fail: bool) -> None:
+        evaluation = Evaluator(inputs, self._own, OBJECT_LIMIT)
         for index, rule in enumerate(self._validations):
             outcome = await evaluation.of(rule.expression)
             if outcome.error:
                 kind = _COMPILE_ERROR if rule.expression.program is None else _INVALID_ERROR
                 if may_fail:
-                    judgement.forgiven.append(kind)
+                    policy_result.forgiven.append(kind)
                 else:
-                    judgement.denials.append(Decision(outcome.error, index=index, error=kind))
+                    policy_result.denials.append(Decision(outcome.error, index=index, error=kind))
             elif outcome.value is not True:
                 message = await _message(rule, evaluation)
-                judgement.denials.append(Decision(message, rule.reason, index))
+                policy_result.denials.append(Decision(message, rule.reason, index))
 
-    async def _annotate(self, scene: Scene, judgement: Judgement, may_fail: bool) -> None:
-        evaluation = Asking(scene, self._own, OBJECT_LIMIT)
+    async def _annotate(self, inputs: EvaluationContext, policy_result: PolicyResult, may_fail: bool) -> None:
+        evaluation = Evaluator(inputs, self._own, OBJECT_LIMIT)
         for key, expression in self._annotations:
             outcome = await evaluation.of(expression)
             if outcome.error:
                 if not may_fail:
-                    judgement.failures.append(outcome.error)
+                    policy_result.failures.append(outcome.error)
             elif isinstance(outcome.value, str) and outcome.value.strip():
-                judgement.notes.append((key, outcome.value.strip()))
+                policy_result.notes.append((key, outcome.value.strip()))
 
 
-async def _message(rule: _Validation, evaluation: Asking) -> str:
+async def _message(rule: _Validation, evaluation: Evaluator) -> str:
     """The message for a failed validation: the result of messageExpression if it is one short line, or else the
     policy's message, or else the expression."""
     if rule.message_expression is not None:

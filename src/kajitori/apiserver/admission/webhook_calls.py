@@ -9,14 +9,14 @@ import orjson
 
 from kajitori.api.errors import BadRequest, StatusError
 from kajitori.api.meta import Object
-from kajitori.apiserver.admission.evaluation_context import Scene
-from kajitori.apiserver.admission.metrics import DENIED, INTERNAL, UNANSWERED, Asked
+from kajitori.apiserver.admission.evaluation_context import EvaluationContext
+from kajitori.apiserver.admission.metrics import DENIED, INTERNAL, UNANSWERED, CallLabels
 from kajitori.apiserver.admission.webhook_configurations import Hook
 from kajitori.apiserver.admission.webhook_review import (
     BadAnswer,
     denial,
+    evaluation,
     patch_of,
-    question,
     read_answer,
     review_version,
 )
@@ -42,7 +42,7 @@ class Caller(Protocol):
         """A caller that authenticates to webhooks as these users."""
 
 
-class Unanswered(Exception):
+class WebhookCallError(Exception):
     """The webhook gave no usable response. failurePolicy decides whether that is ignored."""
 
 
@@ -71,16 +71,16 @@ class Answer:
     patch: list[Any]
 
 
-async def ask(hook: Hook, scene: Scene, caller: Caller, deadline: Deadline, *, mutating: bool) -> Answer:
-    """Calls the webhook. Raises StatusError for a denial, and Unanswered if there is no usable response."""
-    figures, clock, asked = scene.around.figures, scene.around.clock, asked_of(hook, scene, mutating=mutating)
-    if scene.request.dry_run and hook.has_side_effects:
+async def ask(hook: Hook, inputs: EvaluationContext, caller: Caller, deadline: Deadline, *, mutating: bool) -> Answer:
+    """Calls the webhook. Raises StatusError for a denial, and WebhookCallError if there is no usable response."""
+    figures, clock, asked = inputs.around.figures, inputs.around.clock, asked_of(hook, inputs, mutating=mutating)
+    if inputs.request.dry_run and hook.has_side_effects:
         figures.refused(asked, INTERNAL, 0)
         raise BadRequest(f'admission webhook "{hook.name}" does not support dry run')
     began_s = clock.monotonic()
     try:
-        answer = await _ask(hook, scene, caller, deadline, mutating=mutating)
-    except Unanswered:
+        answer = await _ask(hook, inputs, caller, deadline, mutating=mutating)
+    except WebhookCallError:
         figures.answered(asked, clock.monotonic() - began_s, _UNAVAILABLE, rejected=not hook.may_fail)
         if hook.may_fail:
             figures.failed_open(asked)
@@ -95,22 +95,22 @@ async def ask(hook: Hook, scene: Scene, caller: Caller, deadline: Deadline, *, m
     return answer
 
 
-def asked_of(hook: Hook, scene: Scene, *, mutating: bool) -> Asked:
-    return Asked(hook.name, "admit" if mutating else "validating", str(scene.request.operation))
+def asked_of(hook: Hook, inputs: EvaluationContext, *, mutating: bool) -> CallLabels:
+    return CallLabels(hook.name, "admit" if mutating else "validating", str(inputs.request.operation))
 
 
-async def _ask(hook: Hook, scene: Scene, caller: Caller, deadline: Deadline, *, mutating: bool) -> Answer:
-    request = scene.request
+async def _ask(hook: Hook, inputs: EvaluationContext, caller: Caller, deadline: Deadline, *, mutating: bool) -> Answer:
+    request = inputs.request
     uid = str(uuid.uuid4())
     try:
         version = review_version(hook.review_versions)
-        body = orjson.dumps(question(scene.asked, scene.object, scene.old, uid, version))
+        body = orjson.dumps(evaluation(inputs.asked, inputs.object, inputs.old, uid, version))
         answered = await caller.call(hook.client, body, deadline.at_most(hook.timeout_s))
         response = read_answer(answered, uid, version, mutating=mutating)
     except CallFailed as error:
-        raise Unanswered(f"failed to call webhook: {error}") from error
+        raise WebhookCallError(f"failed to call webhook: {error}") from error
     except BadAnswer as error:
-        raise Unanswered(str(error)) from error
+        raise WebhookCallError(str(error)) from error
     for key, value in (response.get("auditAnnotations") or {}).items():
         request.annotations[f"{hook.name}/{key}"] = str(value)
     request.warnings += [str(warning) for warning in response.get("warnings") or ()]
@@ -119,4 +119,4 @@ async def _ask(hook: Hook, scene: Scene, caller: Caller, deadline: Deadline, *, 
     try:
         return Answer(response, patch_of(response, version) if mutating else [])
     except BadAnswer as error:
-        raise Unanswered(str(error)) from error
+        raise WebhookCallError(str(error)) from error

@@ -8,7 +8,7 @@ from kajitori.api import admissionregistration
 from kajitori.api.meta import Object, name_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.conditions import Conditions
-from kajitori.apiserver.admission.evaluation_context import Surroundings
+from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
 from kajitori.apiserver.admission.matching import Criteria
 
 MUTATING = admissionregistration.MUTATING_WEBHOOK_CONFIGURATION
@@ -36,7 +36,7 @@ class Hook:
 class WebhookConfigurations:
     """Follows the stored webhook configurations of one kind."""
 
-    def __init__(self, surroundings: Surroundings, resource: Resource) -> None:
+    def __init__(self, surroundings: AdmissionDependencies, resource: Resource) -> None:
         self._equivalents = surroundings.versions.others
         self._by_configuration: dict[str, list[Hook]] = {}
         self.hooks: tuple[Hook, ...] = ()

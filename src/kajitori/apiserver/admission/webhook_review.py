@@ -68,7 +68,7 @@ def _plural(resource: Resource) -> Object:
     return {"group": resource.group, "version": resource.version, "resource": resource.plural}
 
 
-def question(asked: Object, obj: Object | None, old: Object | None, uid: str, version: str) -> Object:
+def evaluation(asked: Object, obj: Object | None, old: Object | None, uid: str, version: str) -> Object:
     """The complete review. `asked` comes from `admission_request`, `version` from `review_version`."""
     request = {"uid": uid, **asked, "object": obj, "oldObject": old}
     return {"kind": "AdmissionReview", "apiVersion": f"{GROUP}/{version}", "request": request}

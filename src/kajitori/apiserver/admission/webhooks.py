@@ -15,12 +15,17 @@ from kajitori.api.patch import json_patch
 from kajitori.api.patch.refusals import not_registered
 from kajitori.api.resource import Resource
 from kajitori.api.schema import Undecodable, conform
-from kajitori.apiserver.admission.evaluation_context import Scene, Surroundings, namespace_of, scene_of
+from kajitori.apiserver.admission.evaluation_context import (
+    AdmissionDependencies,
+    EvaluationContext,
+    evaluation_context_of,
+    namespace_of,
+)
 from kajitori.apiserver.admission.matching import is_configuration
 from kajitori.apiserver.admission.metrics import INTERNAL
 from kajitori.apiserver.admission.plugin import Configured, RestsOn
 from kajitori.apiserver.admission.versions import converted, kind_of_document
-from kajitori.apiserver.admission.webhook_calls import Caller, CallFailed, Deadline, Unanswered, ask, asked_of
+from kajitori.apiserver.admission.webhook_calls import Caller, CallFailed, Deadline, WebhookCallError, ask, asked_of
 from kajitori.apiserver.admission.webhook_configurations import MUTATING, VALIDATING, Hook, WebhookConfigurations
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
 from kajitori.apiserver.requests.reinvocation import Rounds, state_of
@@ -37,7 +42,7 @@ _VALIDATION = "validating.webhook.admission.k8s.io/"
 
 
 class _Webhooks(Configured):
-    def __init__(self, surroundings: Surroundings, caller: Caller, resource: Resource) -> None:
+    def __init__(self, surroundings: AdmissionDependencies, caller: Caller, resource: Resource) -> None:
         self._around = surroundings
         self._caller = caller
         self._resource = resource
@@ -51,19 +56,21 @@ class _Webhooks(Configured):
     def rests_on(self, request: AdmissionRequest) -> RestsOn:
         return (self._resource,) if self.idle else None
 
-    async def _scene(self, hook: Hook, request: AdmissionRequest, namespace: Object | None) -> Scene | None:
+    async def _inputs(
+        self, hook: Hook, request: AdmissionRequest, namespace: Object | None
+    ) -> EvaluationContext | None:
         """The request in the form for a webhook; None if the webhook does not match it. Raises StatusError."""
         version = hook.criteria.version_of(request, namespace)
         if version is None:
             return None
-        scene = await scene_of(self._around, request, version, namespace)
+        inputs = await evaluation_context_of(self._around, request, version, namespace)
         if hook.conditions is not None:
-            verdict = await hook.conditions.judge(scene)
+            verdict = await hook.conditions.evaluate(inputs)
             if verdict.error:
                 raise _forbidden(request, verdict.error)
             if not verdict.holds:
                 return None
-        return scene
+        return inputs
 
     def _rounds(self, request: AdmissionRequest) -> Rounds:
         if request.rounds is None:
@@ -76,7 +83,7 @@ class _Webhooks(Configured):
         rounds.ends_s = deadline.ends_s
         return deadline
 
-    def _failed(self, hook: Hook, request: AdmissionRequest, error: Unanswered, mark: str, late: bool) -> None:
+    def _failed(self, hook: Hook, request: AdmissionRequest, error: WebhookCallError, mark: str, late: bool) -> None:
         """Handles a failed call: ignores it, or raises the error that rejects the request."""
         if late:
             raise Timeout(_LATE) from error
@@ -97,7 +104,7 @@ def _forbidden(request: AdmissionRequest, why: str) -> Forbidden:
 
 
 class MutatingWebhooks(_Webhooks):
-    def __init__(self, surroundings: Surroundings, caller: Caller) -> None:
+    def __init__(self, surroundings: AdmissionDependencies, caller: Caller) -> None:
         super().__init__(surroundings, caller, MUTATING)
 
     async def mutate(self, request: AdmissionRequest) -> None:
@@ -110,11 +117,11 @@ class MutatingWebhooks(_Webhooks):
             memory.begin(request.object)
         namespace = await namespace_of(self._around.objects, request)
         for index, hook in enumerate(self._configured.hooks):
-            scene = await self._scene(hook, request, namespace)
-            if scene is None or (rounds.second and hook.uid not in memory.due):
+            inputs = await self._inputs(hook, request, namespace)
+            if inputs is None or (rounds.second and hook.uid not in memory.due):
                 continue
             mark = f"round_{int(rounds.second)}_index_{index}"
-            changed = await self._apply(hook, scene, mark)
+            changed = await self._apply(hook, inputs, mark)
             noted = {"configuration": hook.configuration, "webhook": hook.name, "mutated": changed}
             request.annotations[_MUTATION + mark] = orjson.dumps(noted).decode()
             if changed:
@@ -125,23 +132,23 @@ class MutatingWebhooks(_Webhooks):
                 memory.eligible.add(hook.uid)
         memory.end(request.object)
 
-    async def _apply(self, hook: Hook, scene: Scene, mark: str) -> bool:
+    async def _apply(self, hook: Hook, inputs: EvaluationContext, mark: str) -> bool:
         """Calls a webhook and applies its patch. Returns whether the object changed. Raises StatusError."""
-        request, deadline = scene.request, self._deadline(scene.request)
+        request, deadline = inputs.request, self._deadline(inputs.request)
         try:
-            answer = await ask(hook, scene, self._caller, deadline, mutating=True)
-        except Unanswered as error:
+            answer = await ask(hook, inputs, self._caller, deadline, mutating=True)
+        except WebhookCallError as error:
             self._failed(hook, request, error, _MUTATION + mark, deadline.passed)
             return False
         if not answer.patch:
             return False
-        if scene.object is None or request.object is None:
+        if inputs.object is None or request.object is None:
             why = f'admission webhook "{hook.name}" attempted to modify the object'
             raise InternalError.of(f"{why}, which is not supported for this operation")
         try:
-            patched = await self._patched(scene, scene.object, answer.patch)
+            patched = await self._patched(inputs, inputs.object, answer.patch)
         except StatusError:
-            self._around.figures.refused(asked_of(hook, scene, mutating=True), INTERNAL, 0)
+            self._around.figures.refused(asked_of(hook, inputs, mutating=True), INTERNAL, 0)
             raise
         before = state_of(request.object)
         noted = {"configuration": hook.configuration, "webhook": hook.name, "patch": answer.patch}
@@ -150,9 +157,9 @@ class MutatingWebhooks(_Webhooks):
         request.object.update(patched)
         return state_of(request.object) != before
 
-    async def _patched(self, scene: Scene, obj: Object, patch: list[Object]) -> Object:
+    async def _patched(self, inputs: EvaluationContext, obj: Object, patch: list[Object]) -> Object:
         """Returns the patched object in the request's version, with defaults. Raises InternalError."""
-        request, kind = scene.request, kind_of_document(scene.request, scene.version)
+        request, kind = inputs.request, kind_of_document(inputs.request, inputs.version)
         try:
             patched = json_patch.apply(obj, patch)
             _check_kind(kind, patched)
@@ -164,7 +171,7 @@ class MutatingWebhooks(_Webhooks):
             raise InternalError.of(error.why) from error
         except StatusError as error:
             raise InternalError.of(error.message) from error
-        back = patched if request.document else await converted(patched, scene.version, request.resource)
+        back = patched if request.document else await converted(patched, inputs.version, request.resource)
         assert back is not None
         return back
 
@@ -178,7 +185,7 @@ def _check_kind(kind: Resource, patched: Object) -> None:
 
 
 class ValidatingWebhooks(_Webhooks):
-    def __init__(self, surroundings: Surroundings, caller: Caller) -> None:
+    def __init__(self, surroundings: AdmissionDependencies, caller: Caller) -> None:
         super().__init__(surroundings, caller, VALIDATING)
 
     async def validate(self, request: AdmissionRequest) -> None:
@@ -186,20 +193,20 @@ class ValidatingWebhooks(_Webhooks):
             return
         namespace = await namespace_of(self._around.objects, request)
         concerned = [
-            (hook, scene)
+            (hook, inputs)
             for hook in self._configured.hooks
-            if (scene := await self._scene(hook, request, namespace)) is not None
+            if (inputs := await self._inputs(hook, request, namespace)) is not None
         ]
         if not concerned:
             return
-        asked = (self._ask(hook, scene, index) for index, (hook, scene) in enumerate(concerned))
+        asked = (self._ask(hook, inputs, index) for index, (hook, inputs) in enumerate(concerned))
         for answer in await asyncio.gather(*asked, return_exceptions=True):
             if isinstance(answer, BaseException):
                 raise answer
 
-    async def _ask(self, hook: Hook, scene: Scene, index: int) -> None:
-        deadline = self._deadline(scene.request)
+    async def _ask(self, hook: Hook, inputs: EvaluationContext, index: int) -> None:
+        deadline = self._deadline(inputs.request)
         try:
-            await ask(hook, scene, self._caller, deadline, mutating=False)
-        except Unanswered as error:
-            self._failed(hook, scene.request, error, f"{_VALIDATION}round_0_index_{index}", late=False)
+            await ask(hook, inputs, self._caller, deadline, mutating=False)
+        except WebhookCallError as error:
+            self._failed(hook, inputs.request, error, f"{_VALIDATION}round_0_index_{index}", late=False)

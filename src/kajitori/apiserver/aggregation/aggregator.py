@@ -136,7 +136,7 @@ class Aggregation:
                     started = True
                 definitions = self._objects.cached_list(CUSTOM_RESOURCE_DEFINITION)
                 await self._do(plan(of_definitions(definitions), self._services, ALWAYS))
-                await self._judge_local()
+                await self._mark_local_available()
             except (StatusError, StorageError) as error:
                 log.warning("APIServices: %s; retrying", error)
                 await self._clock.sleep(_RETRY_S)
@@ -160,9 +160,9 @@ class Aggregation:
             else:
                 await self._objects.update(API_SERVICE, name, "", lambda found: {**found, "spec": service["spec"]})
 
-    async def _judge_local(self) -> None:
+    async def _mark_local_available(self) -> None:
         for name, service in list(self._services.items()):
-            if service["spec"].get("service") is None and not _says(service, LOCAL):
+            if service["spec"].get("service") is None and not _has_condition(service, LOCAL):
                 await self._write(name, LOCAL)
 
     async def _write(self, name: str, condition: Object) -> None:
@@ -249,7 +249,7 @@ class Aggregation:
 
     async def _report(self, name: str, condition: Object) -> None:
         service = self._services.get(name)
-        if service is None or not _says(service, condition):
+        if service is None or not _has_condition(service, condition):
             await self._write(name, condition)
 
     def _missing(self, reference: Object) -> Object | None:
@@ -259,7 +259,7 @@ class Aggregation:
         return missing_parts(reference, self._objects.cached(core.SERVICE, name, namespace), ours)
 
 
-def _says(service: Object, condition: Object) -> bool:
+def _has_condition(service: Object, condition: Object) -> bool:
     found = condition_of(service, "Available") or {}
     return all(found.get(key) == value for key, value in condition.items())
 

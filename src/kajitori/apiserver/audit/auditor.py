@@ -11,7 +11,7 @@ import orjson
 
 from kajitori.api.errors import InternalError
 from kajitori.api.meta import Object
-from kajitori.apiserver.audit.event import Facts, Stage, tells
+from kajitori.apiserver.audit.event import EventData, Stage, tells
 from kajitori.apiserver.audit.policy import COMPLETE, PANIC, RECEIVED, STARTED, Decision, Level, Policy
 from kajitori.apiserver.audit.sinks import Entry, Sink
 from kajitori.apiserver.metrics.requests import Metrics
@@ -50,7 +50,7 @@ class Auditor:
         if known is None:
             if len(self._concerns) >= _REMEMBERED_MAX:
                 self._concerns.clear()
-            known = self._concerns[asked] = self.policy.may_tell(attributes_of(_NOBODY, info, _NO_QUERY))
+            known = self._concerns[asked] = self.policy.may_log(attributes_of(_NOBODY, info, _NO_QUERY))
         return known
 
     def begin(self, request: Request) -> "RequestTrail":
@@ -89,7 +89,7 @@ class RequestTrail:
         self._auditor = auditor
         self._request = request
         self._received_s = auditor.clock.now()
-        self._facts: Facts | None = None
+        self._facts: EventData | None = None
         self._started = False
         self._over = False
         self._understood = False
@@ -188,11 +188,11 @@ class RequestTrail:
             stage = replace(stage, body=b"")  # no event shows it
         return self._auditor.put(Entry(facts, stage, dict(self.annotations)))
 
-    def _gathered(self, asked: Attributes, decision: Decision) -> Facts:
+    def _gathered(self, asked: Attributes, decision: Decision) -> EventData:
         request = self._request
         kept = decision.level >= Level.METADATA and asked.is_resource and asked.verb == "patch"
         uri = request.raw_path or request.path
-        return Facts(
+        return EventData(
             self.audit_id,
             asked,
             decision,

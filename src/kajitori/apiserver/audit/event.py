@@ -21,7 +21,7 @@ _OF_CONTENT = "patch.webhook.admission.k8s.io/"
 
 
 @dataclass(frozen=True, slots=True)
-class Facts:
+class EventData:
     """Everything known of a request when one of its stages is written. Bodies are the bytes as sent, parsed only
     here."""
 
@@ -51,7 +51,7 @@ class Stage:
     content_type: str = ""
 
 
-def event(facts: Facts, stage: Stage, annotations: Mapping[str, str]) -> Object:
+def event(facts: EventData, stage: Stage, annotations: Mapping[str, str]) -> Object:
     """The Event of a stage; `annotations` are those of that moment."""
     asked, level = facts.asked, facts.decision.level
     managed = facts.decision.omit_managed_fields

@@ -87,12 +87,12 @@ class LogFile:
     def _append(self, lines: bytes, now_s: float) -> None:
         limit = self._rotation.megabytes * _MEGABYTE
         if self._path is not None and limit and self._size and self._size + len(lines) > limit:
-            self._set_aside(self._path, now_s)
+            self._rotate_file(self._path, now_s)
         self._file.write(lines)
         self._file.flush()
         self._size += len(lines)
 
-    def _set_aside(self, path: Path, now_s: float) -> None:
+    def _rotate_file(self, path: Path, now_s: float) -> None:
         self._file.close()
         stamp = datetime.fromtimestamp(now_s, UTC).strftime(_STAMP)
         path.replace(path.with_name(f"{path.stem}-{stamp}{path.suffix}"))
@@ -100,13 +100,13 @@ class LogFile:
         self._size = 0
         self._delete_old(path, now_s)
         if self._rotation.compress and not (self._packing and self._packing.is_alive()):
-            waiting = [found for _, found in _set_aside_by(path) if found.suffix != _PACKED]
+            waiting = [found for _, found in _rotated_files(path) if found.suffix != _PACKED]
             self._packing = threading.Thread(target=_pack, args=(waiting,), name="audit log compression", daemon=True)
             self._packing.start()
 
     def _delete_old(self, path: Path, now_s: float) -> None:
         rotation = self._rotation
-        for number, (written_s, old) in enumerate(_set_aside_by(path)):
+        for number, (written_s, old) in enumerate(_rotated_files(path)):
             too_many = rotation.backups and number >= rotation.backups
             too_old = rotation.days and now_s - written_s > rotation.days * _DAY_S
             if too_many or too_old:
@@ -122,7 +122,7 @@ class LogFile:
             self._packing.join()
 
 
-def _set_aside_by(path: Path) -> list[tuple[float, Path]]:
+def _rotated_files(path: Path) -> list[tuple[float, Path]]:
     """When each file was rotated, and its path; the newest first."""
     found = []
     for each in (*path.parent.glob(f"{path.stem}-*{path.suffix}"), *path.parent.glob(f"{path.stem}-*{_PACKED}")):

@@ -125,7 +125,7 @@ class Policy:
                 return rule.decision
         return self.otherwise
 
-    def may_tell(self, asked: Attributes) -> bool:
+    def may_log(self, asked: Attributes) -> bool:
         """Whether such a request is logged for any user, namespace or object."""
         for rule in self.rules:
             if rule.decision.level > Level.NONE and rule.may_fit(asked):

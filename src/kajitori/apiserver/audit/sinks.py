@@ -13,10 +13,10 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from kajitori.api.meta import Object
-from kajitori.apiserver.audit.event import Facts, Stage, event
+from kajitori.apiserver.audit.event import EventData, Stage, event
 from kajitori.apiserver.audit.log_file import LogFile
 from kajitori.apiserver.audit.truncation import NO_LIMITS, TOO_LARGE, Limits
-from kajitori.apiserver.outside.remote import Unanswered
+from kajitori.apiserver.outside.remote import RemoteError
 from kajitori.kit.clock import Clock
 
 log = logging.getLogger(__name__)
@@ -35,7 +35,7 @@ _COMPLAIN_EVERY_S = 60.0
 class Entry:
     """A stage of a request, not yet converted to JSON."""
 
-    facts: Facts
+    facts: EventData
     stage: Stage
     annotations: Mapping[str, str]
 
@@ -49,7 +49,7 @@ class Entry:
 
 class Sink(Protocol):
     @property
-    def losses(self) -> "Losses": ...
+    def losses(self) -> "DropCounter": ...
 
     def put(self, entry: Entry) -> bool:
         """Queues or writes the event. Returns False when the request must fail because it could not be stored. Never
@@ -59,7 +59,7 @@ class Sink(Protocol):
         """Writes the events that wait."""
 
 
-class Losses:
+class DropCounter:
     """Counts the events that one sink lost, and logs an error at most once a minute."""
 
     def __init__(self, name: str, clock: Clock) -> None:
@@ -76,7 +76,7 @@ class Losses:
             log.error("the audit %s lost %d events so far: %s", self.name, self.count, why)
 
 
-def fitting(entries: Sequence[Entry], limits: Limits, losses: Losses) -> list[Object]:
+def fitting(entries: Sequence[Entry], limits: Limits, losses: DropCounter) -> list[Object]:
     """The documents of the entries, cut to the size limit; those that are still too large are lost."""
     documents = [small for entry in entries if (small := limits.fit(entry.document())) is not None]
     if lost := len(entries) - len(documents):
@@ -102,7 +102,7 @@ class BlockingFile:
         self._clock = clock
         self._strict = strict
         self._limits = limits
-        self.losses = Losses("log", clock)
+        self.losses = DropCounter("log", clock)
 
     def put(self, entry: Entry) -> bool:
         for document in fitting([entry], self._limits, self.losses):
@@ -132,7 +132,7 @@ class BatchFile:
         self._bytes = 0
         self._some = threading.Condition()
         self._closing = False
-        self.losses = Losses("log", clock)
+        self.losses = DropCounter("log", clock)
         self._thread = threading.Thread(target=self._run, name="audit log", daemon=True)
         self._thread.start()
 
@@ -176,7 +176,7 @@ class BatchFile:
 
 class Caller(Protocol):
     async def post(self, document: Object) -> Object:
-        """Raises Unanswered."""
+        """Raises RemoteError."""
 
     async def close(self) -> None: ...
 
@@ -203,7 +203,7 @@ class Webhook:
         self._waiting: deque[Entry] = deque()
         self._bytes = 0
         self._enough = asyncio.Event()
-        self.losses = Losses("webhook", clock)
+        self.losses = DropCounter("webhook", clock)
         self._task: asyncio.Task[None] | None = None
 
     def put(self, entry: Entry) -> bool:
@@ -257,5 +257,5 @@ class Webhook:
         document: Object = {"kind": "EventList", "apiVersion": "audit.k8s.io/v1", "metadata": {}, "items": items}
         try:
             await self._caller.post(document)
-        except Unanswered as error:
+        except RemoteError as error:
             self.losses.add(len(items), str(error))

@@ -83,12 +83,12 @@ class FrontProxies:
         certificate, headers = credentials.certificate, credentials.headers
         if certificate is None or not any(headers.get(name) for name in self._names.user):
             return None
-        period = self._remembered.get(certificate) or self._judged(certificate, credentials.chain)
+        period = self._remembered.get(certificate) or self._verify(certificate, credentials.chain)
         if period is None or not period[0] <= self._clock.now() <= period[1]:
             return None
         return self._names.user_of(headers)
 
-    def _judged(self, certificate: bytes, chain: tuple[bytes, ...]) -> Period | None:
+    def _verify(self, certificate: bytes, chain: tuple[bytes, ...]) -> Period | None:
         try:
             name, period = client_name(certificate), self._anchors.period_of(chain)
         except Exception:  # the parser raises many kinds of errors for malformed fields

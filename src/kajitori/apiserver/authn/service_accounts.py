@@ -39,7 +39,7 @@ NODE_NAME, _NODE_UID = "authentication.kubernetes.io/node-name", "authentication
 _INVALIDATED = "service account token has been invalidated"
 
 
-class NotHeld(Unauthorized):
+class InvalidToken(Unauthorized):
     """One of our own tokens that is invalid. A TokenReview gives the reason; the client only gets the general answer
     for wrong credentials."""
 
@@ -199,7 +199,9 @@ class ServiceAccountAuthenticator:
         named, wanted = claims.get("aud") or (), audiences or self.audiences
         shared = tuple(audience for audience in named if audience in wanted)
         if not shared:
-            raise NotHeld(f"token audiences {go_list(named)} is invalid for the target audiences {go_list(wanted)}")
+            raise InvalidToken(
+                f"token audiences {go_list(named)} is invalid for the target audiences {go_list(wanted)}"
+            )
         user = await self._bound_user(claims)
         if not audiences:
             begins_s, ends_s = claims.get("nbf", 0) - LEEWAY_S, claims.get("exp", 0) + LEEWAY_S
@@ -227,9 +229,9 @@ class ServiceAccountAuthenticator:
         # A legacy token has neither time; a bound one always has both.
         if claims["iss"] != LEGACY_ISSUER:
             if now > claims.get("exp", 0) + LEEWAY_S:
-                raise NotHeld("service account token has expired")
+                raise InvalidToken("service account token has expired")
             if now + LEEWAY_S < claims.get("nbf", 0):
-                raise NotHeld("service account token is not valid yet")
+                raise InvalidToken("service account token is not valid yet")
         return claims
 
     def _signed(self, token: str) -> Object:
@@ -244,7 +246,7 @@ class ServiceAccountAuthenticator:
                 return claims
             except (jwt.PyJWTError, RecursionError):
                 continue
-        raise NotHeld("go-jose/go-jose: error in cryptographic primitive")
+        raise InvalidToken("go-jose/go-jose: error in cryptographic primitive")
 
     async def _bound_user(self, claims: Object) -> User:
         for bound in _bound_by(claims):
@@ -273,7 +275,7 @@ class ServiceAccountAuthenticator:
         secret = await self._find(core.SECRET, secret_name, namespace)
         stored = (secret.get("data") or {}).get("token", "")
         if is_deleting(secret) or base64.b64decode(stored) != token.encode():
-            raise NotHeld(_INVALIDATED)
+            raise InvalidToken(_INVALIDATED)
         await self._live(_Bound(core.SERVICE_ACCOUNT, account["name"], namespace, account["uid"]))
         return service_account_user(namespace, account["name"], account["uid"], {})
 
@@ -281,13 +283,13 @@ class ServiceAccountAuthenticator:
         found = await self._find(bound.resource, bound.name, bound.namespace, bound.uid)
         deleted = found["metadata"].get("deletionTimestamp")
         if deleted and parse_timestamp(deleted) + _DELETION_LEEWAY_S < self._clock.now():
-            raise NotHeld(_INVALIDATED)
+            raise InvalidToken(_INVALIDATED)
         if uid_of(found) != bound.uid:
             kind = bound.resource.kind.lower()
             claim = f"service account {kind} ref claim"
             if bound.resource is core.SERVICE_ACCOUNT:
                 kind, claim = "service account", "claim"
-            raise NotHeld(f"{kind} UID ({uid_of(found)}) does not match {claim} ({bound.uid})")
+            raise InvalidToken(f"{kind} UID ({uid_of(found)}) does not match {claim} ({bound.uid})")
 
     async def _find(self, resource: Resource, name: str, namespace: str, uid: str = "") -> Object:
         """Gets an object from memory, or from the store if memory may lag behind a newly made token."""
@@ -298,7 +300,7 @@ class ServiceAccountAuthenticator:
             return await self._objects.get(resource, name, namespace)
         except NotFound as error:
             gone = error.message if resource is core.SERVICE_ACCOUNT else _INVALIDATED
-            raise NotHeld(gone) from None
+            raise InvalidToken(gone) from None
 
 
 def service_account_user(namespace: str, name: str, uid: str, extra: dict[str, tuple[str, ...]]) -> User:

@@ -8,7 +8,7 @@ from typing import Any, Protocol
 from kajitori.api.errors import Unauthorized
 from kajitori.api.meta import Object
 from kajitori.apiserver.authn.chain import Found
-from kajitori.apiserver.outside.remote import Answers, Unanswered
+from kajitori.apiserver.outside.remote import Answers, RemoteError
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.kit.clock import Clock
 
@@ -21,7 +21,7 @@ TOKEN_BYTES_MAX = 16 << 10
 
 class Caller(Protocol):
     async def post(self, document: Object) -> Object:
-        """Sends a review and returns the response. Raises Unanswered."""
+        """Sends a review and returns the response. Raises RemoteError."""
 
 
 class WebhookTokens:
@@ -45,7 +45,7 @@ class WebhookTokens:
 
         try:
             (found,) = await self._answers.of(question, ask)
-        except Unanswered as error:
+        except RemoteError as error:
             log.warning("the authentication webhook did not respond: %s", error)
             raise Unauthorized() from error
         return found
@@ -56,7 +56,7 @@ class WebhookTokens:
         answer = await self._caller.post(review)
         status = answer.get("status")
         if not isinstance(status, dict):
-            raise Unanswered("the response has no status")
+            raise RemoteError("the response has no status")
         if status.get("authenticated") is not True:
             return None
         told = status.get("audiences")
@@ -68,13 +68,13 @@ class WebhookTokens:
 
 
 def user_of(info: Any) -> User:
-    """The user for a UserInfo. Raises Unanswered if it is malformed."""
+    """The user for a UserInfo. Raises RemoteError if it is malformed."""
     if not isinstance(info, dict) or not isinstance(info.get("username"), str) or not info["username"]:
-        raise Unanswered("the user in the response has no name")
+        raise RemoteError("the user in the response has no name")
     groups = info.get("groups") or []
     extra = info.get("extra") or {}
     if not isinstance(groups, list) or not isinstance(extra, dict):
-        raise Unanswered("groups or extra in the response have the wrong type")
+        raise RemoteError("groups or extra in the response have the wrong type")
     return User(
         info["username"],
         tuple(str(group) for group in groups),

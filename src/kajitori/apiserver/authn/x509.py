@@ -44,7 +44,7 @@ class CertificateAuthenticator:
         found = self._cached.get(certificate)
         if found is None:
             try:
-                found = self._judged(certificate, chain)
+                found = self._verify(certificate, chain)
             except Exception as error:  # the parser raises many kinds of errors for malformed fields
                 raise Unauthorized() from error
             self._cached[certificate] = found
@@ -55,7 +55,7 @@ class CertificateAuthenticator:
             raise Unauthorized()
         return user
 
-    def _judged(self, certificate: bytes, chain: tuple[bytes, ...]) -> tuple[User, float, float]:
+    def _verify(self, certificate: bytes, chain: tuple[bytes, ...]) -> tuple[User, float, float]:
         user, period = _read(certificate), self._anchors.period_of(chain)
         if period is None or chain[0] != certificate:
             raise Unacceptable("signed by another CA")

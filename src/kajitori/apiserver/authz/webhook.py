@@ -11,7 +11,7 @@ from typing import Protocol
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object
 from kajitori.api.selectors import parse_field_selector, parse_label_selector
-from kajitori.apiserver.outside.remote import Answers, Unanswered
+from kajitori.apiserver.outside.remote import Answers, RemoteError
 from kajitori.apiserver.requests.interfaces import Attributes, Verdict
 from kajitori.kit.clock import Clock
 
@@ -25,7 +25,7 @@ _REMEMBERED_CHARS_MAX = 10_000
 
 class Caller(Protocol):
     async def post(self, document: Object) -> Object:
-        """Sends a review and returns the response. Raises Unanswered."""
+        """Sends a review and returns the response. Raises RemoteError."""
 
 
 Condition = Callable[[Object], bool]
@@ -68,7 +68,7 @@ class WebhookAuthorizer:
 
         try:
             return await self._answers.of(attributes_key(attributes), post)
-        except Unanswered as error:
+        except RemoteError as error:
             log.warning("the authorization webhook %s did not respond: %s", self._policy.name, error)
             return self._policy.on_failure, ""
 
@@ -90,7 +90,7 @@ class WebhookAuthorizer:
         answer = await self._caller.post(review)
         status = answer.get("status")
         if not isinstance(status, dict):
-            raise Unanswered("the response has no status")
+            raise RemoteError("the response has no status")
         reason = str(status.get("reason") or "")
         if status.get("denied") is True:
             return Verdict.DENY, reason

@@ -53,7 +53,7 @@ log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Place:
+class ServerLocation:
     """Where this server is. `server` returns the `HOST:PORT` for other machines, or nothing while it is not known;
     `endpoint` is the address for pods, empty for a server that they cannot reach."""
 
@@ -63,10 +63,10 @@ class Place:
     server: Callable[[], str]
 
 
-class Presence:
+class ServerRegistration:
     """`run` announces this server until cancelled, `leave` takes the announcement back."""
 
-    def __init__(self, objects: Objects, clock: Clock, place: Place, rng: random.Random | None = None) -> None:
+    def __init__(self, objects: Objects, clock: Clock, place: ServerLocation, rng: random.Random | None = None) -> None:
         self._objects = objects
         self._clock = clock
         self._place = place

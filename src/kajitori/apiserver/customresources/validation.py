@@ -110,7 +110,7 @@ class CustomValidation:
         if self._only_fixes_spec and (old is None or same_json(new.get("spec"), old.get("spec"))):
             return []  # so the GatewayClass of an idle cluster does not load CEL
         from kajitori.api.cel import rules
-        from kajitori.api.cel.errors import PATIENCE, Unfinished
+        from kajitori.api.cel.errors import EVENT_LOOP_COST_MAX, SoftLimitReached
 
         hurried = in_a_hurry()
         if self._level is None:
@@ -120,8 +120,8 @@ class CustomValidation:
         if self._level is None or not hurried:
             return [] if self._level is None else rules.validate(self._level, new, old)
         try:
-            return rules.validate(self._level, new, old, patience=PATIENCE)
-        except Unfinished:
+            return rules.validate(self._level, new, old, patience=EVENT_LOOP_COST_MAX)
+        except SoftLimitReached:
             raise TakesLong from None
 
 

@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.apiserver.encryption.providers import KEYED, CannotSeal, Identity, Provider, WrongKey
+from kajitori.apiserver.encryption.providers import KEYED, EncryptionUnavailable, Identity, Provider, WrongKey
 from kajitori.apiserver.store.documents import SEALED
 from kajitori.configuration.section import BadConfiguration, Section
 
@@ -33,14 +33,14 @@ class KmsSettings:
         return _KMS + f"{self.name}:".encode()
 
 
-class Planned:
+class PlaceholderProvider:
     """Takes the place of a KMS plugin while a file is only checked."""
 
     def __init__(self, settings: KmsSettings) -> None:
         self.prefix = settings.prefix
 
     def seal(self, value: bytes, place: bytes) -> bytes:
-        raise CannotSeal("not connected")
+        raise EncryptionUnavailable("not connected")
 
     def open(self, sealed: bytes, place: bytes) -> bytes:
         raise WrongKey("not connected")
@@ -133,7 +133,7 @@ class Encryption:
         return None
 
 
-def read_encryption(path: Path, kms: Callable[[KmsSettings], Provider] = Planned) -> Encryption:
+def read_encryption(path: Path, kms: Callable[[KmsSettings], Provider] = PlaceholderProvider) -> Encryption:
     """`kms` makes a provider from the settings of a plugin. Raises BadConfiguration."""
     top = Section.load(path, "EncryptionConfiguration", "apiserver.config.k8s.io", ("v1",))
     top.only("apiVersion", "kind", "resources")

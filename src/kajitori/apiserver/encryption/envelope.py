@@ -25,7 +25,7 @@ _DOMAIN = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-
 
 
 @dataclass(frozen=True, slots=True)
-class Wrapped:
+class EncryptedSeed:
     """A seed as encrypted by the plugin. With `direct`, it is not a seed but the key of its values."""
 
     key_id: str
@@ -53,11 +53,11 @@ def key_id_fault(key_id: str) -> str:
     return f"the key id has {size} bytes, but the limit is {_KEY_ID_BYTES_MAX}" if size > _KEY_ID_BYTES_MAX else ""
 
 
-def wrapped(key_id: str, source: bytes, annotations: Mapping[str, bytes], direct: bool = False) -> Wrapped:
-    return Wrapped(key_id, source, tuple(sorted(annotations.items())), direct)
+def wrapped(key_id: str, source: bytes, annotations: Mapping[str, bytes], direct: bool = False) -> EncryptedSeed:
+    return EncryptedSeed(key_id, source, tuple(sorted(annotations.items())), direct)
 
 
-def packed(wrap: Wrapped, data: bytes) -> bytes:
+def packed(wrap: EncryptedSeed, data: bytes) -> bytes:
     """The envelope as it is stored."""
     kind = api.AES_GCM_KEY if wrap.direct else api.HKDF_SHA256_XNONCE_AES_GCM_SEED
     envelope = api.EncryptedObject(
@@ -70,7 +70,7 @@ def packed(wrap: Wrapped, data: bytes) -> bytes:
     return bytes(envelope.SerializeToString(deterministic=True))
 
 
-def unpacked(stored: bytes) -> tuple[Wrapped, bytes]:
+def unpacked(stored: bytes) -> tuple[EncryptedSeed, bytes]:
     """Raises WrongKey if the bytes are not a valid envelope."""
     try:
         found = api.EncryptedObject.FromString(stored)

@@ -13,10 +13,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from kajitori.apiserver.encryption.configuration import KmsSettings
-from kajitori.apiserver.encryption.envelope import Seed, Wrapped, key_id_fault, packed, unpacked
+from kajitori.apiserver.encryption.envelope import EncryptedSeed, Seed, key_id_fault, packed, unpacked
 from kajitori.apiserver.encryption.kms_service import Plugin, PluginFailed
 from kajitori.apiserver.encryption.metrics import EncryptionFigures
-from kajitori.apiserver.encryption.providers import CannotSeal, Locked, WrongKey
+from kajitori.apiserver.encryption.providers import EncryptionUnavailable, Locked, WrongKey
 from kajitori.kit.clock import Clock
 
 log = logging.getLogger(__name__)
@@ -35,7 +35,7 @@ class _Current:
     """The seed for writing, valid until `until_s` (monotonic)."""
 
     seed: Seed
-    wrap: Wrapped
+    wrap: EncryptedSeed
     until_s: float
 
 
@@ -55,8 +55,8 @@ class KmsProvider:
         self._trouble = "it has not responded yet"
         self._asked_s = -ASK_S
         self._asking = asyncio.Lock()
-        self._seeds: OrderedDict[Wrapped, Seed] = OrderedDict()
-        self._unlocking: dict[Wrapped, asyncio.Task[None]] = {}
+        self._seeds: OrderedDict[EncryptedSeed, Seed] = OrderedDict()
+        self._unlocking: dict[EncryptedSeed, asyncio.Task[None]] = {}
         self._task: asyncio.Task[None] | None = None
 
     # Provider
@@ -64,9 +64,11 @@ class KmsProvider:
     def seal(self, value: bytes, place: bytes) -> bytes:
         current = self._current
         if current is None:
-            raise CannotSeal(f"the KMS plugin {self.name} has never been ready: {self._trouble}: check the plugin")
+            raise EncryptionUnavailable(
+                f"the KMS plugin {self.name} has never been ready: {self._trouble}: check the plugin"
+            )
         if self._clock.monotonic() > current.until_s:
-            raise CannotSeal(
+            raise EncryptionUnavailable(
                 f"the KMS plugin {self.name} has not confirmed its key for {WRITES_FOR_S:.0f} s: {self._trouble}: "
                 "check the plugin"
             )
@@ -91,7 +93,7 @@ class KmsProvider:
             return False
         return wrap.key_id == current.wrap.key_id and not wrap.direct
 
-    async def _unlock(self, wrap: Wrapped) -> None:
+    async def _unlock(self, wrap: EncryptedSeed) -> None:
         """Has the plugin decrypt a seed, once for all callers that wait for it. Raises WrongKey."""
         task = self._unlocking.get(wrap)
         if task is None:
@@ -99,12 +101,12 @@ class KmsProvider:
             task.add_done_callback(lambda done: self._unlocked(wrap, done))
         await asyncio.shield(task)
 
-    def _unlocked(self, wrap: Wrapped, done: "asyncio.Task[None]") -> None:
+    def _unlocked(self, wrap: EncryptedSeed, done: "asyncio.Task[None]") -> None:
         del self._unlocking[wrap]
         if not done.cancelled():
             done.exception()  # if all callers were cancelled, nobody else retrieves the exception
 
-    async def _decrypt(self, wrap: Wrapped) -> None:
+    async def _decrypt(self, wrap: EncryptedSeed) -> None:
         self._figures.missed()
         try:
             secret = await self._plugin.decrypt(wrap)
@@ -112,7 +114,7 @@ class KmsProvider:
             raise WrongKey(f"the KMS plugin {self.name} cannot decrypt its seed: {error}") from error
         self._keep(wrap, Seed(secret, direct=wrap.direct))
 
-    def _keep(self, wrap: Wrapped, seed: Seed) -> None:
+    def _keep(self, wrap: EncryptedSeed, seed: Seed) -> None:
         self._seeds[wrap] = seed
         if len(self._seeds) > _SEEDS_MAX:
             self._seeds.popitem(last=False)
@@ -168,7 +170,7 @@ class KmsProvider:
         if fault := key_id_fault(status.key_id):
             self._figures.invalid_key_id(self.name, "too_long" if status.key_id else "empty")
             raise PluginFailed(fault)
-        self._figures.key_told(self.name, status.key_id)
+        self._figures.record_key_id(self.name, status.key_id)
         await self._write_with(status.key_id)
         if status.healthz != "ok":
             raise PluginFailed(f"it reports that it is unhealthy: {status.healthz[:200]}")

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Protocol, cast
 
-from kajitori.apiserver.encryption.envelope import Wrapped, wrapped
+from kajitori.apiserver.encryption.envelope import EncryptedSeed, wrapped
 from kajitori.apiserver.encryption.kms_api import api_pb2 as api
 
 _SERVICE = "/v2.KeyManagementService/"
@@ -30,9 +30,9 @@ class Plugin(Protocol):
 
     async def status(self) -> Status: ...
 
-    async def encrypt(self, secret: bytes) -> Wrapped: ...
+    async def encrypt(self, secret: bytes) -> EncryptedSeed: ...
 
-    async def decrypt(self, wrap: Wrapped) -> bytes: ...
+    async def decrypt(self, wrap: EncryptedSeed) -> bytes: ...
 
     async def close(self) -> None: ...
 
@@ -68,11 +68,11 @@ class GrpcPlugin:
         found = await self._call("Status", api.StatusRequest())
         return Status(found.version, found.healthz, found.key_id)
 
-    async def encrypt(self, secret: bytes) -> Wrapped:
+    async def encrypt(self, secret: bytes) -> EncryptedSeed:
         found = await self._call("Encrypt", api.EncryptRequest(plaintext=secret, uid=str(uuid.uuid4())))
         return wrapped(found.key_id, found.ciphertext, found.annotations)
 
-    async def decrypt(self, wrap: Wrapped) -> bytes:
+    async def decrypt(self, wrap: EncryptedSeed) -> bytes:
         request = api.DecryptRequest(
             ciphertext=wrap.source, uid=str(uuid.uuid4()), key_id=wrap.key_id, annotations=dict(wrap.annotations)
         )

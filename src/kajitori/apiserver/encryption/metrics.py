@@ -88,7 +88,7 @@ class EncryptionFigures:
         if len(self._used) > _KEYS_MAX:
             self._used.popitem(last=False)
 
-    def key_told(self, provider: str, key_id: str) -> None:
+    def record_key_id(self, provider: str, key_id: str) -> None:
         self._told.pop((provider, key_id), None)
         self._told[provider, key_id] = self._clock.now()
         if len(self._told) > _KEYS_MAX:

@@ -22,7 +22,7 @@ class WrongKey(Exception):
     """The value was encrypted with another key, or is damaged."""
 
 
-class CannotSeal(Exception):
+class EncryptionUnavailable(Exception):
     """The provider cannot encrypt now; the message names the provider, the reason and the remedy."""
 
 
@@ -40,7 +40,7 @@ class Provider(Protocol):
         """The first bytes of the provider's values; empty for identity."""
 
     def seal(self, value: bytes, place: bytes) -> bytes:
-        """Raises CannotSeal."""
+        """Raises EncryptionUnavailable."""
 
     def open(self, sealed: bytes, place: bytes) -> bytes:
         """`sealed` is the value without the prefix. Raises WrongKey, Locked."""

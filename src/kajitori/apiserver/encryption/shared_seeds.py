@@ -12,7 +12,7 @@ from kajitori.apiserver.siblings import Siblings
 from kajitori.storage.interface import Unavailable
 
 if TYPE_CHECKING:  # these modules need gRPC
-    from kajitori.apiserver.encryption.envelope import Wrapped
+    from kajitori.apiserver.encryption.envelope import EncryptedSeed
     from kajitori.apiserver.encryption.kms_service import Plugin, Status
 
 _SEEDS_MAX = 4096
@@ -50,12 +50,12 @@ class SharingPlugin:
     async def status(self) -> "Status":
         return await self._plugin.status()
 
-    async def encrypt(self, secret: bytes) -> "Wrapped":
+    async def encrypt(self, secret: bytes) -> "EncryptedSeed":
         wrap = await self._plugin.encrypt(secret)
         self._seeds.keep(self._key(wrap), secret)
         return wrap
 
-    async def decrypt(self, wrap: "Wrapped") -> bytes:
+    async def decrypt(self, wrap: "EncryptedSeed") -> bytes:
         secret = await self._seeds.find(self._key(wrap)) or await self._plugin.decrypt(wrap)
         self._seeds.keep(self._key(wrap), secret)
         return secret
@@ -63,5 +63,5 @@ class SharingPlugin:
     async def close(self) -> None:
         await self._plugin.close()
 
-    def _key(self, wrap: "Wrapped") -> _Key:
+    def _key(self, wrap: "EncryptedSeed") -> _Key:
         return self._address, wrap.key_id, wrap.source, wrap.annotations

@@ -9,7 +9,7 @@ from typing import Any, Protocol, runtime_checkable
 
 from kajitori.apiserver.encryption.configuration import Encryption, Transformer, Unreadable, sealed_prefix
 from kajitori.apiserver.encryption.metrics import EncryptionFigures
-from kajitori.apiserver.encryption.providers import CannotSeal, Locked, WrongKey
+from kajitori.apiserver.encryption.providers import EncryptionUnavailable, Locked, WrongKey
 from kajitori.apiserver.requests.origin import REWRITE_NOTE
 from kajitori.apiserver.store.documents import ROOT
 from kajitori.configuration.section import BadConfiguration
@@ -209,7 +209,7 @@ class EncryptedStorage:
         began_s = self._clock.monotonic()
         try:
             sealed = transformer.seal(change.value, change.key)
-        except CannotSeal as error:
+        except EncryptionUnavailable as error:
             self._figures.failed("to_storage", resource, prefix)
             raise Unavailable(f"{change.key} cannot be encrypted: {error}") from error
         self._figures.transformed("to_storage", resource, prefix, self._clock.monotonic() - began_s)

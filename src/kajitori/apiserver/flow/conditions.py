@@ -44,7 +44,7 @@ class DanglingConditions:
     async def _write(self) -> None:
         for schema in list(self._objects.cached_list(FLOW_SCHEMA)):
             wanted = self._condition(level_name(schema))
-            if _says(schema, wanted):
+            if _has_condition(schema, wanted):
                 continue
             try:
                 await self._objects.update(FLOW_SCHEMA, name_of(schema), "", partial(_with, wanted))
@@ -65,7 +65,7 @@ class DanglingConditions:
         }
 
 
-def _says(schema: Object, wanted: Object) -> bool:
+def _has_condition(schema: Object, wanted: Object) -> bool:
     for found in (schema.get("status") or {}).get("conditions") or ():
         if found.get("type") == _TYPE:
             return all(found.get(field) == wanted[field] for field in ("status", "reason", "message"))
@@ -73,7 +73,7 @@ def _says(schema: Object, wanted: Object) -> bool:
 
 
 def _with(wanted: Object, schema: Object) -> Object:
-    if _says(schema, wanted):
+    if _has_condition(schema, wanted):
         return schema
     status = schema.get("status") or {}
     others = []

@@ -22,10 +22,10 @@ from kajitori.apiserver.flow.configuration import Configuration, level_name
 from kajitori.apiserver.flow.level import Level
 from kajitori.apiserver.flow.limits import allocate
 from kajitori.apiserver.flow.matching import distinguisher
-from kajitori.apiserver.flow.queues import Waiting, deal
+from kajitori.apiserver.flow.queues import QueuedRequest, deal
 from kajitori.apiserver.flow.retry_after import RetryAfter
 from kajitori.apiserver.flow.shared_level import SharedLevel
-from kajitori.apiserver.flow.tally import Tally
+from kajitori.apiserver.flow.tally import SchemaCounters
 from kajitori.apiserver.requests.interfaces import Attributes, Objects
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.siblings import Siblings
@@ -53,7 +53,7 @@ class Flow:
 
     __slots__ = ("headers", "identity", "level", "lines", "tally")
 
-    def __init__(self, level: Level, tally: Tally, identity: str, schema_uid: str) -> None:
+    def __init__(self, level: Level, tally: SchemaCounters, identity: str, schema_uid: str) -> None:
         self.level, self.tally, self.identity = level, tally, identity
         self.headers = (
             ("X-Kubernetes-PF-FlowSchema-UID", schema_uid),
@@ -89,7 +89,7 @@ class FlowControl:
         self._poll_timer: Timer | None = None
         self._timer: Timer | None = None
         self._next_turn = next_turn
-        self.tallies: dict[tuple[str, str], Tally] = {}
+        self.tallies: dict[tuple[str, str], SchemaCounters] = {}
         """The counts by names of level and schema."""
         self.reading = self.mutating = 0
         self.configuration = Configuration(
@@ -125,7 +125,7 @@ class FlowControl:
         level, name = self.configuration.levels[level_name(schema)], name_of(schema)
         tally = self.tallies.get((level.name, name))
         if tally is None:
-            tally = self.tallies[level.name, name] = Tally()
+            tally = self.tallies[level.name, name] = SchemaCounters()
         identity = f"{name}\0{distinguisher(schema['spec'], asked)}"
         return Flow(level, tally, identity, schema["metadata"].get("uid", ""))
 
@@ -152,7 +152,7 @@ class FlowControl:
         self._count(flow.tally, width, mutating)
         return True
 
-    def _count(self, tally: Tally, width: int, mutating: bool) -> None:
+    def _count(self, tally: SchemaCounters, width: int, mutating: bool) -> None:
         tally.dispatched += 1
         tally.executing += 1
         tally.seats += width
@@ -161,14 +161,14 @@ class FlowControl:
         else:
             self.reading += 1
 
-    async def wait(self, flow: Flow, width: int, mutating: bool) -> Waiting:
+    async def wait(self, flow: Flow, width: int, mutating: bool) -> QueuedRequest:
         """Waits for a seat, after `enter` found none. Raises TooManyRequests."""
         level, tally = flow.level, flow.tally
         self._short()
         if self.enter(flow, width, mutating):
-            return Waiting("", width, self._clock.monotonic(), None)
+            return QueuedRequest("", width, self._clock.monotonic(), None)
         owner: Future = asyncio.get_running_loop().create_future()
-        waiting = Waiting(flow.identity, width, self._clock.monotonic(), owner)
+        waiting = QueuedRequest(flow.identity, width, self._clock.monotonic(), owner)
         hand = deal(flow.identity, level.shape) if level.shape is not None else ()
         if reason := level.refuses(waiting, hand):
             raise self._refuse(flow, reason)
@@ -195,7 +195,7 @@ class FlowControl:
         self._count(tally, width, mutating)
         return waiting
 
-    def leave(self, flow: Flow, width: int, mutating: bool, waited: Waiting | None) -> None:
+    def leave(self, flow: Flow, width: int, mutating: bool, waited: QueuedRequest | None) -> None:
         tally = flow.tally
         tally.executing -= 1
         tally.seats -= width
@@ -275,8 +275,8 @@ class FlowControl:
                 return elapsed_s
             self._divided_s[0] = now_s
             is_recent = elapsed_s <= 10 * DIVIDE_EVERY_S  # older demand is ignored
-            wishes = [level.wish(0.5 ** (elapsed_s / _HALF_LIFE_S) if is_recent else 0.0) for level in levels]
-            for level, seats in zip(levels, allocate(self._total, wishes), strict=True):
+            demands = [level.demand_of(0.5 ** (elapsed_s / _HALF_LIFE_S) if is_recent else 0.0) for level in levels]
+            for level, seats in zip(levels, allocate(self._total, demands), strict=True):
                 level.grant(seats)
         for level in levels:
             self._dispatch(level)

@@ -4,8 +4,8 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from kajitori.api.meta import Object
-from kajitori.apiserver.flow.limits import SeatLimits, Wish
-from kajitori.apiserver.flow.queues import FairQueues, QueueShape, Waiting
+from kajitori.apiserver.flow.limits import Demand, SeatLimits
+from kajitori.apiserver.flow.queues import FairQueues, QueuedRequest, QueueShape
 
 UNLIMITED = 1 << 30
 _DEFAULT_SHAPE = QueueShape(64, 8, 50)
@@ -65,16 +65,16 @@ class Level:
     def publish(self) -> None:
         """Shows the seats in use and the waiting requests to the server's other processes, if it has any."""
 
-    def wish(self, keep: float) -> Wish:
+    def demand_of(self, keep: float) -> Demand:
         """Begins a new period. `keep` is the weight of earlier periods; with 0, only the present demand counts."""
         peak, self.peak = max(self.peak if keep else 0, self.demand), self.in_use
-        return self._wish(peak, keep)
+        return self._demand_of(peak, keep)
 
-    def _wish(self, peak: int, keep: float) -> Wish:
+    def _demand_of(self, peak: int, keep: float) -> Demand:
         self.smoothed = max(float(peak), keep * self.smoothed + (1 - keep) * peak)
         lower = max(self.seats.lower, min(self.seats.nominal, peak))
         self.target = max(self.smoothed, lower)
-        return Wish(self.target, lower, self.seats.upper)
+        return Demand(self.target, lower, self.seats.upper)
 
     def grant(self, seats: int) -> None:
         self.limit = seats
@@ -82,13 +82,13 @@ class Level:
     def current(self) -> Current:
         return Current(self.seats.nominal if self.exempt else self.limit, self.peak, self.smoothed, self.target)
 
-    def refuses(self, waiting: Waiting, hand: tuple[int, ...]) -> str:
+    def refuses(self, waiting: QueuedRequest, hand: tuple[int, ...]) -> str:
         """Queues the request. If that is not possible, returns why, in upstream's word; "" if it was queued."""
         if self.shape is None:
             return "concurrency-limit"
         return "" if self.queues.join(waiting, hand, self.shape.length_max) else "queue-full"
 
-    def admitted(self) -> Iterator[Waiting]:
+    def admitted(self) -> Iterator[QueuedRequest]:
         """Gives seats to waiting requests, one after the other in their order, as long as there are enough."""
         while (first := self.queues.first()) is not None and self.claim(first.width):
             self.queues.take(first)

@@ -48,7 +48,7 @@ def _default_shares(spec: Object) -> int:
     return 30 if spec.get("type") == "Limited" else 0
 
 
-class Wish(NamedTuple):
+class Demand(NamedTuple):
     """The seats that a level could use, and the bounds of what it gets."""
 
     target: float
@@ -56,7 +56,7 @@ class Wish(NamedTuple):
     upper: float
 
 
-def allocate(total: int, wishes: Sequence[Wish]) -> list[int]:
+def allocate(total: int, wishes: Sequence[Demand]) -> list[int]:
     """Divides seats in proportion to the targets, within the bounds of each level. The sum is `total` as far as the
     bounds allow.
 

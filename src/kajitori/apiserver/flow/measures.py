@@ -5,7 +5,7 @@ from functools import partial
 
 from kajitori.apiserver.flow.control import FlowControl
 from kajitori.apiserver.flow.level import Level
-from kajitori.apiserver.flow.tally import LENGTH_BUCKETS, WAIT_BUCKETS_S, Tally
+from kajitori.apiserver.flow.tally import LENGTH_BUCKETS, WAIT_BUCKETS_S, SchemaCounters
 from kajitori.kit.exposition import Distribution, Family, Labels, Sample
 
 _PREFIX = "apiserver_flowcontrol_"
@@ -26,7 +26,7 @@ _OF_LEVEL: tuple[tuple[str, str, Callable[[Level], float]], ...] = (
     ),
     ("demand_seats_smoothed", "Demand, smoothed.", lambda level: level.current().smoothed),
 )
-_OF_SCHEMA: tuple[tuple[str, str, Callable[[Tally], float]], ...] = (
+_OF_SCHEMA: tuple[tuple[str, str, Callable[[SchemaCounters], float]], ...] = (
     ("current_inqueue_requests", "Requests in queues.", lambda tally: tally.waiting),
     ("current_inqueue_seats", "Seats requested by queued requests.", lambda tally: tally.waiting_seats),
     ("current_executing_requests", "Requests being executed.", lambda tally: tally.executing),
@@ -64,12 +64,12 @@ def _levels(control: FlowControl, value: Callable[[Level], float]) -> list[Sampl
     return [({"priority_level": name}, value(level)) for name, level in control.configuration.levels.items()]
 
 
-def _labelled(control: FlowControl) -> Iterator[tuple[Labels, Tally]]:
+def _labelled(control: FlowControl) -> Iterator[tuple[Labels, SchemaCounters]]:
     for (level, schema), tally in control.tallies.items():
         yield {"flow_schema": schema, "priority_level": level}, tally
 
 
-def _schemas(control: FlowControl, value: Callable[[Tally], float]) -> list[Sample]:
+def _schemas(control: FlowControl, value: Callable[[SchemaCounters], float]) -> list[Sample]:
     return [(labels, value(tally)) for labels, tally in _labelled(control)]
 
 

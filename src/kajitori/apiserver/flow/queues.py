@@ -26,7 +26,7 @@ class QueueShape(NamedTuple):
 
 
 @dataclass(eq=False, slots=True)
-class Waiting:
+class QueuedRequest:
     """One waiting request. `owner` is for the caller, and not used here."""
 
     schema: str
@@ -55,14 +55,14 @@ class FairQueues:
     """The queues of one level. At most `queues * length_max` requests wait."""
 
     def __init__(self) -> None:
-        self._lines: dict[int, deque[Waiting]] = {}
+        self._lines: dict[int, deque[QueuedRequest]] = {}
         self._seats: dict[int, int] = {}
         self._tags: dict[int, float] = {}
         self._now = 0.0
         self.waiting = 0
         self.seats = 0
 
-    def join(self, waiting: Waiting, hand: tuple[int, ...], length_max: int) -> bool:
+    def join(self, waiting: QueuedRequest, hand: tuple[int, ...], length_max: int) -> bool:
         """Adds the request to the queue of the hand with the least work. False if that queue is full."""
         queue = min(hand, key=lambda q: (self._seats.get(q, 0), self._tags.get(q, 0.0)))
         line = self._lines.get(queue)
@@ -79,19 +79,19 @@ class FairQueues:
     def length(self, queue: int) -> int:
         return len(self._lines.get(queue, ()))
 
-    def first(self) -> Waiting | None:
+    def first(self) -> QueuedRequest | None:
         """The request that runs next."""
         if not self._lines:
             return None
         return self._lines[min(self._lines, key=self._tags.__getitem__)][0]
 
-    def take(self, waiting: Waiting) -> None:
+    def take(self, waiting: QueuedRequest) -> None:
         """Removes the request that `first` returned, because it will run now."""
         self._now = self._tags[waiting.queue]
         self._tags[waiting.queue] += waiting.width * ESTIMATED_S
         self.leave(waiting)
 
-    def leave(self, waiting: Waiting) -> None:
+    def leave(self, waiting: QueuedRequest) -> None:
         """Removes a request that runs now, or that stopped waiting."""
         waiting.queued = False
         line = self._lines[waiting.queue]
@@ -100,7 +100,7 @@ class FairQueues:
             del self._lines[waiting.queue]
         self._count(waiting, -1)
 
-    def finished(self, waiting: Waiting, duration_s: float) -> None:
+    def finished(self, waiting: QueuedRequest, duration_s: float) -> None:
         """Replaces the estimated duration of a request by the real one."""
         if waiting.queue in self._tags:
             self._tags[waiting.queue] += waiting.width * (duration_s - ESTIMATED_S)
@@ -113,12 +113,12 @@ class FairQueues:
         self._tags.clear()
         self._now = 0.0
 
-    def _count(self, waiting: Waiting, sign: int) -> None:
+    def _count(self, waiting: QueuedRequest, sign: int) -> None:
         self.waiting += sign
         self.seats += sign * waiting.width
         self._seats[waiting.queue] = self._seats.get(waiting.queue, 0) + sign * waiting.width
 
-    def lines(self) -> Iterator[tuple[int, list[Waiting], float]]:
+    def lines(self) -> Iterator[tuple[int, list[QueuedRequest], float]]:
         """Index, waiting requests and virtual time of each queue that is not empty."""
         for queue, line in sorted(self._lines.items()):
             yield queue, list(line), self._tags[queue]

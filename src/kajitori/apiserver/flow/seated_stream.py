@@ -5,7 +5,7 @@ from contextlib import suppress
 
 from kajitori.api.errors import TooManyRequests
 from kajitori.apiserver.flow.control import Flow, FlowControl
-from kajitori.apiserver.flow.queues import Waiting
+from kajitori.apiserver.flow.queues import QueuedRequest
 from kajitori.kit.clock import Clock, Timer
 
 SEATED_FROM_BYTES = 64 << 20
@@ -20,7 +20,9 @@ RETRY_S = 1.0
 class SeatedStream:
     """Takes over the seats of a request, in place of its call of `FlowControl.leave`."""
 
-    def __init__(self, control: FlowControl, clock: Clock, flow: Flow, width: int, waited: Waiting | None) -> None:
+    def __init__(
+        self, control: FlowControl, clock: Clock, flow: Flow, width: int, waited: QueuedRequest | None
+    ) -> None:
         self._control = control
         self._clock = clock
         self._flow = flow

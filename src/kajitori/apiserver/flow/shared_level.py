@@ -4,7 +4,7 @@ from contextlib import suppress
 
 from kajitori.api.meta import Object
 from kajitori.apiserver.flow.level import Current, Level
-from kajitori.apiserver.flow.limits import SeatLimits, Wish
+from kajitori.apiserver.flow.limits import Demand, SeatLimits
 from kajitori.apiserver.seat_table import LIMIT, NOMINAL, PEAK, SMOOTHED, TARGET, Row, SeatTable, key_of_level
 
 _RESERVED_PART = 4
@@ -75,14 +75,14 @@ class SharedLevel(Level):
                 found.lacking[column] = max(self.in_use + first.width - self.limit, 0) - taken if first else 0
                 found.turn[column] = (found.turn[column] or max(found.turn) + 1) if first else 0
 
-    def wish(self, keep: float) -> Wish:
+    def demand_of(self, keep: float) -> Demand:
         """Needs the lock, as `grant` does."""
         if (row := self._find_row()) is None:
-            return self._wish(0, keep)
+            return self._demand_of(0, keep)
         common = sum(row.taken) + sum(row.queued)
         peak = max(row.level[PEAK] if keep else 0, self._lacked, common and self._reserved + common)
         self.smoothed, row.level[PEAK], self._lacked = row.level[SMOOTHED], 0, 0.0
-        return self._wish(int(peak), keep)
+        return self._demand_of(int(peak), keep)
 
     def grant(self, seats: int) -> None:
         if (row := self._find_row()) is not None:

@@ -6,7 +6,7 @@ WAIT_BUCKETS_S = (0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30)
 LENGTH_BUCKETS = (0, 10, 25, 50, 100, 250, 500, 1000)
 
 
-class Tally:
+class SchemaCounters:
     __slots__ = (
         "dispatched",
         "executing",

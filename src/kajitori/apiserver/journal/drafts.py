@@ -30,7 +30,7 @@ class Drafts:
 
     def __init__(self, journal_bytes: int) -> None:
         self._block_bytes = min(journal_bytes // 64, _BLOCK_BYTES_MAX)
-        self._noise = _Noise(journal_bytes)
+        self._noise = _HeavyHitters(journal_bytes)
         self._open: dict[str, Block] = {}
         """The blocks that take more entries, by key prefix or by the key of a noisy object."""
         self._blocks: list[Block] = []
@@ -85,7 +85,7 @@ class Drafts:
         return block
 
 
-class _Noise:
+class _HeavyHitters:
     """Finds the objects that account for at least 1/16 of the updated bytes in a window of 1/16 of the journal."""
 
     def __init__(self, journal_bytes: int) -> None:

@@ -114,7 +114,7 @@ class Metrics(Figures):
             labels = (_VERBS.get(info.verb, "CONNECT"), info.group, info.version, info.resource, info.subresource)
             self._aborted.add(*labels, _scope(info))
 
-    def asked_who(self, duration_s: float) -> None:
+    def observe_authentication(self, duration_s: float) -> None:
         """Records the duration of an authentication that was not answered from memory."""
         self._who_s[bisect_left(ACCESS_BUCKETS_S, duration_s)] += 1
         self._who_sum_s += duration_s

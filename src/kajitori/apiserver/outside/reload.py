@@ -25,7 +25,7 @@ from kajitori.kit.series import Counter
 
 log = logging.getLogger(__name__)
 
-LOOK_S = 60.0
+POLL_INTERVAL_S = 60.0
 SETTLE_S = 0.2
 """Pause between the first sign of a change and the check: files that belong together are written one after the
 other."""
@@ -103,7 +103,7 @@ class Reload:
         with contextlib.suppress(OSError):
             self._seen, self._content = self._stats(), self._read()
 
-    def doubt_since(self, read_s: float) -> None:
+    def recheck_since(self, read_s: float) -> None:
         """The files were read at this time or later. If one has changed since, the next check takes them up again."""
         with contextlib.suppress(OSError):
             if any(path.stat().st_ctime >= read_s - _FILE_TIME_S for path in self.files):
@@ -115,7 +115,7 @@ class Reload:
     def _read(self) -> list[bytes]:
         return [path.read_bytes() for path in self.files]
 
-    async def look(self) -> None:
+    async def check(self) -> None:
         try:
             seen = self._stats()
             if seen == self._seen:
@@ -156,21 +156,21 @@ class Reloader:
         except OSError as error:
             log.warning("file changes are detected only once a minute: %s", error)
             while True:
-                await self._clock.sleep(LOOK_S)
-                await self._look()
+                await self._clock.sleep(POLL_INTERVAL_S)
+                await self._check_all()
         with watch:
-            await self._look()
+            await self._check_all()
             while True:
-                timer = self._clock.call_later(LOOK_S, watch.wake)
+                timer = self._clock.call_later(POLL_INTERVAL_S, watch.wake)
                 await watch.wait()
                 timer.cancel()
                 await self._clock.sleep(SETTLE_S)
-                await self._look()
+                await self._check_all()
 
-    async def _look(self) -> None:
+    async def _check_all(self) -> None:
         for reload in self._reloads:
             try:
-                await reload.look()
+                await reload.check()
             except asyncio.CancelledError:
                 raise
             except Exception:

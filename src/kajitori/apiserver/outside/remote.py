@@ -28,7 +28,7 @@ _ATTEMPTS, _PAUSE_S = 3, 0.25
 _AGAIN = frozenset((429, 500, 502, 503, 504))
 
 
-class Unanswered(Exception):
+class RemoteError(Exception):
     """The other server gave no usable answer; the message says why."""
 
 
@@ -46,7 +46,7 @@ class ReviewCaller:
         self._clock = clock
 
     async def post(self, document: Object) -> Object:
-        """The response's document. Raises Unanswered."""
+        """The response's document. Raises RemoteError."""
         body, failure = orjson.dumps(document), ""
         for attempt in range(_ATTEMPTS):
             if attempt:
@@ -61,7 +61,7 @@ class ReviewCaller:
             failure = f"{self._transport.address} responded with {answer.status}"
             if answer.status not in _AGAIN:
                 break
-        raise Unanswered(failure)
+        raise RemoteError(failure)
 
     async def close(self) -> None:
         await self._transport.close()
@@ -71,7 +71,7 @@ def _document(body: bytes) -> Object:
     try:
         return json_object(body)
     except ValueError as error:
-        raise Unanswered(str(error)) from error
+        raise RemoteError(str(error)) from error
 
 
 class Answers(Generic[T]):

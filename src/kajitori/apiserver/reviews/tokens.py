@@ -7,7 +7,7 @@ from kajitori.api.errors import BadRequest, Unauthorized
 from kajitori.api.meta import Object
 from kajitori.api.times import timestamp
 from kajitori.apiserver.authn.chain import AuthenticatorChain
-from kajitori.apiserver.authn.service_accounts import NotHeld
+from kajitori.apiserver.authn.service_accounts import InvalidToken
 from kajitori.apiserver.authn.user_info import user_info
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, RequestContext
@@ -41,7 +41,7 @@ class IdentityReviews:
                 spec["token"], tuple(spec.get("audiences") or ())
             )
             status = {"authenticated": True, "user": user_info(user), "audiences": list(audiences)}
-        except NotHeld as refused:
+        except InvalidToken as refused:
             status = {"user": {}, "error": f"[{_INVALID}, {refused.why}]"}
         except Unauthorized:
             status = {"user": {}, "error": _INVALID}

@@ -17,9 +17,9 @@ from kajitori.api.meta import Object, name_of, uid_of
 from kajitori.api.services import node_ports, wants_node_ports
 from kajitori.apiserver.requests.hooks import RestHooks, WriteContext
 from kajitori.apiserver.requests.interfaces import Objects
-from kajitori.apiserver.services.claims import Claim, Lost, Numbers, ServiceClaims
+from kajitori.apiserver.services.claims import AlreadyClaimed, Claim, Numbers, ServiceClaims
 from kajitori.apiserver.services.cluster_ips import ClusterIps, addresses_of
-from kajitori.apiserver.services.number_pool import Exhausted, NumberPool, Span, Taken, band
+from kajitori.apiserver.services.number_pool import AlreadyAllocated, Exhausted, NumberPool, Span, band
 from kajitori.kit.exposition import Family, Labels
 
 NODE_PORTS = range(30000, 32768)
@@ -88,7 +88,7 @@ class ServiceHooks(RestHooks):
             try:
                 await self._claims.take(service, numbers_of(service) - before)
                 return
-            except Lost as somebody_has:
+            except AlreadyClaimed as somebody_has:
                 # If the user asked for this number, the next attempt rejects it; otherwise it finds another.
                 self.rollback(service)
                 lost.add(somebody_has.claim)
@@ -185,7 +185,7 @@ class ServiceHooks(RestHooks):
             raise _invalid(service, [invalid(field, number, f"provided port is not in the valid range. {valid}")])
         try:
             self._ports.take(number, uid_of(service), hold=not dry_run)
-        except Taken:
+        except AlreadyAllocated:
             raise _invalid(service, [invalid(field, number, "provided port is already allocated")]) from None
 
     def _any_port(self, owner: str, dry_run: bool, besides: set[int]) -> int:

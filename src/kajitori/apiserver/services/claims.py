@@ -78,7 +78,7 @@ class Claim:
         }
 
 
-class Lost(Exception):
+class AlreadyClaimed(Exception):
     """Another Service has claimed the number."""
 
     def __init__(self, claim: Claim) -> None:
@@ -101,7 +101,7 @@ class ServiceClaims:
         self._returned_everywhere = siblings.in_all("claims", self._until_returned) if siblings is not None else None
 
     async def take(self, service: Object, numbers: Numbers) -> None:
-        """Claims the numbers. Raises Lost if another Service has one; the caller then gives back the others."""
+        """Claims the numbers. Raises AlreadyClaimed if another Service has one; the caller then releases the rest."""
         await asyncio.gather(*(self._take(claim, service) for claim in numbers.claims()))
 
     async def _take(self, claim: Claim, service: Object) -> None:
@@ -114,7 +114,7 @@ class ServiceClaims:
             if await self._create(claim, service):
                 return
         if not await self._is_mine(claim, service):
-            raise Lost(claim)
+            raise AlreadyClaimed(claim)
 
     async def _create(self, claim: Claim, service: Object) -> bool:
         try:
@@ -236,7 +236,7 @@ class ServiceClaims:
                 await self._take(claim, current)
         except NotFound:
             return
-        except Lost:
+        except AlreadyClaimed:
             log.warning(
                 "%s is used by Service %s/%s and reserved for another Service: change one of them",
                 *_words(claim, service),

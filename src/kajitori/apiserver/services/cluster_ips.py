@@ -12,7 +12,7 @@ from kajitori.api.field_errors import FieldError, invalid
 from kajitori.api.meta import Object, name_of, uid_of
 from kajitori.api.validation.service_addresses import NONE, address_errors, has_cluster_ip, settle_families
 from kajitori.apiserver.requests.interfaces import Objects
-from kajitori.apiserver.services.number_pool import Exhausted, NumberPool, Span, Taken, band
+from kajitori.apiserver.services.number_pool import AlreadyAllocated, Exhausted, NumberPool, Span, band
 from kajitori.apiserver.services.ranges import ServiceRanges
 from kajitori.kit.addresses import Address, Network
 from kajitori.kit.exposition import Labels
@@ -105,7 +105,7 @@ class ClusterIps:
             return  # as upstream, which looks for the address's owner only when it claims the address
         try:
             pool.take(int(address), uid_of(service))
-        except Taken:
+        except AlreadyAllocated:
             raise refused("provided IP is already allocated") from None
 
     def commit(self, owner: str, addresses: Collection[Address]) -> None:

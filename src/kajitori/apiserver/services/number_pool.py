@@ -14,7 +14,7 @@ class Exhausted(Exception):
     """No number in the range is free."""
 
 
-class Taken(Exception):
+class AlreadyAllocated(Exception):
     """Another owner has the number."""
 
 
@@ -60,9 +60,9 @@ class NumberPool:
         return any(number in span for span in self.spans)
 
     def take(self, number: int, owner: str, *, hold: bool = True) -> None:
-        """Reserves a certain number; raises Taken. With `hold` false, only checks it."""
+        """Reserves a certain number; raises AlreadyAllocated. With `hold` false, only checks it."""
         if self._owner.get(number, owner) != owner:
-            raise Taken
+            raise AlreadyAllocated
         if hold:
             self._owner[number] = owner
 

@@ -6,7 +6,7 @@ from kajitori.kit.clock import Clock, within
 from kajitori.storage.interface import Storage, StorageError
 
 # Other metrics must not wait for a store that does not respond.
-PATIENCE_S = 1.0
+TIMEOUT_S = 1.0
 
 
 class StoreSize:
@@ -19,7 +19,7 @@ class StoreSize:
 
     async def ask(self) -> None:
         try:
-            self._bytes = await within(self._clock, PATIENCE_S, self._storage.size_bytes())
+            self._bytes = await within(self._clock, TIMEOUT_S, self._storage.size_bytes())
         except (StorageError, TimeoutError):
             self._bytes = None
 

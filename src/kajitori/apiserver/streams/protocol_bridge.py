@@ -61,14 +61,14 @@ class RemoteCommand:
         try:
             for message in self._socket.receive(data):
                 if message:
-                    self._said(message[0], message[1:])
+                    self._handle_message(message[0], message[1:])
         except WebSocketError as error:
             self._end(error.code, str(error))
         self.to_client += self._socket.replies
         self._socket.replies.clear()
         self.over = self.over or self._socket.closed
 
-    def _said(self, channel: int, payload: bytes) -> None:
+    def _handle_message(self, channel: int, payload: bytes) -> None:
         if channel == _CLOSE:
             closed = payload[0] if payload else _CLOSE
             if closed in self._writable:

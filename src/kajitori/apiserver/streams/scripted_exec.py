@@ -22,7 +22,7 @@ from kajitori.kit.websocket import (
     offered_protocols,
 )
 
-PATIENCE_S = 30.0
+TIMEOUT_S = 30.0
 """How long a client may take to open its streams and to close the connection."""
 _CHANNELS = {"stdout": 1, "stderr": 2, "error": 3}
 _WITH_STATUS = (V5, V4, "v4.base64.channel.k8s.io")
@@ -48,7 +48,7 @@ async def send_result(context: RequestContext, asked: Collection[str], result: R
     writer.write(agreed)
     try:
         with suppress(OSError, SpdyError, WebSocketError):
-            async with asyncio.timeout(PATIENCE_S):
+            async with asyncio.timeout(TIMEOUT_S):
                 if over_websocket:
                     await _over_websocket(reader, writer, protocol, outputs)
                 else:

@@ -22,7 +22,7 @@ _NO_COMMON_FORM = "the server was unable to respond with a content type that the
 def refusal(status: int, content_type: str, body: bytes) -> str:
     """The message of a Status, if the response is one. Otherwise a sentence for the status code, with the response's
     text only where the code alone says too little."""
-    if said := _said(body):
+    if said := _message_of(body):
         return said
     text = _UNKNOWN
     if not content_type or content_type.startswith("text/"):
@@ -38,7 +38,7 @@ def refusal(status: int, content_type: str, body: bytes) -> str:
     return f"the server responded with the status code {status} but did not return more information"
 
 
-def _said(body: bytes) -> str:
+def _message_of(body: bytes) -> str:
     try:
         document = orjson.loads(body)
     except orjson.JSONDecodeError:

@@ -16,7 +16,7 @@ from kajitori.apiserver.watch_cache.kind_cache import KindCache
 from kajitori.kit.clock import Clock, within
 from kajitori.storage.interface import Compacted, Event, Key, Revision, Storage, StorageError
 
-PATIENCE_S = 3.0
+TIMEOUT_S = 3.0
 """How long a watch waits for earlier events: as long as reads wait for the cache."""
 _EVENTS_A_TURN = 200
 
@@ -42,7 +42,7 @@ class EarlierEvents:
     async def load_history(self, kind: KindCache, after: Revision) -> None:
         """Extends the kind's history back to a revision, if that is possible."""
         try:
-            await within(self._clock, PATIENCE_S, self._reach_back(kind, after))
+            await within(self._clock, TIMEOUT_S, self._reach_back(kind, after))
         except Compacted:
             return
         except (StorageError, TimeoutError) as error:

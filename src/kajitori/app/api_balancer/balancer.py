@@ -124,7 +124,7 @@ class ServerSwitch:
         used = sorted({*connections.servers, self._chosen} - {""}, key=self._order)
         asked = {server: asyncio.ensure_future(self._servers.is_ready(server)) for server in used}
         if used and await self._in_time(*asked.values()) and all(t.result() for t in asked.values()):
-            self._tell(answers=True)
+            self._log_availability(answers=True)
             self._failures.clear()
             return
         # A server that fails at once is down or stopping. A late one may only share a slow etcd with all others.
@@ -139,7 +139,7 @@ class ServerSwitch:
         finally:
             better.cancel()
         if not found:
-            self._tell(answers=False)
+            self._log_availability(answers=False)
             return
         left = [s for s in failed if s not in late or s in slower or self._failures[s] >= FAILURES_MAX]
         if self._chosen in ("", *left):
@@ -166,7 +166,7 @@ class ServerSwitch:
             for task in again.values():
                 task.cancel()
 
-    def _tell(self, *, answers: bool) -> None:
+    def _log_availability(self, *, answers: bool) -> None:
         """Log when the last server falls silent, and when one responds again."""
         if answers is not self._answers:
             self._answers = answers

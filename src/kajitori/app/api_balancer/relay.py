@@ -44,14 +44,14 @@ class Relay:
         self._lost = lost
         self._clock = clock
         self._most = most
-        self._near: set[_Near] = set()
+        self._near: set[_ClientEnd] = set()
         self._listener: asyncio.Server | None = None
         self._refused = 0
 
     async def listen(self, hosts: Sequence[str], port: int) -> int:
         """Returns the port (port 0 takes a free one). Raises OSError."""
         loop = asyncio.get_running_loop()
-        self._listener = await loop.create_server(lambda: _Near(self), hosts, port, backlog=1024)
+        self._listener = await loop.create_server(lambda: _ClientEnd(self), hosts, port, backlog=1024)
         return int(self._listener.sockets[0].getsockname()[1])
 
     def close(self) -> None:
@@ -73,7 +73,7 @@ class Relay:
 
     # called by the connections
 
-    def accept(self, near: "_Near") -> bool:
+    def accept(self, near: "_ClientEnd") -> bool:
         peer = near.transport.get_extra_info("peername") if near.transport else None
         if not peer or not is_within(peer[0], self._clients):
             return False
@@ -85,19 +85,19 @@ class Relay:
         self._near.add(near)
         return True
 
-    def forget(self, near: "_Near", *, by_server: bool) -> None:
+    def forget(self, near: "_ClientEnd", *, by_server: bool) -> None:
         self._near.discard(near)
         if by_server:
             self._lost(near.server)
 
-    async def connect(self, near: "_Near") -> None:
+    async def connect(self, near: "_ClientEnd") -> None:
         try:
             await within(self._clock, HOLD_S, self._connect(near))
         except TimeoutError:
             logger.debug("no server accepted a connection within %g s", HOLD_S)
             near.close()
 
-    async def _connect(self, near: "_Near") -> None:
+    async def _connect(self, near: "_ClientEnd") -> None:
         failures = 0
         while True:
             server = await self._choose()
@@ -110,9 +110,9 @@ class Relay:
             await self._clock.sleep(AGAIN.delay_s(failures))
 
 
-async def _open(near: "_Near", server: str) -> None:
+async def _open(near: "_ClientEnd", server: str) -> None:
     host, port = host_and_port(server)
-    await asyncio.get_running_loop().create_connection(lambda: _Far(near, server), host, port)
+    await asyncio.get_running_loop().create_connection(lambda: _ServerEnd(near, server), host, port)
 
 
 class _End(asyncio.Protocol):
@@ -152,7 +152,7 @@ class _End(asyncio.Protocol):
             self.out.resume_reading()
 
 
-class _Near(_End):
+class _ClientEnd(_End):
     """The client's end. `server` is empty until there is a connection to one."""
 
     def __init__(self, relay: Relay) -> None:
@@ -195,10 +195,10 @@ class _Near(_End):
         self._relay.forget(self, by_server=self._by_server)
 
 
-class _Far(_End):
+class _ServerEnd(_End):
     """The server's end."""
 
-    def __init__(self, near: _Near, server: str) -> None:
+    def __init__(self, near: _ClientEnd, server: str) -> None:
         super().__init__()
         self._near = near
         self._server = server

@@ -71,7 +71,7 @@ async def follow_servers(cache: Cache, layout: Layout, node: str) -> None:
     """Let the supervisor renew the certificates of this machine whenever a server wants other CAs."""
     told = ""
 
-    def look(_kind: WatchEventType, found: Object, _old: Object | None) -> None:
+    def on_change(_kind: WatchEventType, found: Object, _old: Object | None) -> None:
         nonlocal told
         annotations, supervisor = annotations_of(found), supervisor_of(layout)
         wanted = annotations.get(WANTED, "")
@@ -82,7 +82,7 @@ async def follow_servers(cache: Cache, layout: Layout, node: str) -> None:
             told = wanted
             os.kill(supervisor, RENEW_NOW)
 
-    unsubscribe = cache.informer(NODE, field_selector=f"metadata.name={node}").subscribe(look)
+    unsubscribe = cache.informer(NODE, field_selector=f"metadata.name={node}").subscribe(on_change)
     try:
         await asyncio.Event().wait()
     finally:

@@ -31,12 +31,12 @@ from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
-from kajitori.client.renewed_tls import LOOK_S
+from kajitori.client.renewed_tls import CHECK_INTERVAL_S
 from kajitori.kit.clock import Clock, SystemClock
 
-TAKEN_UP_S = LOOK_S + 2.0
+TAKEN_UP_S = CHECK_INTERVAL_S + 2.0
 """The time in which running clients pick up the files of a step."""
-OWN_PATIENCE_S = 120.0
+LOCAL_TIMEOUT_S = 120.0
 _POLL_S = 0.5
 
 
@@ -140,7 +140,7 @@ async def _own_parts(layout: Layout, clock: Clock) -> None:
     if (supervisor := supervisor_of(layout)) is None:
         raise CommandError("the cluster was stopped: start it with `kajitori up`, then run this again")
     os.kill(supervisor, RENEW_NOW)
-    until_s = clock.monotonic() + OWN_PATIENCE_S
+    until_s = clock.monotonic() + LOCAL_TIMEOUT_S
     wanted = (layout.pki / "ca.crt").read_bytes()
     while clock.monotonic() < until_s:
         with suppress(KubeconfigError):

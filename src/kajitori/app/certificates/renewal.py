@@ -24,7 +24,7 @@ from kajitori.cli.interface import CommandError
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.kit.clock import SystemClock
 
-LOOK_S = 86400.0
+CHECK_INTERVAL_S = 86400.0
 """The longest time between two renewals, in which somebody may have changed files."""
 
 
@@ -60,7 +60,7 @@ def renew(layout: Layout, record: ClusterRecord, now_s: float) -> Renewal:
         raise failure
     times = (found.renewal_s for found in certificates_of(layout, moved))
     # A certificate that is still due after this renewal is in no use, such as that of a component that is switched off.
-    due_s = min((time_s for time_s in times if time_s and time_s > now_s), default=now_s + LOOK_S)
+    due_s = min((time_s for time_s in times if time_s and time_s > now_s), default=now_s + CHECK_INTERVAL_S)
     return Renewal(restart, due_s if is_done else now_s)
 
 

@@ -108,7 +108,7 @@ def _alone(layout: Layout) -> Iterator[None]:
         os.close(folder)
 
 
-def _tell_supervisor(layout: Layout, record: ClusterRecord) -> None:
+def _notify_supervisor(layout: Layout, record: ClusterRecord) -> None:
     write_record(layout, record)
     if supervisor := supervisor_of(layout):
         os.kill(supervisor, READ_AGAIN)
@@ -125,7 +125,7 @@ def _give(layout: Layout, record: ClusterRecord, names: list[str]) -> None:
     except NetworkError as error:
         raise CommandError(str(error)) from error
     began_s = time.monotonic()
-    _tell_supervisor(layout, record)
+    _notify_supervisor(layout, record)
     waiting = set(names)
     while waiting:
         _, nodes = asyncio.run(ask_api(layout))
@@ -155,7 +155,7 @@ def _take(layout: Layout, record: ClusterRecord, name: str, *, force: bool) -> N
     if not force and nodes.get(name) == "Ready":
         drain_node(layout, name)
     state = read_state(layout, name)
-    _tell_supervisor(layout, record.without_node(name))
+    _notify_supervisor(layout, record.without_node(name))
     try:
         asyncio.run(_end(layout, record, name, state.pid if state else None))
     except* (NetworkError, OSError) as errors:

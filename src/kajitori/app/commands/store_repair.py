@@ -10,7 +10,7 @@ from pathlib import Path
 
 from kajitori.app.api_balancer.choice import remembered
 from kajitori.app.etcd.member import CLIENT_PORT, member_address
-from kajitori.app.etcd.membership import begin_anew, go_on_alone
+from kajitori.app.etcd.membership import go_on_alone, replace_member
 from kajitori.app.state.addresses import outside_addresses, own_address
 from kajitori.app.state.known_servers import read_servers, write_servers
 from kajitori.app.state.layout import Layout
@@ -30,7 +30,7 @@ def rejoin(data_dir: Path, address: str = "") -> None:
     host = host_and_port(address)[0] if is_address(address) and not _is_ipv6(address) else address.strip("[]")
     with _stopped_server(layout, host) as record:
         others = (with_port(host, CLIENT_PORT),) if host else ()
-        asyncio.run(begin_anew(layout, record, SystemClock(), others))
+        asyncio.run(replace_member(layout, record, SystemClock(), others))
         if layout.store.exists():  # A backup was restored here too; the next start would begin a cluster from it.
             layout.store.replace(layout.moved_store)
         if host:

@@ -12,7 +12,7 @@ from kajitori.apiserver import wiring
 from kajitori.apiserver.audit.settings import build_auditor
 from kajitori.apiserver.authn import pki, pki_files
 from kajitori.apiserver.bootstrap.joining import JoiningFacts
-from kajitori.apiserver.bootstrap.presence import Presence
+from kajitori.apiserver.bootstrap.presence import ServerRegistration
 from kajitori.apiserver.http.tls import ServingTls, TlsSettings
 from kajitori.apiserver.journal.config import IN_MEMORY_BYTES_MAX, JournalConfig
 from kajitori.apiserver.journal.file import JournalFile
@@ -49,7 +49,7 @@ from kajitori.storage.interface import Storage, StorageError, Unavailable
 
 log = logging.getLogger("kajitori.app")
 
-STORE_LOOK_S = 0.2
+STORE_POLL_S = 0.2
 
 LEASES_S = 3.0
 """The time that a stopping API server leaves to the controllers for their last requests."""
@@ -75,7 +75,7 @@ async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> N
             if record.store == ETCD:
                 await _answering(storage, clock)
                 if is_leading(links.siblings if links else None):
-                    upkeep = _look_after(layout, storage, clock)
+                    upkeep = _start_etcd_maintenance(layout, storage, clock)
             await _serve(layout, replace(record, apiserver=arguments), settings, used, clock, stopping, links, began_s)
         finally:
             if upkeep is not None:
@@ -99,12 +99,12 @@ def _where(layout: Layout, record: ClusterRecord, options: ComponentOptions) -> 
     return f"{record.store}{'&' if '?' in record.store else '?'}{query}"
 
 
-def _look_after(layout: Layout, storage: Storage, clock: Clock) -> asyncio.Task[None]:
-    from kajitori.app.etcd.upkeep import Upkeep
+def _start_etcd_maintenance(layout: Layout, storage: Storage, clock: Clock) -> asyncio.Task[None]:
+    from kajitori.app.etcd.upkeep import Maintenance
     from kajitori.storage.etcd import EtcdStorage
 
     assert isinstance(storage, EtcdStorage)
-    return asyncio.create_task(Upkeep(layout, storage, clock).run(), name="etcd maintenance")
+    return asyncio.create_task(Maintenance(layout, storage, clock).run(), name="etcd maintenance")
 
 
 async def _answering(storage: Storage, clock: Clock) -> None:
@@ -118,7 +118,7 @@ async def _answering(storage: Storage, clock: Clock) -> None:
             if str(error) != told:
                 told = str(error)
                 log.info("waiting for the datastore: %s", told)
-            await clock.sleep(STORE_LOOK_S)
+            await clock.sleep(STORE_POLL_S)
 
 
 async def _leases_given_back(layout: Layout) -> None:
@@ -232,7 +232,9 @@ async def _serve(
     else:
         server.serve_handed_over(links.connections, tls.front, tls.authorities)
         links.notify_ready()
-    presence = Presence(server.objects, clock, place_of(record, network, server.objects)) if is_first else None
+    presence = (
+        ServerRegistration(server.objects, clock, place_of(record, network, server.objects)) if is_first else None
+    )
     if presence is not None:
         tasks.append(asyncio.create_task(presence.run(), name="identity lease"))
     await stopping.wait()

@@ -14,7 +14,7 @@ from kajitori.app.components.role_label import label_own_node
 from kajitori.app.components.scheduling import Scheduling
 from kajitori.app.host.readiness import notify_ready
 from kajitori.app.nodes.deregistration import forget_departed
-from kajitori.app.settings.component import tell_what_has_no_effect
+from kajitori.app.settings.component import warn_of_ignored_flags
 from kajitori.app.settings.controllers import ControllersSettings, read_settings
 from kajitori.app.state.cluster_network import cluster_network
 from kajitori.app.state.flags import Flags
@@ -46,7 +46,7 @@ def _settings(options: ComponentOptions) -> tuple[ControllersSettings, tuple[str
     layout = Layout(options.data_dir)
     record = None if options.elsewhere else read_record(layout)
     given = renewed(record.controllers if record else (), options.controllers)
-    tell_what_has_no_effect(given, WITHOUT_EFFECT)
+    warn_of_ignored_flags(given, WITHOUT_EFFECT)
     found = read_settings(given, cluster_network(record).pod_cidrs if record else ())
     root = Flags(given).path("root-ca-file")
     loops = replace(

@@ -14,10 +14,10 @@ logger = logging.getLogger(__name__)
 RESTART = Backoff(initial_s=0.5, max_s=60.0)
 STABLE_AFTER_S = 60.0
 """After running this long a component counts as recovered: its next failure is counted as the first."""
-PATIENCE = 4
+FAILURES_MAX = 4
 """The number of failures in a row after which the node no longer waits for a component (3.5 s of attempts)."""
 
-Told = Callable[[str, str], None]
+OnFailure = Callable[[str, str], None]
 """Called with the name of a component that failed, and a sentence that gives the reason."""
 
 
@@ -26,7 +26,7 @@ class Parts:
     component may add entries of its own while it runs."""
 
     def __init__(
-        self, clock: Clock, told: Told = lambda name, why: None, recovery: Callable[[], None] = lambda: None
+        self, clock: Clock, told: OnFailure = lambda name, why: None, recovery: Callable[[], None] = lambda: None
     ) -> None:
         """`recovery` is called when a component works again."""
         self._recovery = recovery
@@ -57,7 +57,7 @@ class Parts:
             delay_s = RESTART.delay_s(failures)
             logger.warning("%s failed: %s; restarting it in %.1f s", name, why, delay_s)
             self._failing[name] = why
-            if failures >= PATIENCE:
+            if failures >= FAILURES_MAX:
                 self._given_up(name).set()
             self._told(name, why)
             await self._clock.sleep(delay_s)

@@ -18,7 +18,7 @@ from kajitori.app.nodes.configurations import gateway_config, ingress_config, ku
 from kajitori.app.nodes.host_servers import host_loopback
 from kajitori.app.nodes.name_conflict import refuse_namesake
 from kajitori.app.nodes.proxy_ports import serve_figures, serve_health
-from kajitori.app.nodes.removal_request import Dismissed, leave, watch_for_dismissal
+from kajitori.app.nodes.removal_request import NodeRemoved, leave, watch_for_dismissal
 from kajitori.app.settings.kubelet import read_settings
 from kajitori.app.settings.proxy import read_settings as read_proxy_settings
 from kajitori.app.settings.secure_defaults import kubelet_settings_file
@@ -36,7 +36,7 @@ from kajitori.client.http import HttpClient
 from kajitori.client.interface import WatchEventType
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.kit.health import Health
-from kajitori.kubelet.images.elsewhere import ImagesElsewhere
+from kajitori.kubelet.images.elsewhere import PeerImages
 from kajitori.kubelet.kubelet import Kubelet
 from kajitori.kubelet.node.machine import outlive_pods
 from kajitori.kubelet.runtime.cgroup_driver import with_cgroup_driver
@@ -55,11 +55,11 @@ from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.kernel.netns import enter_netns, take_hostname
 from kajitori.network.layout import ClusterNetwork, netns_of
 from kajitori.network.podnet.cni import PodNetwork
-from kajitori.network.podnet.link_repair import LinkKeeper
+from kajitori.network.podnet.link_repair import LinkReconciler
 from kajitori.network.podnet.machine_address import MachineAddress
-from kajitori.network.podnet.pod_routes import RouteKeeper, RouteKeeperConfig, Tunnel
+from kajitori.network.podnet.pod_routes import RouteReconciler, RouteReconcilerConfig, Tunnel
 from kajitori.network.podnet.reachability import Reachability
-from kajitori.network.policy.controller import PolicyKeeper
+from kajitori.network.policy.controller import PolicyController
 from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig, Reports
 from kajitori.network.proxy.rules import RuleConfig
@@ -95,7 +95,7 @@ async def run_node(options: ComponentOptions, stopping: asyncio.Event) -> None:
     node = _Node(options, layout, record, clock)
     try:
         await run_until(stopping, *node.services())
-    except* Dismissed:
+    except* NodeRemoved:
         await node.leave()
     except* (ContainerdError, NetworkError) as failures:
         raise CommandError(f"node {options.node}: {'; '.join(map(str, leaves(failures)))}") from failures
@@ -115,13 +115,13 @@ class _Node:
         self._waited: list[Coroutine[Any, Any, Any]] = []
         self._copying: asyncio.Future[None] | None = None
         self._events = EventRecorder(self._client(self._name), clock, "kajitori-network", self._name)
-        self._parts = Parts(clock, self._tell, lambda: self._condition.changed())
+        self._parts = Parts(clock, self._report_failure, lambda: self._condition.changed())
         self._condition = NetworkCondition(self._client(self._name), self._name, self._parts.failing, clock)
         families = cluster_network(record).families
         self._kernel = KernelChanges(clock, families)
         self._shared = Cache(self._client(PROXY), clock)
         """The kinds that the proxy, routes, the pod network and the DNS server read."""
-        self._policies = PolicyKeeper(
+        self._policies = PolicyController(
             self._name, self._client(PROXY), clock, self._kernel, [FAMILIES[number] for number in families]
         )
 
@@ -136,7 +136,7 @@ class _Node:
         )
         config = replace(config, containerd=with_cgroup_driver(config.containerd, config.cgroup_driver))
         nodes, access = self._shared.informer(NODE), partial(access_of, self._options, self._name)
-        elsewhere = ImagesElsewhere(self._name, nodes.list, access, config.containerd.socket, self._clock)
+        elsewhere = PeerImages(self._name, nodes.list, access, config.containerd.socket, self._clock)
         kubelet = Kubelet(
             config,
             client,
@@ -177,7 +177,7 @@ class _Node:
             self._copying = asyncio.ensure_future(copying)
             await asyncio.wait({self._copying}, timeout=IMAGES_LIMIT_S)
 
-    def _tell(self, part: str, why: str) -> None:
+    def _report_failure(self, part: str, why: str) -> None:
         node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": self._name, "uid": self._name}}
         self._condition.changed()
         self._events.event(node, WARNING, "NetworkPartFailed", f"{part} failed and is being restarted: {why}")
@@ -190,11 +190,11 @@ class _Node:
         network, kernel = cluster_network(self._record), self._kernel
         pods = PodNetwork(pod_network_config(self._layout, self._record, self._name), cache, clock, kernel)
         tunnel = cast(Tunnel, self._record.tunnel)
-        way = RouteKeeperConfig(self._name, network, is_host=self._number == 1, tunnel=tunnel)
-        routes = RouteKeeper(way, cache, clock, kernel)
+        way = RouteReconcilerConfig(self._name, network, is_host=self._number == 1, tunnel=tunnel)
+        routes = RouteReconciler(way, cache, clock, kernel)
         own, serves = self._client(self._name), self._serves_ingress
         machine = MachineAddress(self._name, network, own, cache, clock, kernel, serves_ingress=serves)
-        links = LinkKeeper(network, self._number, self._node_numbers, kernel, clock)
+        links = LinkReconciler(network, self._number, self._node_numbers, kernel, clock)
         services = [
             keep("the Node's condition", self._condition.run),
             keep("the nftables watch", kernel.run),
@@ -292,13 +292,13 @@ async def _node_ready(cache: Cache, name: str, since_s: float) -> None:
     """Return when the Node is Ready according to a heartbeat of this run, not of an earlier one."""
     nodes, ready = cache.informer(NODE, field_selector=f"metadata.name={name}"), asyncio.Event()
 
-    def look(_kind: WatchEventType, node: Object, _old: Object | None) -> None:
+    def on_change(_kind: WatchEventType, node: Object, _old: Object | None) -> None:
         condition = condition_of(node, "Ready")
         if condition and condition["status"] == "True":
             heartbeat = condition.get("lastHeartbeatTime")
             if heartbeat and parse_timestamp(heartbeat) >= int(since_s):
                 ready.set()
 
-    unsubscribe = nodes.subscribe(look)
+    unsubscribe = nodes.subscribe(on_change)
     await ready.wait()
     unsubscribe()

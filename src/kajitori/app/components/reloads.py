@@ -40,7 +40,7 @@ class Reloads:
         """`read_s` is when this process began to read the files. Filling the cache may have taken long since."""
         reloads = [*self._configurations(guard), *self._certificates(guard, tls)]
         for reload in reloads:
-            reload.doubt_since(read_s)
+            reload.recheck_since(read_s)
         return Reloader(reloads, self._clock)
 
     def _configurations(self, guard: Security) -> Iterator[Reload]:
@@ -72,4 +72,4 @@ class Reloads:
             tls.reload()
 
         found = [Reload("the TLS certificates", tls.settings.files, shown)]
-        return [*found, Reload("the client CAs", guard.trust_files, guard.trust_anew)]
+        return [*found, Reload("the client CAs", guard.trust_files, guard.reload_trust)]

@@ -28,7 +28,7 @@ from kajitori.scheduler.scheduler import Scheduler, scores_log
 
 log = logging.getLogger("kajitori.scheduler")
 
-SCORES_TOLD_FROM = 10
+SCORES_VERBOSITY = 10
 """The log verbosity from which scores are logged, as upstream has it."""
 
 Lead = Callable[..., Awaitable[None]]
@@ -53,14 +53,14 @@ class Scheduling:
         told = whole_configuration(options, self._document)
         self._status.pages["/configz"] = configuration_page("componentconfig", told)
         # Scores are too many for `--log-level debug`.
-        logs_scores = Flags(options.scheduler).number("v", 0) >= SCORES_TOLD_FROM
+        logs_scores = Flags(options.scheduler).number("v", 0) >= SCORES_VERBOSITY
         scores_log.setLevel(logging.DEBUG if logs_scores else logging.INFO)
         self._scheduler: Scheduler | None = self._make()
 
     def services(self, lead: Lead) -> list[Coroutine[Any, Any, None]]:
         """The services to run beside the cache."""
         serving = self._status.serve(self._options, SCHEDULER, self._port, self._clock)
-        return [self._run(lead), serving, self._tell_when_asked()]
+        return [self._run(lead), serving, self._dump_on_signal()]
 
     async def _run(self, lead: Lead) -> None:
         await self._cache.synced()
@@ -95,7 +95,7 @@ class Scheduling:
                 self._decision_log.flush()
             self._scheduler = None
 
-    async def _tell_when_asked(self) -> None:
+    async def _dump_on_signal(self) -> None:
         """On SIGUSR2, write the scheduler's state to the log, as upstream does."""
         asked = asyncio.Event()
         asyncio.get_running_loop().add_signal_handler(signal.SIGUSR2, asked.set)

@@ -3,7 +3,7 @@
 import socket
 
 from kajitori.api.core import NODE
-from kajitori.apiserver.bootstrap.presence import Place
+from kajitori.apiserver.bootstrap.presence import ServerLocation
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.app.state.record import ClusterRecord
 from kajitori.kit.addresses import with_port
@@ -11,7 +11,7 @@ from kajitori.network.layout import ClusterNetwork
 from kajitori.network.machines import machine_of
 
 
-def place_of(record: ClusterRecord, network: ClusterNetwork, objects: Objects) -> Place:
+def place_of(record: ClusterRecord, network: ClusterNetwork, objects: Objects) -> ServerLocation:
     """A server without nodes listens on the loopback only. That of the first machine is where its Node says, which
     follows the machine's address."""
 
@@ -25,4 +25,4 @@ def place_of(record: ClusterRecord, network: ClusterNetwork, objects: Objects) -
         return with_port(address, record.port) if address else ""
 
     endpoint = record.api_address if record.nodes else ""
-    return Place(hostname=socket.gethostname()[:63], port=record.port, endpoint=endpoint, server=server)
+    return ServerLocation(hostname=socket.gethostname()[:63], port=record.port, endpoint=endpoint, server=server)

@@ -8,7 +8,7 @@ from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import SystemClock, within
 
-PATIENCE_S = 5.0
+TIMEOUT_S = 5.0
 OK = "ok"
 _MOVED = "; if most servers have new addresses, see `kajitori store --help`"
 
@@ -16,11 +16,11 @@ _MOVED = "; if most servers have new addresses, see `kajitori store --help`"
 def read_members(layout: Layout) -> dict[str, str]:
     """For each member "ok", or what is wrong with it."""
     try:
-        return asyncio.run(within(SystemClock(), PATIENCE_S, _states(layout)))
+        return asyncio.run(within(SystemClock(), TIMEOUT_S, _states(layout)))
     except CommandError as error:
         return {"etcd": f"{error}{_MOVED}"}
     except TimeoutError:
-        return {"etcd": f"no response within {PATIENCE_S:.0f} s: etcd needs a quorum{_MOVED}"}
+        return {"etcd": f"no response within {TIMEOUT_S:.0f} s: etcd needs a quorum{_MOVED}"}
 
 
 async def _states(layout: Layout) -> dict[str, str]:

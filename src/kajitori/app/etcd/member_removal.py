@@ -3,7 +3,7 @@
 import asyncio
 
 from kajitori.app.etcd.member import known_members, member_address, member_name, peer_url
-from kajitori.app.etcd.membership import Namesake, remove_member
+from kajitori.app.etcd.membership import MemberNameConflict, remove_member
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.console import progress
@@ -27,7 +27,7 @@ def forget(layout: Layout, record: ClusterRecord, name: str, own_url: str = "", 
         return False
     try:
         removed = asyncio.run(remove_member(layout, SystemClock(), name, own_url, force=force))
-    except Namesake as error:
+    except MemberNameConflict as error:
         progress(
             f"{error}, so it was not removed: if that server is lost, run `kajitori node remove {name}` on a server"
         )

@@ -22,7 +22,7 @@ from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 from kajitori.kit.clock import Clock
 from kajitori.storage.etcd_cluster import EtcdCluster, Member, MemberStatus
-from kajitori.storage.interface import StorageError, Unanswered
+from kajitori.storage.interface import OutcomeUnknown, StorageError
 
 LEARNER_LIMIT_S, LOOK_S = 120.0, 0.5
 
@@ -79,8 +79,10 @@ async def _add_learner(cluster: EtcdCluster, own_url: str, clock: Clock) -> Memb
             return next((one for one in known if own_url in one.peer_urls), None) or await cluster.add_learner(own_url)
         except StorageError as error:
             # One member learns at a time; and a member that was just added makes the others wait for it.
-            timed_out |= isinstance(error, Unanswered)
-            if not isinstance(error, Unanswered) and not any(word in str(error) for word in ("learner", "unhealthy")):
+            timed_out |= isinstance(error, OutcomeUnknown)
+            if not isinstance(error, OutcomeUnknown) and not any(
+                word in str(error) for word in ("learner", "unhealthy")
+            ):
                 raise
             if not is_reported:
                 progress("waiting until etcd accepts another member: all current members must be running")
@@ -92,19 +94,21 @@ async def _add_learner(cluster: EtcdCluster, own_url: str, clock: Clock) -> Memb
         await clock.sleep(LOOK_S)
 
 
-class Namesake(CommandError):
+class MemberNameConflict(CommandError):
     """The cluster's member of this name is another machine's."""
 
 
 def leaving_member(members: Sequence[Member], name: str, own_url: str) -> Member | None:
     """The member of the server `name`. With `own_url` it must be at that address, and may not have started yet. Raises
-    Namesake."""
+    MemberNameConflict."""
     found = next((member for member in members if member.name == name), None)
     if not own_url:
         return found
     own = next((member for member in members if member.name in (name, "") and own_url in member.peer_urls), None)
     if own is None and found is not None:
-        raise Namesake(f"the etcd member {name} is at {urlsplit(found.peer_urls[0]).hostname}, not on this machine")
+        raise MemberNameConflict(
+            f"the etcd member {name} is at {urlsplit(found.peer_urls[0]).hostname}, not on this machine"
+        )
     return own
 
 
@@ -129,7 +133,7 @@ async def remove_member(layout: Layout, clock: Clock, name: str, own_url: str = 
         return True
 
 
-async def begin_anew(layout: Layout, record: ClusterRecord, clock: Clock, others: Sequence[str] = ()) -> None:
+async def replace_member(layout: Layout, record: ClusterRecord, clock: Clock, others: Sequence[str] = ()) -> None:
     """Replace this server's member, whose data is lost, old or damaged, by one that learns everything from the members
     at these client addresses, or from the known ones. The cluster must be stopped on this machine."""
     others = others or known_members(layout)[1:]

@@ -33,7 +33,7 @@ SETTINGS = {
 }
 OWN_STOP_S = 8.0
 """The part of the time for a stop that etcd keeps for itself."""
-ADDRESS_LOOK_S = 60.0
+ADDRESS_CHECK_S = 60.0
 _RECORD_BYTES_MAX = 1 << 20
 _SERVING = "serving client traffic"
 _LEVELS = {"debug": logging.DEBUG, "info": logging.INFO, "warn": logging.WARNING}
@@ -136,7 +136,7 @@ async def _run_once(layout: Layout, record: ClusterRecord, stopping: asyncio.Eve
 async def _other_address(record: ClusterRecord, address: str) -> str:
     """Return when this machine has another address than etcd listens on."""
     while True:
-        await asyncio.sleep(ADDRESS_LOOK_S)
+        await asyncio.sleep(ADDRESS_CHECK_S)
         if (found := await asyncio.to_thread(member_address, record)) not in (address, LOOPBACK):
             return f"this machine's IP changed from {address} to {found}; restarting etcd"
 

@@ -15,7 +15,7 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.files import replace_file
 from kajitori.storage.etcd_cluster import Member
 
-LOOK_S = 3.0
+CHECK_INTERVAL_S = 3.0
 OTHERS_LIMIT_S, OWN_LIMIT_S, ANSWER_LOOK_S = 30.0, 90.0, 0.5
 _CERTIFICATE = re.compile(rb"-----BEGIN .*?-----END [^\n]*", re.DOTALL)
 
@@ -36,7 +36,7 @@ async def turn_to_restart(layout: Layout, record: ClusterRecord, clock: Clock) -
     """Return when the member has to start again for its CAs, and the others continue without it. One that is down
     for long does not hold it up."""
     while not _trusts_former(layout):
-        await clock.sleep(LOOK_S)
+        await clock.sleep(CHECK_INTERVAL_S)
     until_s = clock.monotonic() + OTHERS_LIMIT_S
     while clock.monotonic() < until_s and not await _others_are_well(layout, record, clock):
         await clock.sleep(ANSWER_LOOK_S)

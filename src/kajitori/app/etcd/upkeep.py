@@ -25,7 +25,7 @@ KEPT_WHEN_FULL = 1_000
 """The number of old revisions that stay readable when the database is full, unless they take too much of it."""
 
 
-class Upkeep:
+class Maintenance:
     def __init__(self, layout: Layout, store: EtcdStorage, clock: Clock) -> None:
         self._layout = layout
         self._store = store
@@ -40,12 +40,12 @@ class Upkeep:
         while True:
             learns = False
             try:
-                learns = await self.look()
+                learns = await self.run_once()
             except (StorageError, grpc.aio.AioRpcError, OSError) as error:
                 log.info("etcd maintenance failed and will be retried: %s", error)
             await self._clock.sleep(LEARNER_LOOK_S if learns else LOOK_S)
 
-    async def look(self) -> bool:
+    async def run_once(self) -> bool:
         """Do what is due. Returns whether the member is still learning."""
         own, members = await self._cluster.own(), await self._cluster.members()
         if own is None:

@@ -16,7 +16,7 @@ from kajitori.kit.clock import Clock, within
 from kajitori.kubelet.node.document import LEASE_NAMESPACE
 from kajitori.kubelet.node.machine import read_machine
 
-PATIENCE_S = 5.0
+TIMEOUT_S = 5.0
 RENEWED_WITHIN_S = 15.0
 """Kubelets renew their leases every 10 seconds."""
 
@@ -35,7 +35,7 @@ async def refuse_namesake(client: Client, name: str, address: str, clock: Clock)
     """Raises CommandError while another machine lives that is this node: both would run all its pods. It lives if it
     renews the node's lease; that of a restored cluster only looks new."""
     try:
-        if not is_elsewhere(await within(clock, PATIENCE_S, client.get(NODE, name)), address):
+        if not is_elsewhere(await within(clock, TIMEOUT_S, client.get(NODE, name)), address):
             return
         before = await _lease(client, name, clock)
         await clock.sleep(RENEWED_WITHIN_S)
@@ -50,4 +50,4 @@ async def refuse_namesake(client: Client, name: str, address: str, clock: Clock)
 
 
 async def _lease(client: Client, name: str, clock: Clock) -> Object:
-    return await within(clock, PATIENCE_S, client.get(LEASE, name, LEASE_NAMESPACE))
+    return await within(clock, TIMEOUT_S, client.get(LEASE, name, LEASE_NAMESPACE))

@@ -25,7 +25,7 @@ from kajitori.kit.interpreter import module_command
 RESPONSE_LIMIT_S, POLL_S = 15.0, 0.2
 
 
-class Dismissed(Exception):
+class NodeRemoved(Exception):
     """The node has been removed from its cluster."""
 
 
@@ -42,19 +42,19 @@ async def request_removal(client: Client, name: str, clock: Clock) -> bool:
 
 
 async def watch_for_dismissal(cache: Cache, node: str) -> None:
-    """Run until cancelled. Raises Dismissed when the node is to leave."""
+    """Run until cancelled. Raises NodeRemoved when the node is to leave."""
     asked = asyncio.Event()
 
-    def look(_kind: WatchEventType, found: Object, _old: Object | None) -> None:
+    def on_change(_kind: WatchEventType, found: Object, _old: Object | None) -> None:
         if annotations_of(found).get(REMOVED) == ASKED:
             asked.set()
 
-    unsubscribe = cache.informer(NODE, field_selector=f"metadata.name={node}").subscribe(look)
+    unsubscribe = cache.informer(NODE, field_selector=f"metadata.name={node}").subscribe(on_change)
     try:
         await asked.wait()
     finally:
         unsubscribe()
-    raise Dismissed(node)
+    raise NodeRemoved(node)
 
 
 async def leave(layout: Layout, client: Client, node: str) -> None:

@@ -14,7 +14,7 @@ from kajitori.serving.guard import OPEN_PATHS
 log = logging.getLogger("kajitori.app")
 
 
-def tell_what_has_no_effect(arguments: Sequence[str], without_effect: Collection[str]) -> None:
+def warn_of_ignored_flags(arguments: Sequence[str], without_effect: Collection[str]) -> None:
     given = {argument.removeprefix("--").partition("=")[0] for argument in arguments}
     if useless := sorted(given.intersection(without_effect)):
         log.warning("ignored flags: %s", ", ".join(f"--{name}" for name in useless))

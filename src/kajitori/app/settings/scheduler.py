@@ -8,7 +8,7 @@ from pathlib import Path
 from kajitori.api.go_durations import duration_text
 from kajitori.api.meta import Object
 from kajitori.api.yaml_documents import dump_yaml
-from kajitori.app.settings.component import lease_of, port_of, tell_what_has_no_effect
+from kajitori.app.settings.component import lease_of, port_of, warn_of_ignored_flags
 from kajitori.app.state.flags import Flags
 from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord, read_record
@@ -116,7 +116,7 @@ def read_serving(arguments: Sequence[str], settings: SchedulerConfiguration) -> 
 
     `arguments` are texts `--name=value`; they take precedence over the file.
     """
-    tell_what_has_no_effect(arguments, WITHOUT_EFFECT)
+    warn_of_ignored_flags(arguments, WITHOUT_EFFECT)
     wanted, flags = settings.leader_election, Flags(arguments)
     timing = LeaseTiming(round(wanted.duration_s), wanted.renew_s, wanted.retry_s)
     usual = LeaseSettings(wanted.name or scheduler_lease(settings.name).name, wanted.namespace, timing)

@@ -40,7 +40,7 @@ HIGHER = (
 
 
 @dataclass(slots=True)
-class Memory:
+class ScalingHistory:
     """An autoscaler's memory between rounds: the sizes proposed and the changes made, each with its moment."""
 
     proposals: list[tuple[float, int]] = field(default_factory=list)
@@ -69,7 +69,7 @@ def limit(
     autoscaler: Object,
     current: int,
     proposed: int,
-    memory: Memory,
+    memory: ScalingHistory,
     now_s: float,
     stabilization_s: float = STABILIZATION_S,
 ) -> Decision:
@@ -99,11 +99,11 @@ def limit(
     return decision if size == proposed else replace(decision, stabilized=LOWER if proposed >= current else HIGHER)
 
 
-def _recent(memory: Memory, since_s: float) -> list[int]:
+def _recent(memory: ScalingHistory, since_s: float) -> list[int]:
     return [size for at, size in memory.proposals if at > since_s]
 
 
-def _remember(memory: Memory, proposed: int, now_s: float, window_s: float) -> None:
+def _remember(memory: ScalingHistory, proposed: int, now_s: float, window_s: float) -> None:
     memory.proposals = [(at, size) for at, size in memory.proposals if at > now_s - window_s] + [(now_s, proposed)]
 
 

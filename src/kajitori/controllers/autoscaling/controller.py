@@ -11,11 +11,11 @@ from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_label_selector
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.client.interface import Disconnected
-from kajitori.controllers.autoscaling.behavior import Memory, limit, tolerance_of
-from kajitori.controllers.autoscaling.measuring import Asked, Measured, Measuring, Unmeasured
+from kajitori.controllers.autoscaling.behavior import ScalingHistory, limit, tolerance_of
+from kajitori.controllers.autoscaling.measuring import Measured, MetricEvaluator, MetricQuery, MetricUnavailable
 from kajitori.controllers.autoscaling.metrics import AutoscalerFigures
 from kajitori.controllers.autoscaling.overlap import Overlap
-from kajitori.controllers.autoscaling.replicas import Scene, Tolerances
+from kajitori.controllers.autoscaling.replicas import ReplicaInputs, Tolerances
 from kajitori.controllers.autoscaling.sources import MetricSources
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, own
@@ -33,8 +33,8 @@ class HorizontalPodAutoscalerController(Controller):
         self.autoscalers = context.informer(HORIZONTAL_POD_AUTOSCALER)
         self.pods = context.informer(POD)
         self.events = context.recorder(self.name)
-        self._measuring = Measuring(MetricSources(context.client, context.clock), context.kinds.by_group_kind)
-        self._memory: dict[ObjectKey, Memory] = {}
+        self._measuring = MetricEvaluator(MetricSources(context.client, context.clock), context.kinds.by_group_kind)
+        self._memory: dict[ObjectKey, ScalingHistory] = {}
         self._overlap = Overlap()
         self._figures = AutoscalerFigures()
         context.figures.register(*self._figures.families())
@@ -60,27 +60,27 @@ class HorizontalPodAutoscalerController(Controller):
         await self.context.kinds.ready()
         round_ = _Round(autoscaler, self.clock.now())
         try:
-            await self._look(key, round_)
-        except _GivenUp as error:
+            await self._autoscale(key, round_)
+        except _SyncAborted as error:
             round_.failed = True
             self.events.event(autoscaler, "Warning", error.reason, error.message)
         await self.writes.update_status(HORIZONTAL_POD_AUTOSCALER, autoscaler, round_.status)
         self._figures.count(key, round_.status.get("desiredReplicas", 0), round_.change, failed=round_.failed)
         return self.settings.period_s
 
-    async def _look(self, key: ObjectKey, round_: "_Round") -> None:
-        """Raises _GivenUp when this round decides nothing."""
+    async def _autoscale(self, key: ObjectKey, round_: "_Round") -> None:
+        """Raises _SyncAborted when this round decides nothing."""
         try:
             resource, scale = await self._target(round_.autoscaler)
         except (StatusError, Disconnected, LookupError) as error:
             message = f"the HPA controller was unable to get the target's current scale: {error.args[0]}"
             round_.condition("AbleToScale", False, "FailedGetScale", message)
-            raise _GivenUp("FailedGetScale", str(error.args[0])) from None
+            raise _SyncAborted("FailedGetScale", str(error.args[0])) from None
         message = "the HPA controller was able to get the target's current scale"
         round_.condition("AbleToScale", True, "SucceededGetScale", message)
         current = int(scale["spec"].get("replicas") or 0)
         round_.status["currentReplicas"] = current
-        memory = self._memory.setdefault(key, Memory())
+        memory = self._memory.setdefault(key, ScalingHistory())
         memory.begin(current, round_.now_s)
         wanted, why = await self._decide(key, round_, scale, memory)
         if wanted != current:
@@ -100,7 +100,7 @@ class HorizontalPodAutoscalerController(Controller):
             raise LookupError(f'no matches for kind "{reference["kind"]}" in group "{group}"')
         return resource, await self.client.get(resource, reference["name"], namespace, subresource="scale")
 
-    async def _decide(self, key: ObjectKey, round_: "_Round", scale: Object, memory: Memory) -> tuple[int, str]:
+    async def _decide(self, key: ObjectKey, round_: "_Round", scale: Object, memory: ScalingHistory) -> tuple[int, str]:
         """The wanted size, and the reason for the change."""
         spec, current = round_.autoscaler["spec"], round_.status["currentReplicas"]
         least, most = spec.get("minReplicas", 1), spec["maxReplicas"]
@@ -120,17 +120,17 @@ class HorizontalPodAutoscalerController(Controller):
         return decision.replicas, f"{best.name} above target" if proposed > current else "All metrics below target"
 
     async def _measure(self, key: ObjectKey, round_: "_Round", scale: Object) -> Measured:
-        """The metric that asks for the most replicas. If one fails, the size may grow, not shrink. Raises _GivenUp."""
+        """The largest proposal of all metrics. If one fails, only scaling up is allowed. Raises _SyncAborted."""
         asked = self._asked(key, round_, scale)
         metrics = round_.autoscaler["spec"].get("metrics") or ()
         best: Measured | None = None
-        failures: list[Unmeasured] = []
+        failures: list[MetricUnavailable] = []
         shown: list[Object] = []
         round_.status["currentMetrics"] = shown
         for metric in metrics:
             try:
                 measured = await self._measuring.measure(asked, metric)
-            except Unmeasured as error:
+            except MetricUnavailable as error:
                 self.events.event(round_.autoscaler, "Warning", error.reason, error.why)
                 failures.append(error)
                 shown.append({"type": ""})
@@ -139,26 +139,26 @@ class HorizontalPodAutoscalerController(Controller):
             if best is None or measured.proposal.replicas > best.proposal.replicas:
                 best = measured
         if not metrics:
-            raise _GivenUp("FailedComputeMetricsReplicas", "the autoscaler specifies no metric")
-        if best is None or (failures and best.proposal.replicas < asked.scene.current):
+            raise _SyncAborted("FailedComputeMetricsReplicas", "the autoscaler specifies no metric")
+        if best is None or (failures and best.proposal.replicas < asked.inputs.current):
             first = failures[0]
             message = f"the HPA was unable to compute the replica count: {first.why}"
             round_.condition("ScalingActive", False, first.reason, message)
             many = f"{len(failures)} invalid out of {len(metrics)}"
             summary = f"invalid metrics ({many}), first error is: {first.summary}"
-            raise _GivenUp("FailedComputeMetricsReplicas", summary)
+            raise _SyncAborted("FailedComputeMetricsReplicas", summary)
         round_.failed = bool(failures)
         message = f"the HPA was able to successfully calculate a replica count from {best.name}"
         round_.condition("ScalingActive", True, "ValidMetricFound", message)
         return best
 
-    def _asked(self, key: ObjectKey, round_: "_Round", scale: Object) -> Asked:
-        """Raises _GivenUp when the target's pods cannot be identified, or have several autoscalers."""
+    def _asked(self, key: ObjectKey, round_: "_Round", scale: Object) -> MetricQuery:
+        """Raises _SyncAborted when the target's pods cannot be identified, or have several autoscalers."""
         text = (scale.get("status") or {}).get("selector") or ""
         if not text:
             message = "the HPA target's scale is missing a selector"
             round_.condition("ScalingActive", False, "InvalidSelector", message)
-            raise _GivenUp("SelectorRequired", "selector is required")
+            raise _SyncAborted("SelectorRequired", "selector is required")
         try:
             selector = parse_label_selector(text)
         except BadRequest as error:
@@ -172,14 +172,14 @@ class HorizontalPodAutoscalerController(Controller):
             raise round_.refusal(
                 "AmbiguousSelector", f"pods by selector {text} are controlled by multiple HPAs: [{names}]"
             )
-        scene = Scene(
+        inputs = ReplicaInputs(
             round_.status["currentReplicas"],
             pods,
             round_.now_s,
             self._tolerances(round_.autoscaler),
             self.settings.starting,
         )
-        return Asked(key.namespace, text, int((scale.get("status") or {}).get("replicas") or 0), scene)
+        return MetricQuery(key.namespace, text, int((scale.get("status") or {}).get("replicas") or 0), inputs)
 
     def _tolerances(self, autoscaler: Object) -> Tolerances:
         usual = self.settings.tolerance
@@ -187,7 +187,7 @@ class HorizontalPodAutoscalerController(Controller):
         return Tolerances(*(tolerance_of(behavior.get(way) or {}, usual) for way in ("scaleDown", "scaleUp")))
 
     async def _resize(self, round_: "_Round", resource: Resource, scale: Object, wanted: int, why: str) -> None:
-        """Raises _GivenUp."""
+        """Raises _SyncAborted."""
         for left in reversed(range(RESIZE_TRIES)):
             try:
                 await self.client.update(
@@ -200,7 +200,7 @@ class HorizontalPodAutoscalerController(Controller):
                     continue
                 message = f"the HPA controller was unable to update the target scale: {error}"
                 round_.condition("AbleToScale", False, "FailedUpdateScale", message)
-                raise _GivenUp("FailedRescale", f"New size: {wanted}; reason: {why}; error: {error}") from None
+                raise _SyncAborted("FailedRescale", f"New size: {wanted}; reason: {why}; error: {error}") from None
         message = f"the HPA controller was able to update the target scale to {wanted}"
         round_.condition("AbleToScale", True, "SucceededRescale", message)
         round_.status["lastScaleTime"] = timestamp(round_.now_s)
@@ -209,7 +209,7 @@ class HorizontalPodAutoscalerController(Controller):
 
 
 @dataclass(frozen=True, slots=True)
-class _GivenUp(Exception):
+class _SyncAborted(Exception):
     """This round decides nothing; reason and message are those of an event."""
 
     reason: str
@@ -238,6 +238,6 @@ class _Round:
         new = {"type": kind, "status": str(holds), "reason": reason, "message": message}
         set_condition(self.status["conditions"], new, timestamp(self.now_s))
 
-    def refusal(self, reason: str, message: str) -> _GivenUp:
+    def refusal(self, reason: str, message: str) -> _SyncAborted:
         self.condition("ScalingActive", False, reason, message)
-        return _GivenUp(reason, message)
+        return _SyncAborted(reason, message)

@@ -11,7 +11,7 @@ from kajitori.api.selectors import from_label_selector
 from kajitori.controllers.autoscaling.replicas import (
     NoMetrics,
     Proposal,
-    Scene,
+    ReplicaInputs,
     by_average,
     by_utilization,
     by_value,
@@ -24,13 +24,13 @@ FindKind = Callable[[str, str], Resource | None]
 
 
 @dataclass(frozen=True, slots=True)
-class Asked:
+class MetricQuery:
     """The pods to measure. `selector` finds the target's pods; `running` is the number that the target reports."""
 
     namespace: str
     selector: str
     running: int
-    scene: Scene
+    inputs: ReplicaInputs
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +43,7 @@ class Measured:
 
 
 @dataclass(frozen=True, slots=True)
-class Unmeasured(Exception):
+class MetricUnavailable(Exception):
     """`why` is for the condition and for an event with `reason`; `summary` is for the message about all metrics."""
 
     reason: str
@@ -52,10 +52,10 @@ class Unmeasured(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Measuring:
+class MetricEvaluator:
     sources: MetricSources
     find_kind: FindKind
-    _kinds: dict[str, tuple[str, Callable[[Asked, Object], Awaitable[Measured]]]] = field(init=False)
+    _kinds: dict[str, tuple[str, Callable[[MetricQuery, Object], Awaitable[Measured]]]] = field(init=False)
 
     def __post_init__(self) -> None:
         kinds = {
@@ -67,15 +67,15 @@ class Measuring:
         }
         object.__setattr__(self, "_kinds", kinds)
 
-    async def measure(self, asked: Asked, metric: Object) -> Measured:
-        """`metric` is a MetricSpec. Raises Unmeasured."""
+    async def measure(self, asked: MetricQuery, metric: Object) -> Measured:
+        """`metric` is a MetricSpec. Raises MetricUnavailable."""
         reason, read = self._kinds[metric["type"]]
         try:
             return await read(asked, metric)
         except (NoMetrics, BadRequest) as error:
-            raise Unmeasured(reason, str(error), f"failed to get {_summary(metric)}: {error}") from None
+            raise MetricUnavailable(reason, str(error), f"failed to get {_summary(metric)}: {error}") from None
 
-    async def _resource(self, asked: Asked, metric: Object) -> Measured:
+    async def _resource(self, asked: MetricQuery, metric: Object) -> Measured:
         source = metric.get("resource") or metric["containerResource"]
         resource, container, target = source["name"], source.get("container", ""), source["target"]
         average = target.get("averageValue")
@@ -85,9 +85,9 @@ class Measuring:
             except NoMetrics as error:
                 raise NoMetrics(f"unable to get metrics for resource {resource}: {error}") from None
             if average is not None:
-                found = by_average(asked.scene, samples, quantity.milli(average), is_cpu=resource == "cpu")
+                found = by_average(asked.inputs, samples, quantity.milli(average), is_cpu=resource == "cpu")
             else:
-                found = by_utilization(asked.scene, samples, resource, target["averageUtilization"], container)
+                found = by_utilization(asked.inputs, samples, resource, target["averageUtilization"], container)
         except NoMetrics as error:
             what = "usage" if average is not None else "utilization"
             raise NoMetrics(f"failed to get {resource} {what}: {error}") from None
@@ -100,18 +100,18 @@ class Measuring:
         detail = {"name": resource, "current": current} | ({"container": container} if container else {})
         return Measured(found, _status(metric, detail), name)
 
-    async def _pods(self, asked: Asked, metric: Object) -> Measured:
+    async def _pods(self, asked: MetricQuery, metric: Object) -> Measured:
         wanted, target = metric["pods"]["metric"], metric["pods"]["target"]
         name = wanted["name"]
         try:
             samples = await self.sources.custom_of_pods(asked.namespace, asked.selector, name, _selector(wanted))
         except NoMetrics as error:
             raise NoMetrics(f"unable to get metric {name}: {error}") from None
-        found = by_average(asked.scene, samples, quantity.milli(target["averageValue"]))
+        found = by_average(asked.inputs, samples, quantity.milli(target["averageValue"]))
         detail = {"metric": wanted, "current": {"averageValue": _text(found.average)}}
         return Measured(found, _status(metric, detail), f"pods metric {name}")
 
-    async def _object(self, asked: Asked, metric: Object) -> Measured:
+    async def _object(self, asked: MetricQuery, metric: Object) -> Measured:
         wanted, thing = metric["object"]["metric"], metric["object"]["describedObject"]
         group = thing.get("apiVersion", "").rpartition("/")[0]
         name, kind = wanted["name"], thing["kind"]
@@ -131,7 +131,7 @@ class Measuring:
         title = f"{kind} metric {name}" if "value" in current else _external_name(wanted)
         return Measured(found, _status(metric, detail), title)
 
-    async def _external(self, asked: Asked, metric: Object) -> Measured:
+    async def _external(self, asked: MetricQuery, metric: Object) -> Measured:
         wanted = metric["external"]["metric"]
         try:
             value = await self.sources.external(asked.namespace, wanted["name"], _selector(wanted))
@@ -142,12 +142,12 @@ class Measuring:
         return Measured(found, _status(metric, {"metric": wanted, "current": current}), _external_name(wanted))
 
 
-def _shared(asked: Asked, target: Object, value: int) -> tuple[Proposal, Object]:
+def _shared(asked: MetricQuery, target: Object, value: int) -> tuple[Proposal, Object]:
     """A value for all replicas together: compared with the target per pod, or as a whole."""
     if target.get("averageValue") is not None:
-        found = by_value_per_pod(asked.scene, value, quantity.milli(target["averageValue"]), asked.running)
+        found = by_value_per_pod(asked.inputs, value, quantity.milli(target["averageValue"]), asked.running)
         return found, {"averageValue": _text(found.average)}
-    found = by_value(asked.scene, value, quantity.milli(target["value"]))
+    found = by_value(asked.inputs, value, quantity.milli(target["value"]))
     return found, {"value": _text(found.average)}
 
 

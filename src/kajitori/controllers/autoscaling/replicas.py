@@ -46,7 +46,7 @@ class Tolerances:
 
 
 @dataclass(frozen=True, slots=True)
-class Scene:
+class ReplicaInputs:
     """The input of a proposal, apart from the metric. `pods` are those that the target's selector finds."""
 
     current: int
@@ -65,10 +65,12 @@ class Proposal:
     utilization: int | None = None
 
 
-def by_utilization(scene: Scene, samples: Samples, resource: str, percent: int, container: str = "") -> Proposal:
+def by_utilization(
+    inputs: ReplicaInputs, samples: Samples, resource: str, percent: int, container: str = ""
+) -> Proposal:
     """Keep usage at `percent` of the requests. Raises NoMetrics."""
-    used, unready, missing = _grouped(scene, samples, is_cpu=resource == "cpu")
-    requests = {name_of(pod): _requested(pod, resource, container) for pod in scene.pods}
+    used, unready, missing = _grouped(inputs, samples, is_cpu=resource == "cpu")
+    requests = {name_of(pod): _requested(pod, resource, container) for pod in inputs.pods}
 
     def utilization(values: Mapping[str, int]) -> int:
         total = sum(requests[name] for name in values)
@@ -78,71 +80,71 @@ def by_utilization(scene: Scene, samples: Samples, resource: str, percent: int, 
 
     now = utilization(used)
     unknown = {name: requests[name] * max(100, percent) // 100 for name in missing}
-    replicas = _size(scene, used, unready, unknown, lambda values: utilization(values) / percent)
+    replicas = _size(inputs, used, unready, unknown, lambda values: utilization(values) / percent)
     return Proposal(replicas, sum(used.values()) // len(used), now)
 
 
-def by_average(scene: Scene, samples: Samples, target: int, *, is_cpu: bool = False) -> Proposal:
+def by_average(inputs: ReplicaInputs, samples: Samples, target: int, *, is_cpu: bool = False) -> Proposal:
     """Keep the average usage at `target`. Raises NoMetrics."""
-    used, unready, missing = _grouped(scene, samples, is_cpu=is_cpu)
+    used, unready, missing = _grouped(inputs, samples, is_cpu=is_cpu)
 
     def average(values: Mapping[str, int]) -> int:
         return sum(values.values()) // len(values)
 
-    replicas = _size(scene, used, unready, dict.fromkeys(missing, target), lambda values: average(values) / target)
+    replicas = _size(inputs, used, unready, dict.fromkeys(missing, target), lambda values: average(values) / target)
     return Proposal(replicas, average(used))
 
 
-def by_value(scene: Scene, value: int, target: int) -> Proposal:
+def by_value(inputs: ReplicaInputs, value: int, target: int) -> Proposal:
     """Keep at `target` a value that is assumed to be proportional to the number of replicas. Raises NoMetrics."""
     ratio = value / target
-    if scene.current and scene.tolerances.hold(ratio):
-        return Proposal(scene.current, value)
-    if scene.current and not scene.pods:
+    if inputs.current and inputs.tolerances.hold(ratio):
+        return Proposal(inputs.current, value)
+    if inputs.current and not inputs.pods:
         raise NoMetrics("unable to calculate ready pods: no pods returned by selector while calculating replica count")
-    ready = sum(phase(pod) == "Running" and is_ready(pod) for pod in scene.pods) if scene.current else 1
+    ready = sum(phase(pod) == "Running" and is_ready(pod) for pod in inputs.pods) if inputs.current else 1
     return Proposal(_ceil(ratio * ready), value)
 
 
-def by_value_per_pod(scene: Scene, value: int, target: int, running: int) -> Proposal:
+def by_value_per_pod(inputs: ReplicaInputs, value: int, target: int, running: int) -> Proposal:
     """Keep at `target` each replica's share of a value that the `running` replicas have together."""
     replicas = running
-    if not running or not scene.tolerances.hold(value / (target * running)):
+    if not running or not inputs.tolerances.hold(value / (target * running)):
         replicas = _ceil(value / target)
     return Proposal(replicas, -(-value // running) if running else value)
 
 
 def _size(
-    scene: Scene,
+    inputs: ReplicaInputs,
     used: Mapping[str, int],
     unready: Iterable[str],
     unknown: Mapping[str, int],
     ratio_of: Callable[[Mapping[str, int]], float],
 ) -> int:
     """`unknown` is the assumed usage of pods without metrics when the others ask for fewer replicas."""
-    ratio, hold = ratio_of(used), scene.tolerances.hold
+    ratio, hold = ratio_of(used), inputs.tolerances.hold
     idle = dict.fromkeys(unready, 0) if ratio > 1 else {}
     if not idle and not unknown:
-        return scene.current if hold(ratio) else _ceil(ratio * len(used))
+        return inputs.current if hold(ratio) else _ceil(ratio * len(used))
     filled = {**used, **idle}
     if ratio != 1:
         filled |= unknown if ratio < 1 else dict.fromkeys(unknown, 0)
     new = ratio_of(filled)
     if hold(new) or ratio < 1 < new or new < 1 < ratio:
-        return scene.current
+        return inputs.current
     replicas = _ceil(new * len(filled))
-    turned = replicas > scene.current if new < 1 else replicas < scene.current
-    return scene.current if turned else replicas
+    turned = replicas > inputs.current if new < 1 else replicas < inputs.current
+    return inputs.current if turned else replicas
 
 
-def _grouped(scene: Scene, samples: Samples, *, is_cpu: bool) -> tuple[dict[str, int], list[str], list[str]]:
+def _grouped(inputs: ReplicaInputs, samples: Samples, *, is_cpu: bool) -> tuple[dict[str, int], list[str], list[str]]:
     """The usage of the pods that count, the pods that are not ready, and the pods without metrics. Raises NoMetrics."""
-    if not scene.pods:
+    if not inputs.pods:
         raise NoMetrics("no pods returned by selector while calculating replica count")
     used: dict[str, int] = {}
     unready: list[str] = []
     missing: list[str] = []
-    for pod in scene.pods:
+    for pod in inputs.pods:
         name = name_of(pod)
         if is_deleting(pod) or phase(pod) == "Failed":
             continue
@@ -150,7 +152,7 @@ def _grouped(scene: Scene, samples: Samples, *, is_cpu: bool) -> tuple[dict[str,
             unready.append(name)
         elif name not in samples:
             missing.append(name)
-        elif is_cpu and _is_starting(pod, samples[name], scene):
+        elif is_cpu and _is_starting(pod, samples[name], inputs):
             unready.append(name)
         else:
             used[name] = samples[name].value
@@ -159,15 +161,15 @@ def _grouped(scene: Scene, samples: Samples, *, is_cpu: bool) -> tuple[dict[str,
     return used, unready, missing
 
 
-def _is_starting(pod: Object, sample: Sample, scene: Scene) -> bool:
+def _is_starting(pod: Object, sample: Sample, inputs: ReplicaInputs) -> bool:
     ready, start = condition_of(pod, "Ready"), (pod.get("status") or {}).get("startTime")
     if ready is None or not start:
         return True
     started_s, turned_s = parse_timestamp(start), parse_timestamp(ready.get("lastTransitionTime") or start)
     is_down = ready["status"] == "False"
-    if scene.now_s < started_s + scene.starting.cpu_s:
+    if inputs.now_s < started_s + inputs.starting.cpu_s:
         return is_down or sample.at_s < turned_s + sample.window_s
-    return is_down and turned_s < started_s + scene.starting.first_ready_s
+    return is_down and turned_s < started_s + inputs.starting.first_ready_s
 
 
 def _requested(pod: Object, resource: str, container: str) -> int:

@@ -71,7 +71,7 @@ class DaemonSetController(Controller):
         digest, nodes = pod_hash(revision), self.nodes.list()
         if await self._merge_revisions(daemonset, revision, pods):
             return 0.0
-        resting = self._resting(key, daemonset, nodes)
+        resting = self._nodes_in_backoff(key, daemonset, nodes)
         todo = plan(daemonset, nodes, pods, digest, self.clock.now(), resting)
         self._note_ended(key, daemonset, todo.ended)
         error = await self._carry_out(daemonset, todo.create, todo.delete, digest)
@@ -102,7 +102,7 @@ class DaemonSetController(Controller):
             await self.writes.delete(CONTROLLER_REVISION, revision)
         return bool(doubles)
 
-    def _resting(self, key: ObjectKey, daemonset: Object, nodes: Iterable[Object]) -> dict[str, float]:
+    def _nodes_in_backoff(self, key: ObjectKey, daemonset: Object, nodes: Iterable[Object]) -> dict[str, float]:
         """Nodes where a failed pod is kept for now, with the seconds left. A change of the set ends every wait."""
         known, now_s = {name_of(node) for node in nodes}, self.clock.monotonic()
         generation = daemonset["metadata"].get("generation", 0)

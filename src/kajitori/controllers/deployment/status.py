@@ -80,7 +80,7 @@ def status_of(deployment: Object, rollout: Rollout, *, judge_progress: bool) -> 
         available = ("False", "MinimumReplicasUnavailable", "Deployment does not have minimum availability.")
     _set(conditions, "Available", *available, rollout.now_s)
     if judge_progress:
-        _judge(deployment, status, conditions, rollout)
+        _update_conditions(deployment, status, conditions, rollout)
     status["conditions"] = conditions
     return status
 
@@ -126,7 +126,7 @@ def check_again_s(deployment: Object, status: Object, now_s: float) -> float | N
     return max(due_s, 0.0) + 1.0
 
 
-def _judge(deployment: Object, status: Object, conditions: list[Object], rollout: Rollout) -> None:
+def _update_conditions(deployment: Object, status: Object, conditions: list[Object], rollout: Rollout) -> None:
     deadline = deadline_s(deployment)
     present = _find(conditions, "Progressing")
     settled = (

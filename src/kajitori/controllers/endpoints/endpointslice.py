@@ -88,7 +88,9 @@ class EndpointSliceController(Controller):
         pods = [pod for pod in self.pods.list(key.namespace) if selects(service, labels_of(pod))]
         # Slices of an earlier Service of that name are about to be garbage-collected, so nothing may be put into them.
         mine = [piece for piece in present if _belongs_to(piece, service)]
-        todo = slices.plan(self._groups(service, pods), mine, dress(service), self.context.settings.endpoints_per_slice)
+        todo = slices.plan(
+            self._groups(service, pods), mine, slice_template(service), self.context.settings.endpoints_per_slice
+        )
         time, create = self._times.of(service, pods), [] if is_deleting(service) else todo.create
         strange = [piece for piece in present if not _belongs_to(piece, service)]
         error = await all_at_once(
@@ -144,12 +146,12 @@ class EndpointSliceController(Controller):
         return _zone(node) if node is not None else ""
 
 
-def dress(service: Object) -> slices.Dress:
+def slice_template(service: Object) -> slices.SliceTemplate:
     labels = {key: value for key, value in labels_of(service).items() if key != HEADLESS_LABEL}
     labels |= {slices.SERVICE_NAME_LABEL: name_of(service), slices.MANAGED_BY_LABEL: MANAGER}
     if is_headless(service):
         labels[HEADLESS_LABEL] = ""
-    return slices.Dress(service, name_of(service), labels)
+    return slices.SliceTemplate(service, name_of(service), labels)
 
 
 def _belongs_to(piece: Object, service: Object) -> bool:

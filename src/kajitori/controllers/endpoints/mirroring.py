@@ -51,7 +51,7 @@ class EndpointSliceMirroringController(Controller):
                     f"{skipped} addresses were skipped"
                 )
                 self.events.event(endpoints, "Warning", "TooManyAddressesToMirror", message)
-            todo = slices.plan(groups, existing, _dress(endpoints), most)
+            todo = slices.plan(groups, existing, _slice_template(endpoints), most)
         error = await all_at_once(
             [
                 *(self.writes.create(ENDPOINT_SLICE, new) for new in todo.create),
@@ -102,13 +102,13 @@ def _port(port: Object) -> Object:
     return {"name": "", "protocol": "TCP", **port}
 
 
-def _dress(endpoints: Object) -> slices.Dress:
+def _slice_template(endpoints: Object) -> slices.SliceTemplate:
     labels = {key: value for key, value in labels_of(endpoints).items() if key != SKIP_LABEL}
     labels |= {slices.SERVICE_NAME_LABEL: name_of(endpoints), slices.MANAGED_BY_LABEL: MANAGER}
     annotations = {
         key: value for key, value in annotations_of(endpoints).items() if key not in (LAST_APPLIED, TRIGGER_TIME)
     }
-    return slices.Dress(endpoints, name_of(endpoints), labels, annotations)
+    return slices.SliceTemplate(endpoints, name_of(endpoints), labels, annotations)
 
 
 def _selector(service: Object) -> Object:

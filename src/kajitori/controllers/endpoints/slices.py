@@ -29,7 +29,7 @@ class Plan:
 
 
 @dataclass(frozen=True, slots=True)
-class Dress:
+class SliceTemplate:
     """The parts of one owner's slices other than endpoints. `prefix` begins a generated name."""
 
     owner: Object
@@ -49,7 +49,7 @@ def group(entries: Iterable[tuple[str, list[Object], Object]]) -> list[Group]:
 
 
 def plan(
-    groups: Sequence[Group], existing: Sequence[Object], dress: Dress, most: int = ENDPOINTS_PER_SLICE_MAX
+    groups: Sequence[Group], existing: Sequence[Object], template: SliceTemplate, most: int = ENDPOINTS_PER_SLICE_MAX
 ) -> Plan:
     """Keep every endpoint in its slice, add new ones up to `most` for each slice, and delete slices that become empty.
 
@@ -66,19 +66,23 @@ def plan(
             mine = mine or [s for s in free if s["addressType"] == wanted.address_type]
             mine = mine[:1]
         free = [s for s in free if s not in mine]
-        _fill(wanted, mine, dress, most, result)
+        _fill(wanted, mine, template, most, result)
     result.delete.extend(free)
     for new in list(result.create):
         spare = next((old for old in result.delete if old["addressType"] == new["addressType"]), None)
         if spare is not None:
             result.create.remove(new)
             result.delete.remove(spare)
-            metadata = {**spare["metadata"], "labels": dict(dress.labels), "annotations": dict(dress.annotations or {})}
+            metadata = {
+                **spare["metadata"],
+                "labels": dict(template.labels),
+                "annotations": dict(template.annotations or {}),
+            }
             result.update.append({**spare, "metadata": metadata, "endpoints": new["endpoints"], "ports": new["ports"]})
     return result
 
 
-def _fill(wanted: Group, slices: list[Object], dress: Dress, most: int, result: Plan) -> None:
+def _fill(wanted: Group, slices: list[Object], template: SliceTemplate, most: int, result: Plan) -> None:
     """Put new endpoints into slices that are written anyway, the fullest first.
 
     The rest goes into one more slice if it fits there, otherwise into new ones: an unchanged slice causes no traffic to
@@ -89,7 +93,7 @@ def _fill(wanted: Group, slices: list[Object], dress: Dress, most: int, result: 
     unchanged: list[Object] = []
     for present in slices:
         kept = [missing.pop(_identity(e)) for e in present.get("endpoints") or () if _identity(e) in missing]
-        changed = _dressed(present, wanted, kept, dress)
+        changed = _dressed(present, wanted, kept, template)
         if present.get("endpoints") and not kept and wanted.endpoints:
             result.delete.append(present)
         else:
@@ -100,14 +104,14 @@ def _fill(wanted: Group, slices: list[Object], dress: Dress, most: int, result: 
         piece["endpoints"] = piece["endpoints"] + rest[:room]
         rest = rest[room:]
     if not slices and not wanted.endpoints:
-        result.create.append(_new(wanted, [], dress))
+        result.create.append(_new(wanted, [], template))
     while rest:
         fitting = [piece for piece in unchanged if _size(piece) + len(rest) <= most]
         if fitting:
             fullest = max(fitting, key=_size)
             written.append({**fullest, "endpoints": [*(fullest.get("endpoints") or ()), *rest]})
         else:
-            result.create.append(_new(wanted, rest[:most], dress))
+            result.create.append(_new(wanted, rest[:most], template))
         rest = [] if fitting else rest[most:]
     result.update.extend(written)
 
@@ -126,31 +130,31 @@ def _identity(endpoint: Object) -> str:
     return f"{target.get('uid', '')} {endpoint['addresses'][0]}"
 
 
-def _dressed(present: Object, wanted: Group, endpoints: list[Object], dress: Dress) -> Object:
+def _dressed(present: Object, wanted: Group, endpoints: list[Object], template: SliceTemplate) -> Object:
     meta = present["metadata"]
     worn = {key: value for key, value in annotations_of(present).items() if key != TRIGGER_TIME}
     if (
         (present.get("endpoints") or []) == endpoints
         and _in_order(present.get("ports")) == _in_order(wanted.ports)
-        and labels_of(present) == dress.labels
-        and (dress.annotations is None or worn == dress.annotations)
+        and labels_of(present) == template.labels
+        and (template.annotations is None or worn == template.annotations)
     ):
         return present
-    annotations = worn if dress.annotations is None else dict(dress.annotations)
-    metadata = {**meta, "labels": dict(dress.labels), "annotations": annotations}
+    annotations = worn if template.annotations is None else dict(template.annotations)
+    metadata = {**meta, "labels": dict(template.labels), "annotations": annotations}
     return {**present, "metadata": metadata, "endpoints": endpoints, "ports": wanted.ports}
 
 
-def _new(wanted: Group, endpoints: list[Object], dress: Dress) -> Object:
+def _new(wanted: Group, endpoints: list[Object], template: SliceTemplate) -> Object:
     return {
         "apiVersion": "discovery.k8s.io/v1",
         "kind": "EndpointSlice",
         "metadata": {
-            "generateName": f"{dress.prefix}-",
-            "namespace": dress.owner["metadata"]["namespace"],
-            "labels": dict(dress.labels),
-            "annotations": dict(dress.annotations or {}),
-            "ownerReferences": [owner_reference(dress.owner)],
+            "generateName": f"{template.prefix}-",
+            "namespace": template.owner["metadata"]["namespace"],
+            "labels": dict(template.labels),
+            "annotations": dict(template.annotations or {}),
+            "ownerReferences": [owner_reference(template.owner)],
         },
         "addressType": wanted.address_type,
         "ports": copy.deepcopy(wanted.ports),

@@ -18,8 +18,8 @@ from kajitori.controllers.garbage.graph import (
     Node,
     OwnerRef,
     Uid,
+    decide,
     is_same_node,
-    judge,
     node_of,
     owner_refs,
 )
@@ -98,7 +98,7 @@ class GarbageCollector(Loop[Uid]):
             return
         owners = owner_refs(obj)
         absent = frozenset([o.uid for o in owners if await self._is_absent(node, o)])
-        match judge(obj, absent, self.graph):
+        match decide(obj, absent, self.graph):
             case DropOwners(uids):
                 await self._drop_owners(node, uids)
             case Delete(propagation, unblock):

@@ -160,7 +160,7 @@ class Delete:
 Verdict = Keep | DropOwners | Delete
 
 
-def judge(obj: Object, absent: frozenset[Uid], graph: Graph) -> Verdict:
+def decide(obj: Object, absent: frozenset[Uid], graph: Graph) -> Verdict:
     """Decide about an object with owners; those in `absent` no longer exist."""
     owners = owner_refs(obj)
     waiting = frozenset(

@@ -50,7 +50,7 @@ class JobController(Controller):
         uid, past = self._failures.get(key, ("", None))
         try:
             todo = plan(job, pods, self.clock.now(), past if uid == uid_of(job) else None)
-        except indexes.TooMany as refusal:
+        except indexes.TooManyIndexes as refusal:
             self.events.event(job, "Warning", "TooManyIndexes", str(refusal))
             return None
         only_creates = bool(todo.create) and not (todo.release or todo.drop or todo.events)

@@ -5,18 +5,18 @@ from collections.abc import Iterable
 NAMED_MAX = 1_000_000
 
 
-class TooMany(ValueError):
+class TooManyIndexes(ValueError):
     """Carrying on the Job would take the memory of all others."""
 
 
 def parse(text: str, completions: int) -> set[int]:
-    """The indexes that the Job has. Raises TooMany: anybody with the right to write its status may have named them."""
+    """The indexes below `completions`. Raises TooManyIndexes, because any writer of the status can set the text."""
     found: set[int] = set()
     for part in filter(None, text.split(",")):
         first, _, last = part.partition("-")
         named = range(int(first), min(int(last or first) + 1, completions))
         if len(found) + len(named) > NAMED_MAX:
-            raise TooMany(f"The status lists more than {NAMED_MAX:,} indexes. Split the work into several Jobs.")
+            raise TooManyIndexes(f"The status lists more than {NAMED_MAX:,} indexes. Split the work into several Jobs.")
         found.update(named)
     return found
 

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from kajitori.api.meta import Object, annotations_of, condition_of, is_deleting, name_of
 from kajitori.api.pods import is_sidecar, is_terminal, phase
 from kajitori.api.times import parse_timestamp
-from kajitori.controllers.job.policies import IGNORE, judge_failure
+from kajitori.controllers.job.policies import IGNORE, match_failure_policy
 from kajitori.controllers.pods import pod_from_template
 from kajitori.kit.numbers import unsigned
 
@@ -58,7 +58,7 @@ def _failure_counts(job: Object, predecessor: Object | None) -> dict[str, str]:
     if predecessor is None:
         return {INDEX_FAILURES_ANNOTATION: "0"}
     counted, ignored = index_failures_of(predecessor), _ignored_failures_of(predecessor)
-    if judge_failure(job, predecessor).action == IGNORE:
+    if match_failure_policy(job, predecessor).action == IGNORE:
         ignored += 1
     else:
         counted += 1

@@ -16,7 +16,7 @@ class FailureMatch:
     message: str = ""
 
 
-def judge_failure(job: Object, pod: Object) -> FailureMatch:
+def match_failure_policy(job: Object, pod: Object) -> FailureMatch:
     """The action of the first rule that matches a failed pod; Count when none does."""
     for number, rule in enumerate((job["spec"].get("podFailurePolicy") or {}).get("rules") or ()):
         message = _match(rule, pod)

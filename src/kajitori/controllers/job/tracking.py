@@ -37,7 +37,7 @@ from kajitori.controllers.job.pods import (
     is_indexed,
     is_tracked,
 )
-from kajitori.controllers.job.policies import FAIL_INDEX, FAIL_JOB, IGNORE, judge_failure
+from kajitori.controllers.job.policies import FAIL_INDEX, FAIL_JOB, IGNORE, match_failure_policy
 
 UNCOUNTED_MAX = 500
 """Pods counted in one round, which bounds the size of the status; the others wait for the next round."""
@@ -73,7 +73,7 @@ def observe(job: Object, pods: Sequence[Object], past: Failures | None) -> Count
         past = Failures().after(
             [pod for pod in before if phase(pod) == "Succeeded"], [pod for pod in before if phase(pod) == "Failed"]
         )
-    verdicts = [judge_failure(job, pod) for pod in failed]
+    verdicts = [match_failure_policy(job, pod) for pod in failed]
     done, failed_indexes = _indexes(job, countable)
     return Count(
         succeeded=len(done)
@@ -115,7 +115,7 @@ def _indexes(job: Object, countable: Sequence[Object]) -> tuple[frozenset[int], 
 def _fails_index(job: Object, pod: Object) -> bool:
     if phase(pod) == "Succeeded" or not has_failed(job, pod):
         return False
-    action = judge_failure(job, pod).action
+    action = match_failure_policy(job, pod).action
     return action == FAIL_INDEX or (
         action != IGNORE and index_failures_of(pod) >= int(job["spec"]["backoffLimitPerIndex"])
     )
@@ -190,4 +190,4 @@ def _outcome(job: Object, pod: Object, *, failed: bool) -> str:
         return "" if is_indexed(job) else "succeeded"
     if not failed or not has_valid_index(job, pod):
         return ""
-    return "" if judge_failure(job, pod).action == IGNORE else "failed"
+    return "" if match_failure_policy(job, pod).action == IGNORE else "failed"

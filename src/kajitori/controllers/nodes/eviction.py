@@ -16,7 +16,7 @@ from kajitori.controllers.nodes.lifecycle import BY_NODE, pod_node
 from kajitori.kit.backoff import Backoff
 
 
-def patience_s(pod: Object, taints: Sequence[Object]) -> float | None:
+def pod_toleration_s(pod: Object, taints: Sequence[Object]) -> float | None:
     """The seconds that the pod may stay with these taints: 0 if it does not tolerate one of them, None for ever.
 
     If several tolerations fit a taint, the first one counts.
@@ -55,14 +55,14 @@ def with_condition(pod: Object, condition: Object) -> Object:
     return {**status, "conditions": [*others, seen | condition]}
 
 
-class Meeting(NamedTuple):
+class TaintedSince(NamedTuple):
     """The time since which a pod and the taints that will evict it are both known (monotonic)."""
 
     uid: str
     since_s: float
     came: bool = False
     """Whether the taints were there first: the pod was then bound by its `nodeName`, not by a scheduler."""
-    patience_s: float | None = None
+    pod_toleration_s: float | None = None
     """How long the pod may stay, once that is settled. Another taint that it bears for a while does not change it."""
 
 
@@ -77,11 +77,11 @@ class Replacements:
         self._lost: dict[tuple[str, str], tuple[float, int]] = {}
         """Maps a node and an owner's uid to the time of the last eviction and the number of replacements in a row."""
 
-    def pause_s(self, pod: Object, met: Meeting) -> float:
+    def pause_s(self, pod: Object, met: TaintedSince) -> float:
         lost_s, row = self._last(pod, met.since_s)
         return REPLACED.delay_s(row + 1) if _replaces(pod, met, lost_s) else 0.0
 
-    def note(self, pod: Object, met: Meeting, now_s: float) -> None:
+    def note(self, pod: Object, met: TaintedSince, now_s: float) -> None:
         """Record the eviction of a pod."""
         lost_s, row = self._last(pod, now_s)
         self._lost.pop(_place(pod), None)
@@ -94,7 +94,7 @@ class Replacements:
         return (lost_s, row) if now_s < lost_s + FORGOTTEN_S else (math.inf, 0)
 
 
-def _replaces(pod: Object, met: Meeting, lost_s: float) -> bool:
+def _replaces(pod: Object, met: TaintedSince, lost_s: float) -> bool:
     return met.came and controller_of(pod) is not None and lost_s <= met.since_s
 
 
@@ -111,7 +111,7 @@ class TaintEvictionController(Controller):
         self.pods = context.informer(POD)
         self.pods.add_index(BY_NODE, pod_node)
         self.events = context.recorder(self.name)
-        self._met: dict[ObjectKey, Meeting] = {}
+        self._met: dict[ObjectKey, TaintedSince] = {}
         """Pods that will be evicted. Their toleration counts from the meeting, not from the taint's `timeAdded`, so
         that a pod on a node that has long been tainted has its full time too.
         """
@@ -146,8 +146,8 @@ class TaintEvictionController(Controller):
         if not self._evicting or kind is not WatchEventType.ADDED:
             return
         node = self.nodes.get(ObjectKey("", node_name(pod)))
-        if node is not None and patience_s(pod, no_execute(node)) is not None:
-            self._met[key_of(pod)] = Meeting(uid_of(pod), self.clock.monotonic(), came=True)
+        if node is not None and pod_toleration_s(pod, no_execute(node)) is not None:
+            self._met[key_of(pod)] = TaintedSince(uid_of(pod), self.clock.monotonic(), came=True)
 
     def _tainted(self, pod: Object) -> list[ObjectKey]:
         return [key_of(pod)] if node_name(pod) in self._evicting or (self._met and key_of(pod) in self._met) else []
@@ -157,22 +157,22 @@ class TaintEvictionController(Controller):
 
     async def reconcile(self, key: ObjectKey) -> float | None:
         pod = self.pods.get(key)
-        if pod is None or self._met.get(key, Meeting(uid_of(pod), 0.0)).uid != uid_of(pod):
+        if pod is None or self._met.get(key, TaintedSince(uid_of(pod), 0.0)).uid != uid_of(pod):
             self._cancel(key)
         node = self.nodes.get(ObjectKey("", node_name(pod))) if pod is not None else None
         if pod is None or node is None or is_deleting(pod):
             return None
         now_s = self.clock.monotonic()
-        met = self._met.get(key) or Meeting(uid_of(pod), now_s)
-        left_s = patience_s(pod, no_execute(node))
+        met = self._met.get(key) or TaintedSince(uid_of(pod), now_s)
+        left_s = pod_toleration_s(pod, no_execute(node))
         if not left_s:
             self._cancel(key)
         if left_s is None:
             return None
-        if left_s and met.patience_s is not None:
-            left_s = met.patience_s
+        if left_s and met.pod_toleration_s is not None:
+            left_s = met.pod_toleration_s
         due_s = met.since_s + max(left_s, self._replacements.pause_s(pod, met))
-        self._met[key] = met._replace(patience_s=left_s or None)
+        self._met[key] = met._replace(pod_toleration_s=left_s or None)
         if due_s > now_s:
             return due_s - now_s
         await self._evict(pod)
@@ -183,7 +183,7 @@ class TaintEvictionController(Controller):
     def _cancel(self, key: ObjectKey) -> None:
         """Forget a pod, and tell it if the pod was to be evicted later. The pod itself may be gone."""
         met = self._met.pop(key, None)
-        if met is not None and met.patience_s is not None:
+        if met is not None and met.pod_toleration_s is not None:
             pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": key.namespace, "name": key.name}}
             self.events.event(pod, "Normal", "TaintManagerEviction", f"Cancelling deletion of Pod {key}")
 

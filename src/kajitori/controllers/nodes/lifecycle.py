@@ -22,7 +22,7 @@ from kajitori.controllers.nodes.health import (
     wants_eviction,
 )
 from kajitori.controllers.nodes.metrics import figures
-from kajitori.controllers.nodes.zones import Turns, Zones, zone_of
+from kajitori.controllers.nodes.zones import EvictionQueue, Zones, zone_of
 from kajitori.kit.series import Counter
 
 LEASE_NAMESPACE = "kube-node-lease"
@@ -51,7 +51,7 @@ class NodeLifecycleController(Controller):
         """The time of each node's last sign of life, by this process's own clock: the nodes' clocks do not matter."""
         self._known: dict[str, Object] = {}
         self._zones = Zones(context.settings.eviction_rates)
-        self._turns: dict[str, Turns] = {}
+        self._turns: dict[str, EvictionQueue] = {}
         self._evictions = Counter("node_collector_evictions_total", "Nodes whose pods were evicted.", "zone")
         context.figures.register(*figures(self._zones), self._evictions.family)
 
@@ -141,7 +141,7 @@ class NodeLifecycleController(Controller):
         if is_evicting(node):
             return 0.0
         self._leave_turns(name, but=zone)
-        turns = self._turns.setdefault(zone, Turns())
+        turns = self._turns.setdefault(zone, EvictionQueue())
         wait_s = turns.ask(name, self._zones.rate(zone), self.clock.monotonic())
         if wait_s == 0:
             self._evictions.add(zone)

@@ -94,7 +94,7 @@ class Zones:
         return self.all_down, {name: self.rate(name) for name in self._zones}
 
 
-class Turns:
+class EvictionQueue:
     """Lets the nodes of one zone take turns, in the order in which they came."""
 
     def __init__(self) -> None:

@@ -108,7 +108,7 @@ class ClaimBinder(Controller):
         if claim["spec"].get("volumeName"):
             await self._bind_named(claim)
         elif not is_deleting(claim):
-            await self._look_for_volume(claim)
+            await self._find_volume(claim)
         return REMINDED_S
 
     async def _keep_bound(self, claim: Object) -> None:
@@ -149,7 +149,7 @@ class ClaimBinder(Controller):
         waits = waits_for_consumer(self.classes.get(ObjectKey("", class_of(claim))))
         return self.free.find(claim, reserved_only=waits)
 
-    async def _look_for_volume(self, claim: Object) -> None:
+    async def _find_volume(self, claim: Object) -> None:
         storage_class = self.classes.get(ObjectKey("", class_of(claim)))
         volume = self._free_volume(claim)
         if volume is not None:

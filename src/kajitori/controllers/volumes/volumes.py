@@ -56,10 +56,10 @@ class VolumeController(Controller):
         elif claim["spec"].get("volumeName"):
             return await self._give_back(volume)
         elif mode_of(claim) != mode_of(volume):
-            self._tell_modes(volume, claim)
+            self._report_mismatch(volume, claim)
         return None
 
-    def _tell_modes(self, volume: Object, claim: Object) -> None:
+    def _report_mismatch(self, volume: Object, claim: Object) -> None:
         """Record why the claim will never get the volume that is reserved for it."""
         for about, what in (
             (volume, f'PersistentVolume to requested PersistentVolumeClaim "{name_of(claim)}"'),

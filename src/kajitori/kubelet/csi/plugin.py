@@ -30,7 +30,7 @@ from kajitori.kubelet.volumes.payload import MissingPart
 from kajitori.kubelet.volumes.problems import (
     MOUNT,
     AttachLimitExceeded,
-    CannotGrow,
+    ExpansionFailed,
     ExpansionInfeasible,
     ExpansionRejected,
     ExpansionWhileInUse,
@@ -46,7 +46,7 @@ ATTACH_TIMEOUT_S = 120.0
 FIRST_REPUBLISH_S, REPUBLISH_S = 0.5, 60.0
 """Upstream republishes at each sync of a pod: while it starts, and then about once a minute."""
 _FAILURES = (CallFailed, DriverMissing, MissingPart, StatusError, Disconnected, OSError, PluginRejected)
-_EXPANSION_ERRORS: dict[str, type[CannotGrow]] = {
+_EXPANSION_ERRORS: dict[str, type[ExpansionFailed]] = {
     "FailedPrecondition": ExpansionWhileInUse,
     **dict.fromkeys(("InvalidArgument", "OutOfRange", "NotFound"), ExpansionInfeasible),
 }
@@ -248,11 +248,11 @@ class CsiPlugin(VolumePlugin):
     async def expand(self, use: VolumeUse, path: Path, size_bytes: int) -> None:
         key = requests.id_of(use)
         if (volume := self._volumes.get(key)) is None:
-            raise CannotGrow("the volume is no longer mounted")
+            raise ExpansionFailed("the volume is no longer mounted")
         try:
             async with volume.lock:
                 if target_path(use) not in volume.confirmed:
-                    raise CannotGrow("the volume is no longer mounted")
+                    raise ExpansionFailed("the volume is no longer mounted")
                 client = self.drivers.client(key.driver)
                 if await client.supports(Capability.EXPAND):
                     await client.change(
@@ -265,7 +265,7 @@ class CsiPlugin(VolumePlugin):
                         secrets=await requests.secrets(self._client, use, "nodeExpandSecretRef"),
                     )
         except (CallFailed, DriverMissing, MissingPart) as error:
-            failure = CannotGrow
+            failure = ExpansionFailed
             if isinstance(error, CallFailed) and is_final(error):
                 failure = _EXPANSION_ERRORS.get(error.code, ExpansionRejected)
             raise failure(f"Expander.NodeExpand failed to expand the volume : {error}") from error

@@ -37,13 +37,13 @@ AVOIDED_S = 600.0
 _PORT = 10250
 
 
-class Giver(NamedTuple):
+class Peer(NamedTuple):
     name: str
     address: str
     port: int
 
 
-def givers(nodes: Iterable[Object], own_name: str, image: str) -> list[Giver]:
+def peers(nodes: Iterable[Object], own_name: str, image: str) -> list[Peer]:
     """The nodes that most probably have an image: those that say so, then servers, where people load images."""
 
     def order(node: Object) -> tuple[bool, bool, str]:
@@ -55,18 +55,18 @@ def givers(nodes: Iterable[Object], own_name: str, image: str) -> list[Giver]:
         )
 
     able = (node for node in nodes if MACHINE_IP in annotations_of(node) and condition_is(node, "Ready"))
-    found = (_giver(node) for node in sorted(able, key=order) if name_of(node) != own_name)
-    return [giver for giver in found if giver.address][:ASKED_MAX]
+    found = (_peer_of(node) for node in sorted(able, key=order) if name_of(node) != own_name)
+    return [peer for peer in found if peer.address][:ASKED_MAX]
 
 
-def _giver(node: Object) -> Giver:
+def _peer_of(node: Object) -> Peer:
     status = node.get("status") or {}
     internal = (a["address"] for a in status.get("addresses") or () if a.get("type") == "InternalIP")
     endpoint = (status.get("daemonEndpoints") or {}).get("kubeletEndpoint") or {}
-    return Giver(name_of(node), next(internal, ""), endpoint.get("Port") or _PORT)
+    return Peer(name_of(node), next(internal, ""), endpoint.get("Port") or _PORT)
 
 
-class ImagesElsewhere:
+class PeerImages:
     """`access` reads this node's credentials, which are renewed now and then; `nodes` are all Nodes."""
 
     def __init__(
@@ -98,21 +98,21 @@ class ImagesElsewhere:
         ]
         import http.client
 
-        for giver in givers(able, self._own_name, image):
+        for peer in peers(able, self._own_name, image):
             try:
-                if await loop.run_in_executor(self._threads, self._copy, giver, image):
-                    logger.info("copied %s from %s", image, giver.name)
+                if await loop.run_in_executor(self._threads, self._copy, peer, image):
+                    logger.info("copied %s from %s", image, peer.name)
                     return True
             except (OSError, ValueError, http.client.HTTPException, subprocess.SubprocessError) as error:
-                logger.info("%s could not be copied from %s: %s", image, giver.name, error)
-                self._avoided[giver.name] = self._clock.monotonic() + AVOIDED_S
+                logger.info("%s could not be copied from %s: %s", image, peer.name, error)
+                self._avoided[peer.name] = self._clock.monotonic() + AVOIDED_S
         return False
 
-    def _copy(self, giver: Giver, image: str) -> bool:
+    def _copy(self, peer: Peer, image: str) -> bool:
         import http.client
 
         context: ssl.SSLContext = tls_context(self._access())
-        connection = http.client.HTTPSConnection(giver.address, giver.port, timeout=SILENCE_S, context=context)
+        connection = http.client.HTTPSConnection(peer.address, peer.port, timeout=SILENCE_S, context=context)
         connection.connect()
         end = Timer(LIMIT_S, _cut, (connection.sock,))
         end.daemon = True

@@ -45,7 +45,7 @@ class ImageCollector:
         self._ages: dict[str, _Age] = {}
         self._began_s: float | None = None
 
-    async def look(self, disk_used: int, disk_capacity: int) -> Sequence[str]:
+    async def collect(self, disk_used: int, disk_capacity: int) -> Sequence[str]:
         """Enforce the limits. Returns the ids of the images that are left. Raises RuntimeFailure."""
         images = await self._noted()
         limits, now_s = self._limits, self._clock.monotonic()

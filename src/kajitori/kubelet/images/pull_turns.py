@@ -21,7 +21,7 @@ def pulls_at_once(config: KubeletConfig) -> int:
     return config.max_parallel_image_pulls or config.max_pods
 
 
-class PullTurns:
+class PullLimiter:
     def __init__(self, clock: Clock, at_once: int = AT_ONCE) -> None:
         self._clock = clock
         self._slots = asyncio.Semaphore(at_once)

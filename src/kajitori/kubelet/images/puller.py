@@ -16,7 +16,7 @@ from kajitori.kit.token_bucket import TokenBucket
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.images.loaded import CtrFailed
 from kajitori.kubelet.images.pull_records import PullRecords
-from kajitori.kubelet.images.pull_turns import PullTurns, pulls_at_once
+from kajitori.kubelet.images.pull_turns import PullLimiter, pulls_at_once
 from kajitori.kubelet.metrics import AgentFigures, image_size
 from kajitori.kubelet.object_source import ObjectSource
 from kajitori.kubelet.runtime.credential_providers import CredentialProviders
@@ -40,7 +40,7 @@ NODE_FILES = (Path("/var/lib/kubelet/config.json"),)
 _SEEN_S, _LOOK_S = 10.0, 0.05
 """The runtime sees a copied image a moment later: the longest wait for that, and the pause between two looks."""
 
-_TOLD_REASONS = {
+_RUNTIME_REASONS = {
     "RegistryUnavailable": "registry is unavailable",
     "SignatureValidationFailed": "signature validation failed",
 }
@@ -119,7 +119,7 @@ class Images:
         self._figures = figures
         qps, burst = config.registry_pull_qps, config.registry_burst
         self._pace = TokenBucket(qps, burst, clock.monotonic()) if qps else None
-        self._turns = PullTurns(clock, pulls_at_once(config))
+        self._turns = PullLimiter(clock, pulls_at_once(config))
         self._failures: dict[tuple[str, str], _Failure] = {}
 
     def forget(self, pod_uid: str) -> None:
@@ -302,9 +302,9 @@ class Images:
         count = known.count + 1 if known else 1
         now_s = self._clock.monotonic()
         record_event("Warning", "Failed", f'Failed to pull image "{image}": {why}')
-        reason = next((reason for reason in _TOLD_REASONS if why.startswith(reason)), "ErrImagePull")
-        if reason in _TOLD_REASONS:
-            cause = _TOLD_REASONS[reason] + why.removeprefix(reason)
+        reason = next((reason for reason in _RUNTIME_REASONS if why.startswith(reason)), "ErrImagePull")
+        if reason in _RUNTIME_REASONS:
+            cause = _RUNTIME_REASONS[reason] + why.removeprefix(reason)
             why = f"image pull failed for {image} because the {cause}"
         self._failures[key] = _Failure(count, now_s + PULL_BACKOFF.delay_s(count), reason, why)
         record_event("Warning", "Failed", f"Error: {reason}")

@@ -36,14 +36,14 @@ DISK_SIGNALS = frozenset(signal for signal, name in _RESOURCES.items() if name i
 
 
 @dataclass(frozen=True, slots=True)
-class Room:
+class Availability:
     """The free amount of a resource, and its total."""
 
     available: int
     capacity: int
 
 
-Headroom = Mapping[Signal, Room]
+Headroom = Mapping[Signal, Availability]
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +61,7 @@ class Pressure:
 
 
 @dataclass(frozen=True, slots=True)
-class Mark:
+class Threshold:
     """A threshold. `at` are amounts or shares such as `10%`; the least of them counts. `grace_s` is None for a hard
     mark."""
 
@@ -77,17 +77,17 @@ class Mark:
     def quantity(self, capacity: int) -> int:
         return min(_amount(text, capacity) for text in self.at)
 
-    def is_crossed(self, room: Room, *, with_reclaim: bool = False) -> bool:
+    def is_crossed(self, room: Availability, *, with_reclaim: bool = False) -> bool:
         beyond = _amount(self.reclaim, room.capacity) if with_reclaim else 0
         return room.available < self.quantity(room.capacity) + beyond
 
 
 DEFAULT_MARKS = (
-    Mark(Signal.MEMORY, ("100Mi",)),
-    Mark(Signal.DISK, ("1Gi", "5%")),
-    Mark(Signal.INODES, ("5%",)),
-    Mark(Signal.IMAGE_DISK, ("1Gi", "5%")),
-    Mark(Signal.IMAGE_INODES, ("5%",)),
+    Threshold(Signal.MEMORY, ("100Mi",)),
+    Threshold(Signal.DISK, ("1Gi", "5%")),
+    Threshold(Signal.INODES, ("5%",)),
+    Threshold(Signal.IMAGE_DISK, ("1Gi", "5%")),
+    Threshold(Signal.IMAGE_INODES, ("5%",)),
 )
 """The thresholds for disks are lower than upstream's 10 % and 15 %, because the disk of a laptop or a CI machine is
 often fuller than that for reasons that have nothing to do with the cluster."""
@@ -102,29 +102,29 @@ def marks_of(
     soft: Mapping[str, str],
     soft_grace_s: Mapping[str, float],
     reclaim: Mapping[str, str],
-) -> tuple[Mark, ...]:
+) -> tuple[Threshold, ...]:
     """The configured marks; with `hard` None, our own. Unknown signals are left out."""
     known = {str(signal): signal for signal in Signal}
 
-    def marks(given: Mapping[str, str], grace_s: Mapping[str, float] | None) -> Iterable[Mark]:
+    def marks(given: Mapping[str, str], grace_s: Mapping[str, float] | None) -> Iterable[Threshold]:
         for name, at in given.items():
             if name in known:
                 grace = None if grace_s is None else grace_s.get(name, 0.0)
-                yield Mark(known[name], (at,), grace, reclaim.get(name, "0"))
+                yield Threshold(known[name], (at,), grace, reclaim.get(name, "0"))
 
     return (*(DEFAULT_MARKS if hard is None else marks(hard, None)), *marks(soft, soft_grace_s))
 
 
 class PressureWatch:
-    def __init__(self, marks: Sequence[Mark], transition_s: float) -> None:
+    def __init__(self, marks: Sequence[Threshold], transition_s: float) -> None:
         self._marks = marks
         self._transition_s = transition_s
-        self._since_s: dict[Mark, float] = {}
-        self._acting: set[Mark] = set()
+        self._since_s: dict[Threshold, float] = {}
+        self._acting: set[Threshold] = set()
         self._seen_s: dict[Signal, float] = {}
         self.pressure = Pressure()
 
-    def look(self, headroom: Headroom, now_s: float) -> list[Mark]:
+    def observe(self, headroom: Headroom, now_s: float) -> list[Threshold]:
         """The marks that ask for an eviction now, memory first."""
         crossed = [
             mark
@@ -179,7 +179,7 @@ def victim(pods: Iterable[Object], used: Mapping[str, int], signal: Signal = Sig
     return min((pod for pod in pods if not is_critical(pod)), key=rank, default=None)
 
 
-def eviction_message(mark: Mark, room: Room, pod: Object, used: Mapping[str, int]) -> str:
+def eviction_message(mark: Threshold, room: Availability, pod: Object, used: Mapping[str, int]) -> str:
     """`used` is the usage of the scarce resource by container; the message names those that took more than they
     requested."""
     resource = mark.resource

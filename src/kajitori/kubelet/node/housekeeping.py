@@ -18,9 +18,9 @@ from kajitori.kubelet.node.disk_limits import disk_directories, excess, is_limit
 from kajitori.kubelet.node.eviction import (
     DISK_SIGNALS,
     Headroom,
-    Mark,
     Pressure,
     PressureWatch,
+    Threshold,
     eviction_message,
     marks_of,
     victim,
@@ -145,14 +145,14 @@ class Housekeeping:
             return
         self._images_at_s = self._clock.monotonic()
         for room in (room for signal, room in self.headroom().items() if signal == "imagefs.available"):
-            await self._images.look(room.capacity - room.available, room.capacity)
+            await self._images.collect(room.capacity - room.available, room.capacity)
 
     # --- pressure
 
     async def _relieve(self) -> None:
         """Evict at most one pod per beat, so that the room it frees is seen before the next one."""
         headroom = self.headroom()
-        acting = self._watch.look(headroom, self._clock.monotonic())
+        acting = self._watch.observe(headroom, self._clock.monotonic())
         if not acting:
             return
         mark = acting[0]
@@ -164,7 +164,7 @@ class Housekeeping:
                 return
         await self._evict(mark, headroom)
 
-    async def _evict(self, mark: Mark, headroom: Headroom) -> None:
+    async def _evict(self, mark: Threshold, headroom: Headroom) -> None:
         running = {worker.state.uid: worker for worker in self._staying()}
         states = [worker.state for worker in running.values()]
         used = await usage_by_pod(mark.signal, states, self._config, self._runtime)

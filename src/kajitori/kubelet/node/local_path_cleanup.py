@@ -35,7 +35,7 @@ class LocalPathCleanup:
     def concerns(self, volume: Object) -> bool:
         return local_path.awaits_cleanup(volume, self._node_name)
 
-    async def look(self, volume: Object) -> float | None:
+    async def reconcile(self, volume: Object) -> float | None:
         path, name = local_path.path_of(volume), name_of(volume)
         if self._is_being_copied(path):
             return COPIED_POLL_S

@@ -66,7 +66,7 @@ class LocalPathCreation:
         is_due = local_path.awaits_creation(volume, self._config.node_name) and not is_deleting(volume)
         return is_due and local_path.is_created_in_advance(volume)
 
-    async def look(self, volume: Object) -> None:
+    async def reconcile(self, volume: Object) -> None:
         try:
             await create_directory(self._client, volume, lambda draft: self._fill(volume, draft))
         except OSError as error:

@@ -19,7 +19,7 @@ from kajitori.kubelet.runtime.interface import Resources
 
 logger = logging.getLogger(__name__)
 
-LOOK_AGAIN_S = 60.0
+RESYNC_S = 60.0
 GATHER_S = 0.1
 """Pods that arrive within this time are handled together."""
 
@@ -61,7 +61,7 @@ class NodeCgroups:
             self._changed.clear()
             await self._write()
             try:
-                await within(self._clock, LOOK_AGAIN_S, self._changed.wait())
+                await within(self._clock, RESYNC_S, self._changed.wait())
             except TimeoutError:
                 continue
             await self._clock.sleep(GATHER_S)

@@ -32,7 +32,7 @@ RETRY = Backoff(initial_s=0.2, max_s=10.0)
 RENEWED_AT = 0.25
 """The share of a lease's time after which it is renewed."""
 HOUSEKEEPING_S = 10.0
-UNREADY_LOOK = Backoff(initial_s=0.05, max_s=2.0, factor=1.5)
+UNREADY_BACKOFF = Backoff(initial_s=0.05, max_s=2.0, factor=1.5)
 """How often the runtime is asked while the node is not ready: it does not report when its network comes up."""
 
 
@@ -103,7 +103,7 @@ class NodeRegistration:
         old = self._told or self._node.get("status") or {}
         self._answers = False
         try:
-            self._seen = await self._look()
+            self._seen = await self._observe()
             self._seen_at_s, self._answers = self._clock.monotonic(), True
         except RuntimeFailure as error:
             logger.info("the runtime does not respond: %s", error)
@@ -125,7 +125,7 @@ class NodeRegistration:
         status["allocatable"] |= self._plugins.allocatable()
         return status
 
-    async def _look(self) -> "_Seen":
+    async def _observe(self) -> "_Seen":
         health, version, images = await asyncio.gather(
             self._runtime.health(), self._runtime.version(), self._runtime.images()
         )
@@ -163,15 +163,15 @@ class NodeRegistration:
         unready = 0
         while True:
             self._changed.clear()
-            ready = await self._tell_status()
+            ready = await self._report_status()
             unready = 0 if ready else unready + 1
-            wait_s = self._config.heartbeat_s if ready else UNREADY_LOOK.delay_s(unready)
+            wait_s = self._config.heartbeat_s if ready else UNREADY_BACKOFF.delay_s(unready)
             try:
                 await within(self._clock, wait_s, self._changed.wait())
             except TimeoutError:
                 continue
 
-    async def _tell_status(self) -> bool:
+    async def _report_status(self) -> bool:
         """Returns whether all is well. The status is written only when something besides the heartbeat has changed, or
         when it is old."""
         status = await self._status()

@@ -31,7 +31,7 @@ forgotten."""
 COMPARED_EVERY_S, COMPARED_MAX_S = 10.0, 180.0
 ORPHANS_EVERY_S = 120.0
 """How often all sandboxes are checked: a stopped one is not among the live ones, and its pod may be gone."""
-LOOK_AGAIN_S = 1.0
+RECHECK_S = 1.0
 """After the event stream is (re)opened, pods are checked at once and again this much later, because events before the
 subscription took effect are lost."""
 
@@ -65,7 +65,7 @@ class RuntimeChanges:
         """Pass on the runtime's events until cancelled."""
         while True:
             self.check_all()
-            self._clock.call_later(LOOK_AGAIN_S, self.check_all)
+            self._clock.call_later(RECHECK_S, self.check_all)
             try:
                 async for event in self._runtime.events():
                     self._take(event)

@@ -21,7 +21,7 @@ MESSAGE = "Pod was terminated in response to imminent node shutdown."
 REFUSAL = ("NodeShutdown", "Pod was rejected as the node is shutting down.")
 SHUTTING_DOWN = "node is shutting down"
 RETRY = Backoff(initial_s=1.0, max_s=300.0)
-LOOK_S = 0.5
+POLL_INTERVAL_S = 0.5
 
 
 class Announcer(Protocol):
@@ -92,4 +92,4 @@ class Shutdown:
         for worker in workers:
             worker.stop(PodEnd(REASON, MESSAGE, min(grace_s, spec_grace_s(worker.state.pod))))
         while self._clock.monotonic() < until_s and any(not worker.state.torn_down for worker in workers):
-            await self._clock.sleep(LOOK_S)
+            await self._clock.sleep(POLL_INTERVAL_S)

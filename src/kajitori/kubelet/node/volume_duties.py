@@ -18,7 +18,7 @@ from kajitori.kit.keyed_tasks import KeyedTasks
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.local_path_cleanup import LocalPathCleanup
 from kajitori.kubelet.node.local_path_creation import LocalPathCreation
-from kajitori.kubelet.node.volume_growth import VolumeGrowth
+from kajitori.kubelet.node.volume_growth import VolumeExpansion
 from kajitori.kubelet.pods.worker import PodWorker
 
 BY_CLAIM = "claim that a volume is bound to"
@@ -26,14 +26,14 @@ BY_SOURCE = "directory that a volume waits for"
 _FAILURES = (StatusError, Disconnected, OSError)
 
 
-class Duty(Protocol):
+class VolumeHandler(Protocol):
     def concerns(self, volume: Object) -> bool: ...
 
-    async def look(self, volume: Object) -> float | None:
+    async def reconcile(self, volume: Object) -> float | None:
         """Returns the seconds until it wants to be called again. Raises StatusError, Disconnected or OSError."""
 
 
-class VolumeDuties:
+class VolumeReconciler:
     def __init__(
         self,
         client: Client,
@@ -47,15 +47,15 @@ class VolumeDuties:
         """`workers` are those of all pods, by uid. `directories_changed` is called in a thread when the directory of a
         local-path volume appears or disappears, and may raise OSError."""
         self._creation = LocalPathCreation(client, events, config, workers, directories_changed)
-        self._duties: tuple[Duty, ...] = (
+        self._handlers: tuple[VolumeHandler, ...] = (
             self._creation,
             LocalPathCleanup(client, config.node_name, self._is_being_copied, directories_changed),
-            VolumeGrowth(client, clock, events, config.node_name, workers),
+            VolumeExpansion(client, clock, events, config.node_name, workers),
         )
         self._volumes = cache.informer(PERSISTENT_VOLUME)
         self._volumes.add_index(BY_CLAIM, _claim_of)
         self._volumes.add_index(BY_SOURCE, being_cloned)
-        self._tasks = KeyedTasks(clock, "volume", self._look, _FAILURES)
+        self._tasks = KeyedTasks(clock, "volume", self._reconcile, _FAILURES)
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def recover(self) -> None:
@@ -76,7 +76,7 @@ class VolumeDuties:
         for _, claim in claims_of(pod):
             for name in [name_of(each) for each in self._volumes.by_index(BY_CLAIM, f"{namespace_of(pod)}/{claim}")]:
                 try:
-                    is_done = await self._look(name) is None
+                    is_done = await self._reconcile(name) is None
                 except _FAILURES:
                     is_done = False
                 if not is_done:
@@ -88,15 +88,15 @@ class VolumeDuties:
     def _changed(self, kind: WatchEventType, volume: Object, old: Object | None) -> None:
         if old is not None and _failure_of(volume) not in ("", _failure_of(old)):
             return  # this node's report of a failure must not end the backoff
-        if kind is not WatchEventType.DELETED and any(duty.concerns(volume) for duty in self._duties):
+        if kind is not WatchEventType.DELETED and any(handler.concerns(volume) for handler in self._handlers):
             self._tasks.add(name_of(volume))
 
-    async def _look(self, name: str) -> float | None:
+    async def _reconcile(self, name: str) -> float | None:
         again_s = None
         async with self._locks.setdefault(name, asyncio.Lock()):
-            for duty in self._duties:
-                if (volume := self._volumes.get(ObjectKey("", name))) is not None and duty.concerns(volume):
-                    again_s = await duty.look(volume) or again_s
+            for handler in self._handlers:
+                if (volume := self._volumes.get(ObjectKey("", name))) is not None and handler.concerns(volume):
+                    again_s = await handler.reconcile(volume) or again_s
         return again_s
 
 

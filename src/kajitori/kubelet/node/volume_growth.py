@@ -25,7 +25,7 @@ CONTROLLER_POLL_S, IDLE_POLL_S = 2.0, 10.0
 the claim, and does not update it at all when a user retries with a smaller size."""
 
 
-class VolumeGrowth:
+class VolumeExpansion:
     def __init__(
         self, client: Client, clock: Clock, events: EventRecorder, node_name: str, workers: Mapping[str, PodWorker]
     ) -> None:
@@ -39,7 +39,7 @@ class VolumeGrowth:
         is_expandable = "local" in volume["spec"] or "csi" in volume["spec"] or is_sized(volume)
         return is_expandable and bool(volume["spec"].get("claimRef"))
 
-    async def look(self, volume: Object) -> float | None:
+    async def reconcile(self, volume: Object) -> float | None:
         """Expand the volume if a pod uses it here; otherwise it waits for the next pod. Raises OSError when it cannot
         grow."""
         user = next(_writers(volume, self._workers.values()), None)

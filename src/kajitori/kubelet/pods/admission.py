@@ -20,7 +20,7 @@ STRICT_GROUPS_REFUSED = "SupplementalGroupsPolicy=Strict is not supported in thi
 
 
 @dataclass(frozen=True, slots=True)
-class HostAbilities:
+class HostFeatures:
     """The wishes of a pod that this machine can fulfil, or its operator allows."""
 
     apparmor: bool = False
@@ -33,7 +33,7 @@ def refusal(
     others: Iterable[Object],
     allocatable: Mapping[str, str],
     node: Object | None,
-    host: HostAbilities = HostAbilities(),
+    host: HostFeatures = HostFeatures(),
 ) -> tuple[str, str] | None:
     """The reason and message of the refusal, or None when the pod may run. `others` are the pods that hold resources
     already. `node` is None while its object is not known: then its labels and taints are ignored."""
@@ -68,7 +68,7 @@ def _wrong_system(pod: Object, node: Object | None) -> tuple[str, str] | None:
     return None
 
 
-def _unconfined(pod: Object, host: HostAbilities) -> tuple[str, str] | None:
+def _unconfined(pod: Object, host: HostFeatures) -> tuple[str, str] | None:
     """Refuse a pod whose AppArmor profile could not be enforced, instead of ignoring the profile."""
     contexts = [pod["spec"].get("securityContext"), *(c.get("securityContext") for c in containers_of(pod["spec"]))]
     profiles = [context["appArmorProfile"] for context in contexts if context and context.get("appArmorProfile")]

@@ -13,7 +13,7 @@ logger = logging.getLogger(__name__)
 LIMIT_S = 10.0
 
 
-class ManifestPage:
+class ManifestUrl:
     """The last valid content of the page counts until the page has another valid one."""
 
     def __init__(self, url: str, headers: Mapping[str, tuple[str, ...]], node_name: str) -> None:
@@ -28,7 +28,7 @@ class ManifestPage:
         self._complained = ""
         self.pods: tuple[Object, ...] = ()
 
-    async def look(self) -> None:
+    async def refresh(self) -> None:
         try:
             text = await asyncio.to_thread(self._fetch)
             if text != self._text:

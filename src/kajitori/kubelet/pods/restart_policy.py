@@ -42,7 +42,7 @@ def rule_action(container: Object, exit_code: int) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class Turn:
+class NextStart:
     """When the next start is due, and the back-off that holds after it."""
 
     due_s: float
@@ -50,16 +50,18 @@ class Turn:
     after: CrashBackoff
 
 
-def next_turn(backoff: CrashBackoff | None, ended_s: float | None, now_s: float, max_s: float = BACKOFF_MAX_S) -> Turn:
+def next_turn(
+    backoff: CrashBackoff | None, ended_s: float | None, now_s: float, max_s: float = BACKOFF_MAX_S
+) -> NextStart:
     """The first restart is immediate, then the wait is 10 s, doubling up to `max_s`. Ten quiet minutes reset it."""
     first = CrashBackoff(min(BACKOFF_INITIAL_S, max_s), now_s)
     if ended_s is None:
-        return Turn(now_s, 0.0, backoff or CrashBackoff(0.0, now_s))
+        return NextStart(now_s, 0.0, backoff or CrashBackoff(0.0, now_s))
     if backoff is None or backoff.duration_s == 0 or now_s - backoff.updated_s > FORGOTTEN_S:
-        return Turn(now_s, 0.0, first)
+        return NextStart(now_s, 0.0, first)
     due_s = ended_s + backoff.duration_s
     doubled = CrashBackoff(min(backoff.duration_s * 2, max_s), now_s)
-    return Turn(due_s, backoff.duration_s, doubled)
+    return NextStart(due_s, backoff.duration_s, doubled)
 
 
 def go_duration(seconds: float) -> str:

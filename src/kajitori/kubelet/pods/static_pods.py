@@ -19,7 +19,7 @@ from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, name
 from kajitori.api.pods import MIRROR
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock, within
-from kajitori.kubelet.pods.manifest_page import ManifestPage
+from kajitori.kubelet.pods.manifest_page import ManifestUrl
 from kajitori.kubelet.pods.static_manifest import FILE_BYTES_MAX, BadManifest, static_pod
 from kajitori.kubelet.pods.worker import PodWorker
 
@@ -35,7 +35,7 @@ class StaticPods:
     def __init__(
         self,
         directory: Path | None,
-        page: ManifestPage | None,
+        page: ManifestUrl | None,
         node_name: str,
         client: Client,
         clock: Clock,
@@ -64,8 +64,8 @@ class StaticPods:
         while True:
             self._changed.clear()
             if self._page is not None:
-                await self._page.look()
-            self.look()
+                await self._page.refresh()
+            self.sync()
             try:
                 await self._mirror()
             except (StatusError, Disconnected) as error:
@@ -94,7 +94,7 @@ class StaticPods:
                 worker.mirrored(mirror)
         self.changed()
 
-    def look(self) -> None:
+    def sync(self) -> None:
         """Start the pods that the files and the page describe, and end those that they no longer do."""
         wanted = {uid_of(pod): pod for pod in (*self._of_files(), *self._of_page())}
         for uid in self._own - wanted.keys():

@@ -47,7 +47,7 @@ from kajitori.kubelet.pods.state import (
 from kajitori.kubelet.pods.status import known_status, status_of
 from kajitori.kubelet.pods.status_writer import StatusWriter
 from kajitori.kubelet.pods.termination_message import read_message, share_of
-from kajitori.kubelet.probes.pace import Pace
+from kajitori.kubelet.probes.pace import Throttle
 from kajitori.kubelet.probes.prober import FIELDS, ProbeKind, Prober, Target
 from kajitori.kubelet.runtime import labels
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, RuntimeFailure
@@ -80,7 +80,7 @@ class PodWorker:
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._probers: dict[str, asyncio.Task[None]] = {}
         self._failures: dict[str, int] = {}
-        self._pace = Pace()
+        self._pace = Throttle()
         self._messages: dict[str, str] = {}
         self._ended: dict[str, int] = {}
         self._linked: set[str] = set()

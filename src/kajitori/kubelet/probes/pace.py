@@ -12,7 +12,7 @@ REPEAT = Backoff(initial_s=1.0, max_s=60.0)
 FORGOTTEN_S = 120.0
 
 
-class Pace:
+class Throttle:
     def __init__(self) -> None:
         self._done: dict[str, tuple[int, float]] = {}
 

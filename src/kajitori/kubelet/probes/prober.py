@@ -74,7 +74,7 @@ def period_of(probe: Object) -> float:
     return float(probe.get("periodSeconds") or 10)
 
 
-async def look(probe: Object, target: Target, runtime: Runtime, clock: Clock) -> Outcome:
+async def run_probe(probe: Object, target: Target, runtime: Runtime, clock: Clock) -> Outcome:
     """Make one probe. After an error it is retried at once, as upstream does; the last one raises ProbeError."""
     for _ in range(ATTEMPTS - 1):
         with contextlib.suppress(ProbeError):
@@ -133,11 +133,11 @@ Verdict = Callable[[ProbeKind, bool], None]
 Failure = Callable[[str, str], None]
 """Called for every single probe that failed or is remarkable, with the reason and message of its event."""
 
-Looked = Callable[[ProbeKind, str, float], None]
+OnProbe = Callable[[ProbeKind, str, float], None]
 """Called after every probe, with its result for metrics and how long it took."""
 
 
-class Beat:
+class Ticker:
     """Moments one period apart, however long a probe takes. A missed one is made up for at once, further ones are
     skipped."""
 
@@ -168,7 +168,7 @@ class Prober:
         verdict: Verdict,
         failure: Failure,
         leaving: Callable[[], bool] = lambda: False,
-        looked: Looked = lambda kind, result, took_s: None,
+        looked: OnProbe = lambda kind, result, took_s: None,
         *,
         adopted: bool = False,
     ) -> None:
@@ -212,7 +212,7 @@ class Prober:
             return None
         began_s = self._clock.monotonic()
         try:
-            outcome = await look(probe, self._target, self._runtime, self._clock)
+            outcome = await run_probe(probe, self._target, self._runtime, self._clock)
             result = "successful" if outcome.passed else "failed"
             self._looked(kind, result, self._clock.monotonic() - began_s)
         except ProbeError as error:
@@ -238,7 +238,7 @@ class Prober:
     async def _until_started(self, probe: Object) -> bool:
         thresholds = Thresholds(probe, None)
         await self._wait_first(ProbeKind.STARTUP, probe)
-        beat = Beat(self._clock, period_of(probe))
+        beat = Ticker(self._clock, period_of(probe))
         while not self._over(ProbeKind.STARTUP):
             verdict = await self._once(ProbeKind.STARTUP, probe, thresholds)
             if verdict is not None:
@@ -249,7 +249,7 @@ class Prober:
     async def _forever(self, kind: ProbeKind, probe: Object, initial: bool) -> None:
         thresholds = Thresholds(probe, initial)
         await self._wait_first(kind, probe)
-        beat = Beat(self._clock, period_of(probe))
+        beat = Ticker(self._clock, period_of(probe))
         while not self._over(kind):
             await self._once(kind, probe, thresholds)
             await beat.wait()

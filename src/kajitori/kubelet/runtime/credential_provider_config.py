@@ -8,7 +8,7 @@ from kajitori.configuration.section import Section
 
 KIND, GROUP = "CredentialProviderConfig", "kubelet.config.k8s.io"
 VERSIONS = ("v1", "v1beta1", "v1alpha1")
-SPOKEN = tuple(f"credentialprovider.kubelet.k8s.io/{version}" for version in VERSIONS)
+API_VERSIONS = tuple(f"credentialprovider.kubelet.k8s.io/{version}" for version in VERSIONS)
 PER_TOKEN, PER_ACCOUNT = "Token", "ServiceAccount"
 
 
@@ -69,9 +69,9 @@ def _provider(section: Section) -> Provider:
         raise section.error("matchImages", "required: specify a registry, such as *.registry.example")
     if not section.has("defaultCacheDuration"):
         raise section.error("defaultCacheDuration", "required: a duration like 12h, or 0s")
-    version = section.text("apiVersion", required=True, one_of=SPOKEN)
-    if section.has("tokenAttributes") and version != SPOKEN[0]:
-        raise section.error("tokenAttributes", f"needs the apiVersion {SPOKEN[0]}")
+    version = section.text("apiVersion", required=True, one_of=API_VERSIONS)
+    if section.has("tokenAttributes") and version != API_VERSIONS[0]:
+        raise section.error("tokenAttributes", f"needs the apiVersion {API_VERSIONS[0]}")
     return Provider(
         name=name,
         version=version,

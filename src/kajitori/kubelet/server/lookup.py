@@ -20,7 +20,7 @@ from kajitori.kubelet.server.node_view import NodeView
 
 logger = logging.getLogger(__name__)
 
-LOOK_MAX_S = 10.0
+WAIT_MAX_S = 10.0
 """How long a request waits for an agent that has just started to learn what runs."""
 
 
@@ -45,7 +45,7 @@ class Lookup:
 
     async def _within_limit(self, waiting: Coroutine[Any, Any, object]) -> None:
         try:
-            await within(self._clock, LOOK_MAX_S, waiting)
+            await within(self._clock, WAIT_MAX_S, waiting)
         except TimeoutError:
             logger.info("serving a request before the kubelet has synced all pods")
 
@@ -69,8 +69,8 @@ class Lookup:
             "pod %s: container %s does not run; the agent knows %s, the runtime lists %s, the status says %s, busy: %s",
             state.full_name,
             container,
-            _told(state.records(container)),
-            _told(listed),
+            _describe(state.records(container)),
+            _describe(listed),
             state.reported.get("phase"),
             ", ".join(sorted(state.busy)) or "no",
         )
@@ -105,7 +105,7 @@ def _is_meant(pod: Object, namespace: str, name: str, uid: str) -> bool:
     return (namespace_of(pod), name_of(pod)) == (namespace, name) and uid in ("", uid_of(pod))
 
 
-def _told(records: list[ContainerRecord]) -> str:
+def _describe(records: list[ContainerRecord]) -> str:
     return ", ".join(f"{r.id[:12]} ({r.state.name}, run {r.attempt})" for r in records) or "none"
 
 

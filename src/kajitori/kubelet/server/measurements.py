@@ -25,7 +25,7 @@ from kajitori.kubelet.server.stats import CpuRates, PodContainers, node_swap, re
 if TYPE_CHECKING:
     from kajitori.kubelet.cgroups.usage import Figure
     from kajitori.kubelet.server.cadvisor import Runs
-    from kajitori.kubelet.server.summary import Surroundings
+    from kajitori.kubelet.server.summary import OtherStats
 
 
 PRESSURE = Path("/proc/pressure")
@@ -68,14 +68,14 @@ class Measurements:
         return exposed(cadvisor_families(self._config, machine, runs, now_s, booted_s), accept)
 
     async def summary(self, *, only_cpu_and_memory: bool) -> Object:
-        from kajitori.kubelet.server.summary import Surroundings, summary
+        from kajitori.kubelet.server.summary import OtherStats, summary
 
         node = read_node_usage(self._config.root_dir, self._clock.now())
         usage, pods = await self._node.runtime.usage(), list(self._pods())
-        around = Surroundings() if only_cpu_and_memory else await self._surroundings(pods)
+        around = OtherStats() if only_cpu_and_memory else await self._other_stats(pods)
         return summary(self._config.node_name, node, pods, usage, self._rates, around)
 
-    async def _surroundings(self, pods: list[PodContainers]) -> Surroundings:
+    async def _other_stats(self, pods: list[PodContainers]) -> OtherStats:
         now_s, volumes = self._clock.now(), await self._volume_stats()
         try:
             images = await self._node.runtime.image_disk()
@@ -86,14 +86,14 @@ class Measurements:
         boxes = {uid: worker.state.sandbox for uid, worker in self._node.workers.items()}
         inside = {uid: box.id for uid, box in boxes.items() if box is not None}
 
-        def read() -> Surroundings:
+        def read() -> OtherStats:
             from kajitori.kubelet.cgroups.usage import CgroupFiles, read_stalls
-            from kajitori.kubelet.server.summary import Surroundings
+            from kajitori.kubelet.server.summary import OtherStats
 
             groups = dict(self._groups(pods))
             files = CgroupFiles(self._config.cgroup_root)
             swap = {key: found for key, group in groups.items() if (found := files.swap(group))}
-            return Surroundings(
+            return OtherStats(
                 stalls={"": read_stalls(PRESSURE), **{key: files.stalls(group) for key, group in groups.items()}},
                 swap={"": node_swap(), **swap},
                 network=dict(self._networks(pods, inside)),

@@ -13,7 +13,7 @@ _IN_MEMORY = "Memory"
 
 
 @dataclass(frozen=True, slots=True)
-class Surroundings:
+class OtherStats:
     """Figures besides processors and memory, by the uids of pods, and "" for the node."""
 
     network: Mapping[str, Iterable[Figure]] = field(default_factory=dict)
@@ -34,9 +34,9 @@ def summary(
     pods: Iterable[PodContainers],
     usage: Iterable[ContainerUsage],
     rates: CpuRates,
-    around: Surroundings | None = None,
+    around: OtherStats | None = None,
 ) -> Object:
-    around = around or Surroundings()
+    around = around or OtherStats()
     by_id = {entry.container_id: entry for entry in usage if entry.timestamp_s}
     now = timestamp(node.timestamp_s)
     shown: Object = {
@@ -75,7 +75,7 @@ def summary(
     return {"node": shown, "pods": found}
 
 
-def _add_waits(shown: Object, around: Surroundings, key: str, now: str) -> None:
+def _add_waits(shown: Object, around: OtherStats, key: str, now: str) -> None:
     """Add swap, and how long tasks waited. `shown` must have its processors and memory already."""
     if swap := around.swap.get(key):
         shown["swap"] = {"time": now, "swapUsageBytes": swap.used_bytes}
@@ -99,7 +99,7 @@ def _network(figures: Iterable[Figure], now: str) -> Object | None:
     return {"time": now, **listed[0], "interfaces": listed}
 
 
-def _pod(entry: PodContainers, usage: Mapping[str, ContainerUsage], rates: CpuRates, around: Surroundings) -> Object:
+def _pod(entry: PodContainers, usage: Mapping[str, ContainerUsage], rates: CpuRates, around: OtherStats) -> Object:
     pod, uid = entry.pod, uid_of(entry.pod)
     logs = around.logs.get(uid) or {}
     containers = [
@@ -130,7 +130,7 @@ def _pod(entry: PodContainers, usage: Mapping[str, ContainerUsage], rates: CpuRa
     return total
 
 
-def _ephemeral(pod: Object, containers: list[Object], around: Surroundings, now: str) -> Object:
+def _ephemeral(pod: Object, containers: list[Object], around: OtherStats, now: str) -> Object:
     """The usage of writable layers, logs, and the emptyDirs that lie on disk."""
     local = {
         volume["name"]
@@ -149,7 +149,7 @@ def _container(
     usage: ContainerUsage,
     rates: CpuRates,
     log: tuple[int, int] | None,
-    around: Surroundings,
+    around: OtherStats,
 ) -> Object:
     now, disk = timestamp(usage.timestamp_s), around.disk
     shown: Object = {

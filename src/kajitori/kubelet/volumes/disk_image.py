@@ -18,7 +18,7 @@ from kajitori.kit.files import replace_file
 from kajitori.kit.mounts import is_mount
 from kajitori.kit.threads import in_own_thread
 from kajitori.kubelet.command import run
-from kajitori.kubelet.volumes.problems import CannotGrow, ExpansionInfeasible
+from kajitori.kubelet.volumes.problems import ExpansionFailed, ExpansionInfeasible
 from kajitori.kubelet.volumes.tree_copy import require_space
 
 logger = logging.getLogger(__name__)
@@ -87,13 +87,13 @@ async def grow_mounted_image(directory: Path, size_bytes: int) -> None:
         if _size(directory) >= size_bytes:
             return
         if not (device := await _loop_device(directory)):
-            raise CannotGrow("the volume is no longer mounted")
+            raise ExpansionFailed("the volume is no longer mounted")
         try:
             await _grow_mounted(directory, size_bytes, device, lock)
         except OSError as error:
             if error.errno == errno.EFBIG:
                 raise ExpansionInfeasible("the node's file system allows no file of this size: request less") from error
-            raise CannotGrow(
+            raise ExpansionFailed(
                 f"{error}; the volume also expands when all of its pods are recreated, if the node has space for a "
                 "copy of it"
             ) from error

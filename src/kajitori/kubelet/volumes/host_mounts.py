@@ -12,7 +12,7 @@ from kajitori.api.meta import Object
 from kajitori.kit.mounts import MOUNTINFO, mount_points
 from kajitori.kubelet.command import run
 from kajitori.kubelet.volumes.payload import MissingPart
-from kajitori.kubelet.volumes.problems import CannotGrow
+from kajitori.kubelet.volumes.problems import ExpansionFailed
 
 READ_ONLY = "ro"
 FORMATTING = {"ext3": ("-F", "-m0"), "ext4": ("-F", "-m0"), "xfs": ("-f",)}
@@ -32,16 +32,16 @@ def growing_command(kind: str, device: Path, mounted_at: Path) -> tuple[str, ...
 
 
 async def grow_device(device: Path, mounted_at: Path) -> None:
-    """Raises CannotGrow, or OSError when the host lacks the program."""
+    """Raises ExpansionFailed, or OSError when the host lacks the program."""
     _, kind = await run("blkid", "-p", "-s", "TYPE", "-o", "value", str(device))
     command = growing_command(kind, device, mounted_at)
     if not command:
-        raise CannotGrow(
+        raise ExpansionFailed(
             f"ResizeFS.Resize - resize of format {kind} is not supported for device {device} mounted at {mounted_at}"
         )
     code, output = await run(*command)
     if code:
-        raise CannotGrow(f"resize of device {device} failed: exit status {code}. {command[0]} output: {output}")
+        raise ExpansionFailed(f"resize of device {device} failed: exit status {code}. {command[0]} output: {output}")
 
 
 def nfs_source(nfs: Object) -> str:

@@ -78,7 +78,7 @@ class VolumePlugin:
         """Update the content of a volume that is set up. Raises like `set_up`."""
 
     async def expand(self, use: VolumeUse, path: Path, size_bytes: int) -> None:
-        """Grow the file system after its PersistentVolume has grown. Raises OSError, usually CannotGrow."""
+        """Grow the file system after its PersistentVolume has grown. Raises OSError, usually ExpansionFailed."""
 
     async def stats(self, use: VolumeUse, path: Path) -> Object | None:
         """Usage with the field names of the Summary API; None when it is unknown."""

@@ -26,11 +26,11 @@ class AttachLimitExceeded(VolumeProblem):
     """The node cannot attach another volume. The pod fails, so that its controller creates one elsewhere."""
 
 
-class CannotGrow(OSError):
+class ExpansionFailed(OSError):
     """A volume cannot be expanded; the message says why."""
 
 
-class ExpansionRejected(CannotGrow):
+class ExpansionRejected(ExpansionFailed):
     """The driver has returned a final error, so no expansion is in progress."""
 
 
@@ -38,5 +38,5 @@ class ExpansionInfeasible(ExpansionRejected):
     """Retrying with the same size will not help."""
 
 
-class ExpansionWhileInUse(CannotGrow):
+class ExpansionWhileInUse(ExpansionFailed):
     """The volume can only be expanded when it is mounted the next time."""

@@ -5,9 +5,9 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable
 
 from kajitori.api.meta import Object, name_of
-from kajitori.controllers.nodes.eviction import patience_s
+from kajitori.controllers.nodes.eviction import pod_toleration_s
 from kajitori.controllers.nodes.health import UNREACHABLE, is_evicting, taints_for
-from kajitori.controllers.nodes.zones import Turns, Zones, zone_of
+from kajitori.controllers.nodes.zones import EvictionQueue, Zones, zone_of
 from kajitori.controllers.settings import EvictionRates
 from kajitori.kit.clock import Clock, Timer
 from kajitori.sim import node as simulated
@@ -21,13 +21,13 @@ def eviction_delay_s(pod: Object, node: Object) -> float | None:
     if not is_evicting(node):
         return None
     tolerating = {"spec": {"tolerations": [*(pod["spec"].get("tolerations") or ()), _DEFAULT_TOLERATION]}}
-    return patience_s(tolerating, [taint for taint in node["spec"]["taints"] if taint["effect"] == "NoExecute"])
+    return pod_toleration_s(tolerating, [taint for taint in node["spec"]["taints"] if taint["effect"] == "NoExecute"])
 
 
 def toleration_s(pod: Object, node: Object) -> float | None:
     """The same for the taints that the node has whether or not it fails."""
     taints = [each for each in node["spec"].get("taints") or () if each["effect"] == "NoExecute"]
-    return patience_s(pod, [each for each in taints if each["key"] != UNREACHABLE]) if taints else None
+    return pod_toleration_s(pod, [each for each in taints if each["key"] != UNREACHABLE]) if taints else None
 
 
 class Outages:
@@ -38,7 +38,7 @@ class Outages:
         self.failed: dict[str, None] = {}
         self._clock, self._on_change = clock, on_change
         self._zones = Zones(EvictionRates())
-        self._turns: defaultdict[str, Turns] = defaultdict(Turns)
+        self._turns: defaultdict[str, EvictionQueue] = defaultdict(EvictionQueue)
         self._timer: Timer | None = None
         for node in self.nodes.values():
             self._zones.observe(node)

@@ -9,7 +9,7 @@ _TOKEN = re.compile(r'"(?P<quoted>(?:\\.|[^"\\])*)"|#[^\n]*|\n|[^\s#]+', re.DOTA
 _DEPTH_MAX = 8
 
 
-class SyntaxMistake(ValueError):
+class CorefileSyntaxError(ValueError):
     """The message names the line and the mistake."""
 
 
@@ -31,18 +31,18 @@ class _Token(NamedTuple):
 
 
 def parse(text: str) -> tuple[Directive, ...]:
-    """Raises SyntaxMistake."""
+    """Raises CorefileSyntaxError."""
     tokens = _tokens(re.sub(r"\r\n?", "\n", text.removeprefix("\ufeff")))
     found = _block(tokens, 0)
     if tokens:
-        raise SyntaxMistake(f"line {tokens[0].line}: this }} has no matching opening brace")
+        raise CorefileSyntaxError(f"line {tokens[0].line}: this }} has no matching opening brace")
     return found
 
 
 def _block(tokens: deque[_Token], depth: int) -> tuple[Directive, ...]:
     """Consumes the directives before the next unmatched closing brace, or before the end."""
     if depth > _DEPTH_MAX:
-        raise SyntaxMistake("blocks are nested too deeply")
+        raise CorefileSyntaxError("blocks are nested too deeply")
     found: list[Directive] = []
     while tokens and not (tokens[0].is_syntax and tokens[0].text == "}"):
         if not tokens[0].is_syntax:
@@ -50,10 +50,10 @@ def _block(tokens: deque[_Token], depth: int) -> tuple[Directive, ...]:
             found.append(Directive(_words(tokens, is_top=depth == 0), line=line))
         elif (token := tokens.popleft()).text == "{":
             if not found or found[-1].has_braces:
-                raise SyntaxMistake(f"line {token.line}: this block has no name")
+                raise CorefileSyntaxError(f"line {token.line}: this block has no name")
             children = _block(tokens, depth + 1)
             if not tokens:
-                raise SyntaxMistake(f"line {token.line}: this block is not closed")
+                raise CorefileSyntaxError(f"line {token.line}: this block is not closed")
             tokens.popleft()
             found[-1] = Directive(found[-1].words, children, found[-1].line, has_braces=True)
     return tuple(found)
@@ -79,7 +79,7 @@ def _tokens(text: str) -> deque[_Token]:
         if found["quoted"] is not None:
             tokens.append(_Token(found["quoted"].replace('\\"', '"'), line, False))
         elif found[0].startswith('"'):
-            raise SyntaxMistake(f"line {line}: a quotation mark is missing")
+            raise CorefileSyntaxError(f"line {line}: a quotation mark is missing")
         elif not found[0].startswith("#"):
             tokens.append(_Token(found[0], line, found[0] in ("{", "}", "\n")))
         line += found[0].count("\n")

@@ -35,7 +35,7 @@ class CustomRulesController:
         """Returns once the rules are in effect, with a function that ends the subscription."""
         for informer in self._maps.values():
             await informer.synced()
-        ends = [informer.subscribe(partial(self._look, name)) for name, informer in self._maps.items()]
+        ends = [informer.subscribe(partial(self._on_change, name)) for name, informer in self._maps.items()]
 
         def end() -> None:
             for each in ends:
@@ -43,7 +43,7 @@ class CustomRulesController:
 
         return end
 
-    def _look(self, name: str, kind: WatchEventType, found: Object, _old: Object | None) -> None:
+    def _on_change(self, name: str, kind: WatchEventType, found: Object, _old: Object | None) -> None:
         from kajitori.network.dns.custom_rules_sources import read_custom_rules
 
         if kind is WatchEventType.DELETED:

@@ -17,7 +17,7 @@ import orjson
 from kajitori.network.dns.answers import Name
 from kajitori.network.dns.arguments import ROOT, Zones, read_name, read_zones, split_port
 from kajitori.network.dns.config_maps import COREDNS, CUSTOM, KUBE_DNS
-from kajitori.network.dns.corefile import Directive, SyntaxMistake, parse
+from kajitori.network.dns.corefile import CorefileSyntaxError, Directive, parse
 from kajitori.network.dns.custom_rules import CustomRules, Problem, ZoneRules
 from kajitori.network.dns.directives import restricts, with_directives
 from kajitori.network.dns.forwards import Forward, read_server
@@ -132,8 +132,8 @@ class _Reading:
             self._snippets |= {block.words[0][1:-1]: block.children for block in snippets}
             found = self._expanded(key, [each for each in parsed if not each.words[0].startswith("(")], 0)
             if has_blocks and (bare := next((each for each in found if not each.has_braces), None)):
-                raise SyntaxMistake(f"line {bare.line}: expected a server block: ZONE {{ ... }}")
-        except SyntaxMistake as mistake:
+                raise CorefileSyntaxError(f"line {bare.line}: expected a server block: ZONE {{ ... }}")
+        except CorefileSyntaxError as mistake:
             self._unreadable(key, mistake)
             return ()
         return found
@@ -143,7 +143,7 @@ class _Reading:
         for directive in directives:
             self._imported += depth > 0
             if self._imported > _IMPORTED_MAX or depth > _IMPORT_DEPTH_MAX:
-                raise SyntaxMistake(f"line {directive.line}: its imports form a cycle or are too large")
+                raise CorefileSyntaxError(f"line {directive.line}: its imports form a cycle or are too large")
             if directive.words[0] == "import":
                 found += self._expanded(key, self._import(key, directive), depth + 1)
             else:
@@ -162,7 +162,7 @@ class _Reading:
         for name in files:
             try:
                 found += parse(self._data[name])
-            except SyntaxMistake as mistake:
+            except CorefileSyntaxError as mistake:
                 self._unreadable(name, mistake)
         return found
 

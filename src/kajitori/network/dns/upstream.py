@@ -14,7 +14,7 @@ from kajitori.network.dns.wire import truncated
 logger = logging.getLogger(__name__)
 
 _RESOLVED_STUB = "127.0.0.53"
-LOOK_EVERY_S = 2.0
+CHECK_INTERVAL_S = 2.0
 _CONCURRENCY_MAX = 1024
 
 
@@ -97,7 +97,7 @@ class HostResolvers:
 
     def __call__(self) -> tuple[Server, ...]:
         now_s = self._clock.monotonic()
-        if now_s - self._looked_s >= LOOK_EVERY_S:
+        if now_s - self._looked_s >= CHECK_INTERVAL_S:
             self._looked_s = now_s
             before, self._found = self._found, read_resolvers(self._own, self._root, self._loopback)
             if before != self._found:
@@ -107,7 +107,7 @@ class HostResolvers:
 
 
 @dataclass(slots=True)
-class _Flight:
+class _PendingQuery:
     """A query in flight. Its result is None if it failed."""
 
     result: "asyncio.Future[bytes | None]"
@@ -124,7 +124,7 @@ class Upstream:
         self._config = config
         self._clock = clock
         self._servers = servers or (lambda: config.servers)
-        self._flights: dict[tuple[bytes, bool], _Flight] = {}
+        self._flights: dict[tuple[bytes, bool], _PendingQuery] = {}
         self._resting_until_s: dict[Server, float] = {}
         self._turn = 0
         self._tls: dict[Server, TlsClient] = {}
@@ -163,7 +163,7 @@ class Upstream:
         elif len(self._flights) >= self._config.concurrency:
             raise Unreachable(f"{self._config.concurrency} queries are already in flight")
         else:
-            flight = self._flights[key] = _Flight(asyncio.get_running_loop().create_future())
+            flight = self._flights[key] = _PendingQuery(asyncio.get_running_loop().create_future())
             answer = None
             try:
                 answer = await self._ask_each(query, tcp)
@@ -182,7 +182,7 @@ class Upstream:
             try:
                 answer = await within(self._clock, self._config.timeout_s, exchange)
             except (OSError, TimeoutError, EOFError) as error:
-                if not self._is_resting(server):
+                if not self._is_in_backoff(server):
                     logger.info("resolver %s:%d: %s", *server, str(error) or type(error).__name__)
                     self._resting_until_s[server] = self._clock.monotonic() + self._config.rest_s
                 continue
@@ -191,7 +191,7 @@ class Upstream:
                 break
         return answer
 
-    def _is_resting(self, server: Server) -> bool:
+    def _is_in_backoff(self, server: Server) -> bool:
         return self._clock.monotonic() < self._resting_until_s.get(server, float("-inf"))
 
     def _ordered(self) -> list[Server]:
@@ -199,7 +199,7 @@ class Upstream:
         if len(servers) > 1 and policy != "sequential":
             self._turn = secrets.randbelow(len(servers)) if policy == "random" else (self._turn + 1) % len(servers)
             servers = servers[self._turn :] + servers[: self._turn]
-        return sorted(servers, key=self._is_resting)
+        return sorted(servers, key=self._is_in_backoff)
 
     async def _exchange(self, server: Server, query: bytes, tcp: bool) -> bytes:
         options = self._config.options

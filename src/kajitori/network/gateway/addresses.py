@@ -27,7 +27,7 @@ class Pool:
 
 
 @dataclass(frozen=True, slots=True)
-class Given:
+class Allocation:
     """The addresses of a Gateway, one for each family, or the condition that says why it has none."""
 
     addresses: tuple[str, ...] = ()
@@ -35,8 +35,8 @@ class Given:
 
 
 def give(
-    gateways: Iterable[Object], pools: Sequence[Pool], before: Mapping[ObjectKey, Given] | None = None
-) -> Mapping[ObjectKey, Given]:
+    gateways: Iterable[Object], pools: Sequence[Pool], before: Mapping[ObjectKey, Allocation] | None = None
+) -> Mapping[ObjectKey, Allocation]:
     """`pools` are those of the cluster's families, the primary one first. A Gateway that asks for addresses gets no
     others."""
     ordered = sorted(gateways, key=age)
@@ -50,24 +50,26 @@ def give(
             said = "the cluster has no addresses of the requested IP family"
             reasons = [("Programmed", ("False", "AddressNotUsable", said))]
         is_refused = reasons and (_wanted(gateway) or not addresses)
-        found[key_of(gateway)] = Given(why=reasons[0]) if is_refused else Given(addresses)
+        found[key_of(gateway)] = Allocation(why=reasons[0]) if is_refused else Allocation(addresses)
     return found
 
 
-def given_elsewhere(gateways: Iterable[Object]) -> Mapping[ObjectKey, Given]:
+def given_elsewhere(gateways: Iterable[Object]) -> Mapping[ObjectKey, Allocation]:
     """The own address of each Gateway, as the machine tells that gave it: it comes first in the status."""
     found = {}
     for gateway in gateways:
         present = (gateway.get("status") or {}).get("addresses") or ()
-        found[key_of(gateway)] = Given(tuple(address["value"] for address in present[:1]))
+        found[key_of(gateway)] = Allocation(tuple(address["value"] for address in present[:1]))
     return found
 
 
-def _give(gateways: Sequence[Object], pool: Pool, before: Mapping[ObjectKey, Given]) -> Mapping[ObjectKey, Given]:
+def _give(
+    gateways: Sequence[Object], pool: Pool, before: Mapping[ObjectKey, Allocation]
+) -> Mapping[ObjectKey, Allocation]:
     """A Gateway keeps the address that it had `before`, or else the one in its status. Of two with the same one,
     the older keeps it. Nobody gets one by asking for it that another has."""
     free = dict.fromkeys(pool.addresses())
-    found: dict[ObjectKey, Given] = {}
+    found: dict[ObjectKey, Allocation] = {}
     waiting: list[ObjectKey] = []
     holders: dict[str, ObjectKey] = {}
     for gateway in gateways:
@@ -76,7 +78,7 @@ def _give(gateways: Sequence[Object], pool: Pool, before: Mapping[ObjectKey, Giv
     for gateway in gateways:
         given = _as_asked(gateway, pool, free, holders)
         if given is None:
-            given = Given(tuple([address for address in _held(gateway, before) if address in free][:1]))
+            given = Allocation(tuple([address for address in _held(gateway, before) if address in free][:1]))
             if not given.addresses:
                 waiting.append(key_of(gateway))
         found[key_of(gateway)] = given
@@ -86,29 +88,31 @@ def _give(gateways: Sequence[Object], pool: Pool, before: Mapping[ObjectKey, Giv
         if free:
             address = next(iter(free))
             del free[address]
-            found[key] = Given((address,))
+            found[key] = Allocation((address,))
         else:
             count = len(pool.addresses())
             said = f"all {count} Gateway addresses are in use; delete a Gateway, or share one with a ListenerSet"
-            found[key] = Given(why=("Programmed", ("False", "AddressNotAssigned", said)))
+            found[key] = Allocation(why=("Programmed", ("False", "AddressNotAssigned", said)))
     return found
 
 
-def _as_asked(gateway: Object, pool: Pool, free: Collection[str], holders: Mapping[str, ObjectKey]) -> Given | None:
+def _as_asked(
+    gateway: Object, pool: Pool, free: Collection[str], holders: Mapping[str, ObjectKey]
+) -> Allocation | None:
     """The address that a Gateway asks for, or the reason against it; None for a Gateway that takes any."""
     key, wanted = key_of(gateway), _wanted(gateway)
     types = [address.get("type", "IPAddress") for address in gateway["spec"].get("addresses") or ()]
     if strange := [kind for kind in types if kind != "IPAddress"]:
         said = f"addresses of type {strange[0]} are not supported; choose IPAddress"
-        return Given(why=("Accepted", ("False", "UnsupportedAddress", said)))
+        return Allocation(why=("Accepted", ("False", "UnsupportedAddress", said)))
     if not wanted:
         return None
     values = FAMILIES[pool.network.version].of(wanted)
     if bad := [value for value in values if value not in free or holders.get(value, key) != key]:
         every = pool.addresses()
         said = f"{', '.join(bad)} cannot be used: choose a free address from {every[-1]} to {every[0]}"
-        return Given(why=("Programmed", ("False", "AddressNotUsable", said)))
-    return Given(tuple(values[:1]))
+        return Allocation(why=("Programmed", ("False", "AddressNotUsable", said)))
+    return Allocation(tuple(values[:1]))
 
 
 def _wanted(gateway: Object) -> list[str]:
@@ -116,7 +120,7 @@ def _wanted(gateway: Object) -> list[str]:
     return [address["value"] for address in gateway["spec"].get("addresses") or () if address.get("value")]
 
 
-def _held(gateway: Object, before: Mapping[ObjectKey, Given]) -> list[str]:
+def _held(gateway: Object, before: Mapping[ObjectKey, Allocation]) -> list[str]:
     """The addresses that a Gateway has and still wants."""
     key, wanted = key_of(gateway), _wanted(gateway)
     present = (gateway.get("status") or {}).get("addresses") or ()

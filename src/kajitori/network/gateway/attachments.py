@@ -7,7 +7,7 @@ from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey, namespace_of
 from kajitori.network.gateway.hosts import common_hosts
 from kajitori.network.gateway.listeners import admits
-from kajitori.network.gateway.model import Attached, Condition, Entrance, Listener, World
+from kajitori.network.gateway.model import Attached, Condition, Entrance, GatewayObjects, Listener
 
 _ACCEPTED: Condition = ("True", "Accepted", "the route is attached")
 
@@ -25,7 +25,7 @@ class Parent:
 def parents_of(
     route: Object,
     kind: str,
-    world: World,
+    world: GatewayObjects,
     gateways: Mapping[ObjectKey, Entrance],
     by_set: Mapping[ObjectKey, Entrance],
 ) -> list[Parent]:
@@ -48,7 +48,7 @@ def parents_of(
 
 
 def _attach(
-    route: Object, kind: str, reference: Object, home: str, listeners: list[Listener], world: World
+    route: Object, kind: str, reference: Object, home: str, listeners: list[Listener], world: GatewayObjects
 ) -> tuple[Condition, tuple[Attached, ...]]:
     section, port = reference.get("sectionName"), reference.get("port")
     named = [each for each in listeners if section in (None, "", each.name) and port in (None, each.port)]
@@ -68,6 +68,6 @@ def _attach(
     return _ACCEPTED, attached
 
 
-def _admits(listener: Listener, home: str, namespace: str, world: World) -> bool:
+def _admits(listener: Listener, home: str, namespace: str, world: GatewayObjects) -> bool:
     allowed = (listener.document.get("allowedRoutes") or {}).get("namespaces") or {}
     return admits(allowed, home, namespace, world.namespace)

@@ -10,7 +10,7 @@ from kajitori.network.envoy.resources.certificates import Certificate
 from kajitori.network.envoy.resources.clusters import Backend, Upstream, cluster, find_upstream
 from kajitori.network.envoy.resources.settings import Settings
 from kajitori.network.gateway.grants import Grants
-from kajitori.network.gateway.model import TCP, UDP, Condition, World
+from kajitori.network.gateway.model import TCP, UDP, Condition, GatewayObjects
 from kajitori.network.gateway.policies import Policies
 
 Resource = dict[str, Any]
@@ -20,7 +20,7 @@ PROTOCOLS = {"GRPCRoute": "GRPC", "TLSRoute": TCP, "TCPRoute": TCP, "UDPRoute": 
 
 
 class Backends:
-    def __init__(self, world: World, grants: Grants) -> None:
+    def __init__(self, world: GatewayObjects, grants: Grants) -> None:
         self.policies = Policies(world)
         self.clusters: dict[str, Resource] = {}
         self.upstreams: dict[str, Upstream] = {}

@@ -4,13 +4,13 @@ from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.network.envoy.resources.certificates import Certificate, read_certificate
 from kajitori.network.gateway.grants import Grants
-from kajitori.network.gateway.model import RESOLVED, Condition, Listener, World
+from kajitori.network.gateway.model import RESOLVED, Condition, GatewayObjects, Listener
 from kajitori.network.gateway.policies import read_authorities
 
 _GATEWAY = kinds.GATEWAY.kind
 
 
-def read_validation(listener: Listener, gateway: Object, world: World, grants: Grants) -> None:
+def read_validation(listener: Listener, gateway: Object, world: GatewayObjects, grants: Grants) -> None:
     """Note whom a listener trusts, if its Gateway asks clients for a certificate. Without a usable CA nobody may
     come in."""
     validation = _validation(gateway, listener.port)
@@ -46,7 +46,7 @@ def _validation(gateway: Object, port: int) -> Object:
     return (wanted or {}).get("validation") or {}
 
 
-def read_own(gateway: Object, world: World, grants: Grants) -> tuple[Certificate | None, Condition | None]:
+def read_own(gateway: Object, world: GatewayObjects, grants: Grants) -> tuple[Certificate | None, Condition | None]:
     """The certificate that a Gateway shows to pods which speak TLS, and the condition ResolvedRefs if it names one."""
     reference = ((gateway["spec"].get("tls") or {}).get("backend") or {}).get("clientCertificateRef")
     if not reference:

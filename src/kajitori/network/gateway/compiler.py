@@ -9,13 +9,13 @@ from typing import Any
 
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.network.envoy.resources.clusters import Upstream, endpoints_of
-from kajitori.network.gateway.addresses import Given
+from kajitori.network.gateway.addresses import Allocation
 from kajitori.network.gateway.attachments import parents_of
 from kajitori.network.gateway.backends import Backends
 from kajitori.network.gateway.envoy_listeners import Streams, envoy_listeners
 from kajitori.network.gateway.grants import Grants
 from kajitori.network.gateway.listeners import read_entrances
-from kajitori.network.gateway.model import Conditions, Entrance, Lookups, Named, World, age
+from kajitori.network.gateway.model import Conditions, Entrance, GatewayObjects, Lookups, Named, age
 from kajitori.network.gateway.route_compiler import Outcome, compile_route
 from kajitori.network.gateway.virtual_hosts import Site
 
@@ -55,7 +55,7 @@ class Compiler:
         self._entrances = self._backends = None
         self._known = {}
 
-    def compile(self, world: World, addresses: Mapping[ObjectKey, Given]) -> Compiled:
+    def compile(self, world: GatewayObjects, addresses: Mapping[ObjectKey, Allocation]) -> Compiled:
         if self._entrances is None or self._backends is None:
             grants = Grants(world.grants)
             self._secrets, self._config_maps = Lookups(world.secret), Lookups(world.config_map)
@@ -77,7 +77,7 @@ class Compiler:
         return found
 
     def _routes(
-        self, world: World, entrances: Mapping[ObjectKey, Entrance], backends: Backends
+        self, world: GatewayObjects, entrances: Mapping[ObjectKey, Entrance], backends: Backends
     ) -> dict[Named, Outcome]:
         by_set = {key: entrance for entrance in entrances.values() for key in entrance.sets}
         known, self._known = self._known, {}
@@ -94,7 +94,7 @@ class Compiler:
         return {name: outcome for name, (_, outcome) in self._known.items() if outcome.parents}
 
 
-def _add_listeners(found: Compiled, addresses: Mapping[ObjectKey, Given]) -> None:
+def _add_listeners(found: Compiled, addresses: Mapping[ObjectKey, Allocation]) -> None:
     every = [one for entrance in found.entrances.values() for one in entrance.all_listeners]
     sites, streams = {id(one): Site(one) for one in every}, Streams()
     for one in every:
@@ -115,6 +115,6 @@ def _add_listeners(found: Compiled, addresses: Mapping[ObjectKey, Given]) -> Non
             found.certificates |= {c.resource["name"]: c.resource for c in certificates}
 
 
-def compile_gateways(world: World, addresses: Mapping[ObjectKey, Given]) -> Compiled:
+def compile_gateways(world: GatewayObjects, addresses: Mapping[ObjectKey, Allocation]) -> Compiled:
     """Compile everything again."""
     return Compiler().compile(world, addresses)

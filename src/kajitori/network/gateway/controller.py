@@ -20,21 +20,21 @@ from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
 from kajitori.network.envoy.control.acceptance import Acceptance
 from kajitori.network.envoy.control.events import NoticeEvents
-from kajitori.network.envoy.control.peers import OtherPlaces
+from kajitori.network.envoy.control.peers import PeerAddresses
 from kajitori.network.envoy.control.secrets import Secrets
 from kajitori.network.envoy.resources.clusters import moved_endpoints
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import EnvoyResources
 from kajitori.network.envoy.resources.table import merged
-from kajitori.network.gateway.addresses import Given, Pool, give, given_elsewhere
+from kajitori.network.gateway.addresses import Allocation, Pool, give, given_elsewhere
 from kajitori.network.gateway.compiler import Compiled, Compiler, compile_gateways
 from kajitori.network.gateway.envoy_listeners import LISTENER_PREFIX
 from kajitori.network.gateway.ignored_fields import IgnoredFields
 from kajitori.network.gateway.link import Link
 from kajitori.network.gateway.listeners import our_gateways
 from kajitori.network.gateway.machine import share_ports
-from kajitori.network.gateway.model import Named, World, age
-from kajitori.network.gateway.statuses import Places, Wanted, statuses
+from kajitori.network.gateway.model import GatewayObjects, Named, age
+from kajitori.network.gateway.statuses import GatewayAddresses, StatusUpdate, statuses
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.sync.bisect import find_refused
 from kajitori.network.sync.changes import Changes
@@ -46,7 +46,7 @@ logger = logging.getLogger(__name__)
 
 _RETRY = Backoff(initial_s=0.5, max_s=30.0)
 _NOTHING = EnvoyResources([], {"name": "", "virtual_hosts": []}, {}, {}, {})
-_PATIENCE_S = 10.0
+_TIMEOUT_S = 10.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +80,7 @@ class Gateways:
         self._services = cache.informer(SERVICE)
         self._slices = ServiceSlices(cache)
         self._secrets = Secrets(cache, self.note, one_by_one=not config.pools)
-        self._others = OtherPlaces(cache, config.node_name) if config.pools else None
+        self._others = PeerAddresses(cache, config.node_name) if config.pools else None
         self._config_maps = SingleObjects(cache, CONFIG_MAP, self.note)
         """Those with CAs."""
         self._tellings = Changes(clock, config.interval_s)
@@ -94,8 +94,8 @@ class Gateways:
         self._compiled: Compiled | None = None
         """None while something may have changed."""
         self._served: Compiled | None = None
-        self._world: World | None = None
-        self._given: Mapping[ObjectKey, Given] = {}
+        self._world: GatewayObjects | None = None
+        self._given: Mapping[ObjectKey, Allocation] = {}
         self._whole: set[ObjectKey] = set()
         """Gateways that are served at the machine's own address too."""
         self._followed = False
@@ -108,7 +108,7 @@ class Gateways:
         self._changed = changed
         if any(name.startswith(LISTENER_PREFIX) for name in listeners):
             with suppress(TimeoutError):
-                await within(self._clock, _PATIENCE_S, self._known())
+                await within(self._clock, _TIMEOUT_S, self._known())
 
     async def _known(self) -> None:
         """Wait for the objects that Gateways name, too: a listener without its certificate would be closed."""
@@ -136,10 +136,10 @@ class Gateways:
         if self._others is not None:
             endings.append(self._others.subscribe(self._tellings.mark))
         if self._kernel is not None:
-            endings.append(self._kernel.subscribe(self._look_again))
+            endings.append(self._kernel.subscribe(self._refresh_addresses))
         self.note()
         try:
-            await self._tellings.follow(self._tell, _RETRY, _failed)
+            await self._tellings.follow(self._write_statuses, _RETRY, _failed)
         finally:
             for end in endings:
                 end()
@@ -240,7 +240,7 @@ class Gateways:
             self.note()
         return bool(blamed)
 
-    def _observe(self) -> World:
+    def _observe(self) -> GatewayObjects:
         found = {resource: list(informer.list()) for resource, informer in self._informers.items()}
         generations = {
             (kind.kind, key_of(route)): route["metadata"].get("generation")
@@ -248,7 +248,7 @@ class Gateways:
             for route in found[kind]
         }
         self._refused = {name: said for name, said in self._refused.items() if generations.get(name) == said[0]}
-        return World(
+        return GatewayObjects(
             classes=found[kinds.GATEWAY_CLASS],
             gateways=found[kinds.GATEWAY],
             listener_sets=found[kinds.LISTENER_SET],
@@ -263,7 +263,7 @@ class Gateways:
             refused={name: reason for name, (_, reason) in self._refused.items()},
         )
 
-    async def _tell(self) -> None:
+    async def _write_statuses(self) -> None:
         compiled, world, given, whole = self._compiled, self._world, self._given, self._whole
         if self._others is None:
             return  # Another machine tells the owners.
@@ -276,12 +276,12 @@ class Gateways:
         if (again_s := self._notice_events.report(self._ignored.notices(world, compiled))) is not None:
             self._tellings.mark_in(again_s)
         now = timestamp(self._clock.now())
-        changed = statuses(world, compiled, Places(given, machines, whole), now)
+        changed = statuses(world, compiled, GatewayAddresses(given, machines, whole), now)
         await self._writes.make(
             {(each.resource.kind, key_of(each.document)): partial(self._write, each) for each in changed}
         )
 
-    async def _write(self, wanted: Wanted) -> bool:
+    async def _write(self, wanted: StatusUpdate) -> bool:
         try:
             new = {**wanted.document, "status": wanted.status}
             new |= {"apiVersion": wanted.resource.api_version, "kind": wanted.resource.kind}
@@ -296,7 +296,7 @@ class Gateways:
             return False
         return True
 
-    def _look_again(self) -> None:
+    def _refresh_addresses(self) -> None:
         """The machine's addresses may have changed."""
         for link in self._links:
             link.look_again()

@@ -12,7 +12,7 @@ from kajitori.api.gateway.definitions import SHAPES
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.network.envoy.resources.notices import Notice
 from kajitori.network.gateway.compiler import Compiled
-from kajitori.network.gateway.model import World
+from kajitori.network.gateway.model import GatewayObjects
 
 FIELD_IGNORED = "FieldIgnored"
 WITHOUT_EFFECT = {
@@ -31,7 +31,7 @@ class IgnoredFields:
     def __init__(self) -> None:
         self._known: dict[tuple[str, ObjectKey], tuple[object, list[Notice]]] = {}
 
-    def notices(self, world: World, compiled: Compiled) -> list[Notice]:
+    def notices(self, world: GatewayObjects, compiled: Compiled) -> list[Notice]:
         before, self._known = self._known, {}
         for kind, document in _served(world, compiled):
             key, meta = key_of(document), document["metadata"]
@@ -46,7 +46,7 @@ class IgnoredFields:
         return [notice for _, notices in self._known.values() for notice in notices]
 
 
-def _served(world: World, compiled: Compiled) -> Iterator[tuple[str, Object]]:
+def _served(world: GatewayObjects, compiled: Compiled) -> Iterator[tuple[str, Object]]:
     for entrance in compiled.entrances.values():
         yield kinds.GATEWAY.kind, entrance.gateway
         yield from ((kinds.LISTENER_SET.kind, found) for found, _ in entrance.sets.values())

@@ -12,20 +12,20 @@ from kajitori.api.selectors import from_label_selector
 from kajitori.network.envoy.resources.certificates import read_certificate
 from kajitori.network.gateway.client_certificates import read_own, read_validation
 from kajitori.network.gateway.grants import Grants
-from kajitori.network.gateway.model import KINDS_OF, RESOLVED, UDP, Condition, Entrance, Listener, World, age
+from kajitori.network.gateway.model import KINDS_OF, RESOLVED, UDP, Condition, Entrance, GatewayObjects, Listener, age
 
 _GATEWAY, _SET = kinds.GATEWAY.kind, kinds.LISTENER_SET.kind
 _PORT_TAKEN = "ProtocolConflict"
 _HOST_TAKEN = "HostnameConflict"
 
 
-def our_gateways(world: World) -> list[Object]:
+def our_gateways(world: GatewayObjects) -> list[Object]:
     """The Gateways of our classes. Other controllers serve the others."""
     classes = {c["metadata"]["name"] for c in world.classes if c["spec"]["controllerName"] == kinds.CONTROLLER}
     return [gateway for gateway in world.gateways if gateway["spec"]["gatewayClassName"] in classes]
 
 
-def read_entrances(world: World, grants: Grants) -> dict[ObjectKey, Entrance]:
+def read_entrances(world: GatewayObjects, grants: Grants) -> dict[ObjectKey, Entrance]:
     """Our Gateways, each with its ListenerSets."""
     found = {}
     for gateway in sorted(our_gateways(world), key=age):
@@ -54,7 +54,7 @@ def parent_of(listener_set: Object) -> ObjectKey:
     return ObjectKey(parent.get("namespace") or listener_set["metadata"]["namespace"], parent["name"])
 
 
-def may_join(gateway: Object, listener_set: Object, world: World) -> bool:
+def may_join(gateway: Object, listener_set: Object, world: GatewayObjects) -> bool:
     allowed = (gateway["spec"].get("allowedListeners") or {}).get("namespaces") or {"from": "None"}
     return admits(allowed, key_of(gateway).namespace, key_of(listener_set).namespace, world.namespace)
 
@@ -74,7 +74,9 @@ def admits(allowed: Object, home: str, namespace: str, namespace_at: Callable[[O
     return choice == "All" or (choice == "Same" and home == namespace)
 
 
-def _read(document: Object, owner: tuple[str, ObjectKey], gateway: Object, world: World, grants: Grants) -> Listener:
+def _read(
+    document: Object, owner: tuple[str, ObjectKey], gateway: Object, world: GatewayObjects, grants: Grants
+) -> Listener:
     listener = Listener(owner, document)
     known = KINDS_OF.get(listener.protocol)
     if known is None:
@@ -100,7 +102,7 @@ def _read(document: Object, owner: tuple[str, ObjectKey], gateway: Object, world
     return listener
 
 
-def _read_certificates(listener: Listener, world: World, grants: Grants) -> Iterable[Condition]:
+def _read_certificates(listener: Listener, world: GatewayObjects, grants: Grants) -> Iterable[Condition]:
     kind, owner = listener.owner
     for reference in (listener.document.get("tls") or {}).get("certificateRefs") or ():
         key = ObjectKey(reference.get("namespace") or owner.namespace, reference["name"])

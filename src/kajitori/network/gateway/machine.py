@@ -35,7 +35,7 @@ class Shared:
 
 
 @dataclass(slots=True)
-class _Door:
+class _SharedPort:
     """One of the two ports. A host belongs to the first one that brings it."""
 
     of_ingresses: Sequence[Resource]
@@ -62,7 +62,7 @@ def share_ports(resources: EnvoyResources, found: Compiled, listen: ListenConfig
     last, *named = resources.routes["virtual_hosts"]
     http, https = (next(each for each in resources.listeners if each["name"] == name) for name in ("http", "https"))
     chains = {name: chain for chain in https["filter_chains"] for name in chain["filter_chain_match"]["server_names"]}
-    plain, secure = _Door(named, set() if _is_empty(last) else {_EVERY}), _Door(named, set(chains))
+    plain, secure = _SharedPort(named, set() if _is_empty(last) else {_EVERY}), _SharedPort(named, set(chains))
     whole = _let_in(found, {(HTTP, listen.http_port): plain, (TLS, listen.https_port): secure})
     hosts = named.copy()
     for host in {_EVERY: last, **plain.added}.values():
@@ -74,7 +74,7 @@ def share_ports(resources: EnvoyResources, found: Compiled, listen: ListenConfig
     return Shared(replace(resources, routes=routes, listeners=[http, shared, *others]), whole)
 
 
-def _let_in(found: Compiled, doors: Mapping[tuple[str, int], _Door]) -> set[ObjectKey]:
+def _let_in(found: Compiled, doors: Mapping[tuple[str, int], _SharedPort]) -> set[ObjectKey]:
     """Returns the Gateways whose hosts are all served at the doors."""
     whole = set()
     for key, entrance in found.entrances.items():

@@ -27,7 +27,7 @@ KINDS_OF = {
 
 
 @dataclass(slots=True)
-class World:
+class GatewayObjects:
     """The objects of the Gateway API, and functions that find others."""
 
     classes: Sequence[Object]

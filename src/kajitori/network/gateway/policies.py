@@ -9,7 +9,7 @@ from typing import Any
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.network.envoy.resources.certificates import read_ca_bundle
 from kajitori.network.envoy.resources.clusters import tls_context
-from kajitori.network.gateway.model import RESOLVED, Condition, Conditions, World, age
+from kajitori.network.gateway.model import RESOLVED, Condition, Conditions, GatewayObjects, age
 
 Resource = dict[str, Any]
 
@@ -20,7 +20,7 @@ _GOOD: Condition = ("True", "Accepted", "the policy applies to connections to th
 @dataclass
 class Policy:
     document: Object
-    world: World
+    world: GatewayObjects
 
     @cached_property
     def authorities(self) -> tuple[str, Condition]:
@@ -82,7 +82,7 @@ class Policies:
     """Finds the policy of a Service port: one that names the port comes before one for the whole Service, and the older
     one before the newer."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: GatewayObjects) -> None:
         self._chosen: dict[tuple[str, ObjectKey, str], Policy] = {}
         self._of_service: dict[ObjectKey, list[tuple[Policy, bool]]] = defaultdict(list)
         self._gateways: dict[ObjectKey, set[ObjectKey]] = defaultdict(set)

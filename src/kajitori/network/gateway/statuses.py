@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey, key_of, set_condition
 from kajitori.api.resource import Resource
-from kajitori.network.gateway.addresses import Given
+from kajitori.network.gateway.addresses import Allocation
 from kajitori.network.gateway.compiler import Compiled
 from kajitori.network.gateway.listeners import may_join, parent_of
-from kajitori.network.gateway.model import Conditions, Entrance, Listener, World
+from kajitori.network.gateway.model import Conditions, Entrance, GatewayObjects, Listener
 
 FEATURES = (
     "BackendTLSPolicy",
@@ -68,7 +68,7 @@ _PASSING = ("ResolvedRefs", "InsecureFrontendValidationMode")
 
 
 @dataclass(frozen=True, slots=True)
-class Wanted:
+class StatusUpdate:
     """An object whose status is to be another."""
 
     resource: Resource
@@ -77,15 +77,15 @@ class Wanted:
 
 
 @dataclass(frozen=True, slots=True)
-class Places:
+class GatewayAddresses:
     """Where Gateways are reached: each at its own address, and those in `whole` at the machines', too."""
 
-    given: Mapping[ObjectKey, Given]
+    given: Mapping[ObjectKey, Allocation]
     machines: tuple[str, ...] = ()
     whole: Collection[ObjectKey] = ()
 
 
-def statuses(world: World, compiled: Compiled, places: Places, now: str) -> Iterator[Wanted]:
+def statuses(world: GatewayObjects, compiled: Compiled, places: GatewayAddresses, now: str) -> Iterator[StatusUpdate]:
     """Only those that differ from what is stored."""
     every = (
         *_of_classes(world, now),
@@ -106,7 +106,7 @@ def _set(status: Object, conditions: Conditions, document: Object, now: str) -> 
     return {**status, "conditions": found}
 
 
-def _of_classes(world: World, now: str) -> Iterator[Wanted]:
+def _of_classes(world: GatewayObjects, now: str) -> Iterator[StatusUpdate]:
     for found in world.classes:
         if found["spec"]["controllerName"] == kinds.CONTROLLER:
             parameters = found["spec"].get("parametersRef")
@@ -115,10 +115,10 @@ def _of_classes(world: World, now: str) -> Iterator[Wanted]:
                 accepted = "False", "InvalidParameters", f"parameters of kind {parameters['kind']} are not supported"
             status = _set(found.get("status") or {}, {"Accepted": accepted}, found, now)
             status["supportedFeatures"] = [{"name": name} for name in FEATURES]
-            yield Wanted(kinds.GATEWAY_CLASS, found, status)
+            yield StatusUpdate(kinds.GATEWAY_CLASS, found, status)
 
 
-def _of_gateway(entrance: Entrance, places: Places, now: str) -> Wanted:
+def _of_gateway(entrance: Entrance, places: GatewayAddresses, now: str) -> StatusUpdate:
     gateway, own, given = entrance.gateway, entrance.listeners, places.given[entrance.key]
     conditions = {**_summary(own, "ListenersNotValid"), **entrance.conditions}
     if any(one.conditions["Accepted"][0] == "True" for one in own):
@@ -145,7 +145,7 @@ def _of_gateway(entrance: Entrance, places: Places, now: str) -> Wanted:
     status["listeners"] = _listeners(own, gateway, now)
     joined = sum(any(one.is_served for one in found) for _, found in entrance.sets.values())
     status["attachedListenerSets"] = joined
-    return Wanted(kinds.GATEWAY, gateway, status)
+    return StatusUpdate(kinds.GATEWAY, gateway, status)
 
 
 def _summary(listeners: Iterable[Listener], reason: str) -> Conditions:
@@ -178,7 +178,7 @@ def _listeners(listeners: Iterable[Listener], document: Object, now: str) -> lis
     ]
 
 
-def _of_listener_sets(world: World, compiled: Compiled, now: str) -> Iterator[Wanted]:
+def _of_listener_sets(world: GatewayObjects, compiled: Compiled, now: str) -> Iterator[StatusUpdate]:
     for found in world.listener_sets:
         entrance = compiled.entrances.get(parent_of(found))
         if entrance is None:
@@ -193,19 +193,19 @@ def _of_listener_sets(world: World, compiled: Compiled, now: str) -> Iterator[Wa
             refused = "False", "NotAllowed", said
             status = _set(status, {"Accepted": refused, "Programmed": refused}, found, now)
             status["listeners"] = []
-        yield Wanted(kinds.LISTENER_SET, found, status)
+        yield StatusUpdate(kinds.LISTENER_SET, found, status)
 
 
-def _of_routes(world: World, compiled: Compiled, now: str) -> Iterator[Wanted]:
+def _of_routes(world: GatewayObjects, compiled: Compiled, now: str) -> Iterator[StatusUpdate]:
     for resource in kinds.ROUTES:
         for route in world.routes.get(resource.kind, ()):
             outcome = compiled.routes.get((resource.kind, key_of(route)))
             parents = outcome.parents if outcome else ()
             references = [(("parentRef", reference), conditions) for reference, conditions in parents]
-            yield Wanted(resource, route, _shared(route, "parents", references, now))
+            yield StatusUpdate(resource, route, _shared(route, "parents", references, now))
 
 
-def _of_policies(world: World, compiled: Compiled, now: str) -> Iterator[Wanted]:
+def _of_policies(world: GatewayObjects, compiled: Compiled, now: str) -> Iterator[StatusUpdate]:
     newest = {key_of(policy): policy for policy in world.policies}
     for found, by_gateway in compiled.policies:
         policy = newest[key_of(found)]
@@ -213,7 +213,9 @@ def _of_policies(world: World, compiled: Compiled, now: str) -> Iterator[Wanted]
         for gateway, conditions in by_gateway.items():
             reference = {"group": kinds.GROUP, "kind": kinds.GATEWAY.kind, **gateway._asdict()}
             references.append((("ancestorRef", reference), conditions))
-        yield Wanted(kinds.BACKEND_TLS_POLICY, policy, _shared(policy, "ancestors", references, now, ANCESTORS_MAX))
+        yield StatusUpdate(
+            kinds.BACKEND_TLS_POLICY, policy, _shared(policy, "ancestors", references, now, ANCESTORS_MAX)
+        )
 
 
 def _shared(

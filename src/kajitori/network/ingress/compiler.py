@@ -16,7 +16,7 @@ from kajitori.network.envoy.resources.filters import AUTH_CLUSTER, auth_cluster
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import EnvoyResources, Lookup
 from kajitori.network.envoy.resources.routes import Routes
-from kajitori.network.envoy.resources.rules import PassedHost, Rule
+from kajitori.network.envoy.resources.rules import PassthroughHost, Rule
 from kajitori.network.envoy.resources.settings import ClientAuth
 from kajitori.network.envoy.resources.table import merged
 from kajitori.network.ingress import host_paths
@@ -46,7 +46,7 @@ class Compiler:
         self._large: dict[str, host_paths.HostPaths] = {}
         self._with_default: dict[ObjectKey, Known] = {}
         self._with_tls: dict[ObjectKey, Known] = {}
-        self._passed: dict[str, PassedHost] = {}
+        self._passed: dict[str, PassthroughHost] = {}
         self._clients: dict[str, ClientAuth] = {}
         self._ports: Ports | None = None
         self._are_ports_stale = False

@@ -41,8 +41,8 @@ from kajitori.network.ingress.own_ingresses import OwnIngresses
 from kajitori.network.ingress.password_server import Access, PasswordServer, access_in
 from kajitori.network.ingress.resolver import Resolver
 from kajitori.network.ingress.spec_hashes import SpecHashes
-from kajitori.network.ingress.status_controller import StatusKeeper
-from kajitori.network.ingress.stream_ports import LOOK_AGAIN_S, StreamPorts
+from kajitori.network.ingress.status_controller import IngressStatusController
+from kajitori.network.ingress.stream_ports import RETRY_S, StreamPorts
 from kajitori.network.ingress.streams import Streams
 from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.sync.changes import Changes
@@ -110,10 +110,10 @@ class IngressController:
         self.envoy = Envoy(EnvoyConfig(config.directory, config.listen, node_name=config.node_name), clock)
         self._acceptance = Acceptance(self._feed, config.directory, clock)
         self._passwords = PasswordServer(config.directory, self._access_of)
-        self._status: StatusKeeper | None = None
+        self._status: IngressStatusController | None = None
         if own := config.status_addresses:
             name, is_outside = config.node_name, config.is_outside
-            self._status = StatusKeeper(client, cache, clock, name, own, kernel, is_outside=is_outside)
+            self._status = IngressStatusController(client, cache, clock, name, own, kernel, is_outside=is_outside)
         self._refusals: Refusals[str] = Refusals()
         owners: dict[str, tuple[Resource, Callable[[ObjectKey], Object | None]]] = {
             INGRESS.kind: (INGRESS, self._own.ingresses.get),
@@ -229,7 +229,7 @@ class IngressController:
         self._moved |= {owner for found in (piece, old) if found and (owner := service_of(found))}
         self._changes.mark()
 
-    def _look_again_in(self, delay_s: float) -> None:
+    def _sync_after(self, delay_s: float) -> None:
         self._look_at_s = min(self._look_at_s, self._clock.monotonic() + delay_s)
         self._changes.mark_in(delay_s)
 
@@ -248,7 +248,7 @@ class IngressController:
         about_classes = class_notices(self._own.others.values(), list(self._own.classes.list()))
         ask_again_s = self._notice_events.report([*self._resources.notices, *self._refused(), *about_classes])
         if ask_again_s is not None:
-            self._look_again_in(ask_again_s)
+            self._sync_after(ask_again_s)
         self.ready.set()
 
     def _move(self) -> dict[str, dict[str, Any]]:
@@ -267,7 +267,7 @@ class IngressController:
         rejected = self._refusals.left_out(SpecHashes(self._own.ours))
         streams = self._compile_streams()
         if self._streams.retries:
-            self._look_again_in(LOOK_AGAIN_S)
+            self._sync_after(RETRY_S)
         # After a failure, the next attempt begins with a new compiler.
         compiler, self._compiler = self._compiler, Compiler(self._config.listen)
         changed, self._changed = self._changed, set()

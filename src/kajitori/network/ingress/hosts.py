@@ -7,7 +7,7 @@ from kajitori.api.meta import ObjectKey
 from kajitori.network.envoy.resources.clusters import Upstream, why_unreachable
 from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.envoy.resources.notices import CLOSED, NO_BACKEND, Notice
-from kajitori.network.envoy.resources.rules import PassedHost, Reading, Rule
+from kajitori.network.envoy.resources.rules import PassthroughHost, Reading, Rule
 from kajitori.network.envoy.resources.settings import BasicAuth, ClientAuth
 from kajitori.network.ingress.ingress_rules import route
 from kajitori.network.ingress.needs import Needs
@@ -24,7 +24,7 @@ class Host:
 
     rules: tuple[Rule, ...] = ()
     needs: Needs = field(default_factory=Needs)
-    passed: PassedHost | None = None
+    passed: PassthroughHost | None = None
     client: ClientAuth | None = None
 
 

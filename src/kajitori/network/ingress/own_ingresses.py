@@ -40,7 +40,7 @@ class OwnIngresses:
             changed(key_of(found))
 
         def take_ingress(kind: str, found: Object, old: Object | None) -> None:
-            if with_status or kind != "MODIFIED" or old is None or _wish(old) != _wish(found):
+            if with_status or kind != "MODIFIED" or old is None or _inputs_of(old) != _inputs_of(found):
                 take(key_of(found))
 
         endings = [self.classes.subscribe(take_class), self.ingresses.subscribe(take_ingress)]
@@ -52,5 +52,5 @@ class OwnIngresses:
         return end
 
 
-def _wish(ingress: Object) -> tuple[object, object]:
+def _inputs_of(ingress: Object) -> tuple[object, object]:
     return ingress.get("spec"), annotations_of(ingress)

@@ -11,7 +11,7 @@ from kajitori.network.envoy.resources.certificates import Certificate, read_cert
 from kajitori.network.envoy.resources.listeners import FALLBACK_CERTIFICATE, ListenConfig, listeners
 from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.envoy.resources.notices import BAD_CERTIFICATE, Notice
-from kajitori.network.envoy.resources.rules import PassedHost, TlsEntry
+from kajitori.network.envoy.resources.rules import PassthroughHost, TlsEntry
 from kajitori.network.envoy.resources.settings import ClientAuth
 from kajitori.network.ingress.readings import FAULT, alone
 from kajitori.network.ingress.tls import choose_certificates, with_client_auth
@@ -31,7 +31,7 @@ class Ports:
 
 def compile_ports(
     entries: Sequence[TlsEntry],
-    passed: Mapping[str, PassedHost],
+    passed: Mapping[str, PassthroughHost],
     clients: Mapping[str, ClientAuth],
     lookup: Lookup,
     config: ListenConfig,

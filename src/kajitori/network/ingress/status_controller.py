@@ -10,7 +10,7 @@ from kajitori.client.cache import Cache
 from kajitori.client.interface import Client
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
-from kajitori.network.envoy.control.peers import OtherPlaces
+from kajitori.network.envoy.control.peers import PeerAddresses
 from kajitori.network.family import family_of
 from kajitori.network.ingress.own_ingresses import OwnIngresses
 from kajitori.network.ingress.status import has_status, wanted_status, write_status
@@ -25,7 +25,7 @@ _RETRY = Backoff(initial_s=0.5, max_s=30.0)
 _INTERVAL_S = 0.02
 
 
-class StatusKeeper:
+class IngressStatusController:
     """`own` are the addresses of the node `own_name`, one for each address family."""
 
     def __init__(
@@ -46,7 +46,7 @@ class StatusKeeper:
         self._wanted: list[Object] = []
         self._due: dict[ObjectKey, None] = {}
         """Ingresses that may lack the wanted status."""
-        self._others = OtherPlaces(cache, own_name)
+        self._others = PeerAddresses(cache, own_name)
         self._own = tuple(own)
         self._kernel = kernel
         self._is_outside = is_outside

@@ -16,7 +16,7 @@ from kajitori.network.envoy.process.free_ports import listen_once
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.ingress.streams import CONFIG_MAPS, TCP, UDP, Stream, Streams, compile_streams
 
-LOOK_AGAIN_S = 10.0
+RETRY_S = 10.0
 """How long a port that was taken is left alone."""
 _KINDS = {TCP: socket.SOCK_STREAM, UDP: socket.SOCK_DGRAM}
 
@@ -45,7 +45,7 @@ class StreamPorts:
         service_at: Callable[[ObjectKey], Object | None],
         slices: Callable[[ObjectKey], Iterable[Object]],
     ) -> Streams:
-        """Ports that are rejected here are to be tried again after `LOOK_AGAIN_S`."""
+        """Ports that are rejected here are to be tried again after `RETRY_S`."""
         maps = {protocol: found for protocol, key in CONFIG_MAPS.items() if (found := self.config_map(key))}
         now_s = self._clock.monotonic()
         self._refused = {name: found for name, found in self._refused.items() if found[1] > now_s}
@@ -64,7 +64,7 @@ class StreamPorts:
             if stream.name in self._refused:
                 return self._refused[stream.name][0]
             if stream.name not in self.opened and (why := reason_against(stream, self._addresses)):
-                self._refused[stream.name] = why, now_s + LOOK_AGAIN_S
+                self._refused[stream.name] = why, now_s + RETRY_S
                 return why
             return ""
 
@@ -79,7 +79,7 @@ class StreamPorts:
     def missed(self, present: Iterable[str]) -> bool:
         """Take in which listeners Envoy has. Returns whether it could not open one."""
         missing = self.opened - frozenset(present)
-        until_s = self._clock.monotonic() + LOOK_AGAIN_S
+        until_s = self._clock.monotonic() + RETRY_S
         self._refused |= dict.fromkeys(missing, ("Envoy cannot listen on it; see the node's envoy.log", until_s))
         self.opened -= missing
         return bool(missing)

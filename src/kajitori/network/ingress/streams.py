@@ -107,27 +107,27 @@ def compile_streams(
     for protocol, config_map in sorted(config_maps.items()):
         owner, entries = CONFIG_MAPS[protocol], sorted((config_map.get("data") or {}).items(), key=_by_number)
 
-        def tell(message: str, owner: ObjectKey = owner) -> None:
+        def report(message: str, owner: ObjectKey = owner) -> None:
             found.notices.append(Notice(owner, PORT, message, CONFIG_MAP.kind))
 
         if len(entries) > PORTS_MAX:
-            tell(f"{len(entries) - PORTS_MAX} entries are ignored: only the first {PORTS_MAX} ports are served")
+            report(f"{len(entries) - PORTS_MAX} entries are ignored: only the first {PORTS_MAX} ports are served")
         for port, target in islice(entries, PORTS_MAX):
             stream = read_stream(protocol, port, target)
             if isinstance(stream, str):
-                tell(f"port {port} is ignored: {stream}")
+                report(f"port {port} is ignored: {stream}")
                 continue
             if stream.name in found.listeners:
-                tell(f"port {port} is ignored: another entry has the same number")
+                report(f"port {port} is ignored: another entry has the same number")
                 continue
             services.add(ObjectKey(stream.backend.namespace, stream.backend.service))
             upstream = _upstream(stream, service_at)
             why = upstream if isinstance(upstream, str) else refusal(stream)
             if why or isinstance(upstream, str):
-                tell(f"port {port} is not open: {why}")
+                report(f"port {port} is not open: {why}")
                 continue
             if why := why_unreachable(upstream, slices(upstream.key)):
-                tell(f"port {port} has no backend: {why}")
+                report(f"port {port} has no backend: {why}")
             found.listeners[stream.name] = _listener(stream, upstream, addresses)
             found.upstreams[upstream.name] = upstream
             found.endpoints[upstream.name] = assignment(upstream, slices(upstream.key))

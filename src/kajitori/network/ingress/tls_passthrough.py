@@ -9,15 +9,15 @@ from dataclasses import replace
 
 from kajitori.network.envoy.resources.clusters import Upstream
 from kajitori.network.envoy.resources.notices import ANNOTATION, Notice
-from kajitori.network.envoy.resources.rules import PassedHost, Reading, Rule
+from kajitori.network.envoy.resources.rules import PassthroughHost, Reading, Rule
 from kajitori.network.ingress.annotations.parser import PREFIX
 
 
 def passed_hosts(
     readings: Sequence[Reading], target: Callable[[Rule], Upstream | str]
-) -> tuple[list[PassedHost], list[Notice]]:
+) -> tuple[list[PassthroughHost], list[Notice]]:
     """`readings` must begin with the oldest."""
-    found: list[PassedHost] = []
+    found: list[PassthroughHost] = []
     notices: list[Notice] = []
     taken: set[str] = set()
     passed: set[str] = set()
@@ -30,7 +30,7 @@ def passed_hosts(
             elif rule.settings.passthrough and not rule.settings.closed and rule.backend:
                 upstream = target(replace(rule, settings=replace(rule.settings, protocol="TCP", hash_by="")))
                 if isinstance(upstream, Upstream):
-                    found.append(PassedHost(host, upstream, rule.settings))
+                    found.append(PassthroughHost(host, upstream, rule.settings))
                     passed.add(host)
             elif host in passed:
                 said = f"its rules for {host} apply to HTTP only: an older Ingress has {PREFIX}ssl-passthrough there"

@@ -17,7 +17,7 @@ from kajitori.network.kernel.command import has_started
 
 logger = logging.getLogger(__name__)
 
-Look = Callable[[], None]
+OnChange = Callable[[], None]
 
 INTERVAL_S = 2.0
 """The least time between two calls: pods that come and go change the kernel's state all the time."""
@@ -43,20 +43,20 @@ class KernelChanges:
         self._by_others = False
         self._authors: set[int] = set()
         """Process ids of programs that have changed nftables."""
-        self._looks: list[Look] = []
+        self._looks: list[OnChange] = []
 
-    def subscribe(self, look: Look) -> Callable[[], None]:
-        """Call `look` after changes. Returns a function that ends the subscription."""
-        self._looks.append(look)
-        return lambda: self._looks.remove(look)
+    def subscribe(self, on_change: OnChange) -> Callable[[], None]:
+        """Call `on_change` after changes. Returns a function that ends the subscription."""
+        self._looks.append(on_change)
+        return lambda: self._looks.remove(on_change)
 
     async def run(self) -> None:
         with self._listening():
             while True:
                 with contextlib.suppress(TimeoutError):
                     await within(self._clock, EVERY_S, self._changed_by_others())
-                for look in tuple(self._looks):
-                    look()
+                for on_change in tuple(self._looks):
+                    on_change()
                 await self._clock.sleep(INTERVAL_S)
 
     async def _changed_by_others(self) -> None:

@@ -17,7 +17,7 @@ from kajitori.kit.mounts import MOUNTINFO, MS_BIND, MS_MOVE, MS_REC, MS_SHARED, 
 from kajitori.network.errors import NetworkError
 from kajitori.network.kernel.netns import NETNS_DIRECTORY
 
-ASIDE = Path("/run/kajitori/netns-aside")
+TEMPORARY_MOUNT = Path("/run/kajitori/netns-aside")
 """Where the folder's mount is moved while the hidden mounts are taken away."""
 
 
@@ -89,8 +89,8 @@ def tidy_netns_mounts() -> tuple[str, ...]:
 @contextlib.contextmanager
 def _alone() -> Iterator[None]:
     """Locks the folder: a command and a node agent may call this at the same time."""
-    ASIDE.parent.mkdir(parents=True, exist_ok=True)
-    folder = os.open(ASIDE.parent, os.O_RDONLY)
+    TEMPORARY_MOUNT.parent.mkdir(parents=True, exist_ok=True)
+    folder = os.open(TEMPORARY_MOUNT.parent, os.O_RDONLY)
     try:
         fcntl.flock(folder, fcntl.LOCK_EX)
         yield
@@ -121,17 +121,17 @@ def _observed() -> NetnsMounts:
 
 def _uncover(found: NetnsMounts) -> None:
     """Leave each namespace with one visible mount. The runtime removes those that it no longer needs."""
-    ASIDE.mkdir(parents=True, exist_ok=True)
-    mount(str(NETNS_DIRECTORY), ASIDE, flags=MS_MOVE)
+    TEMPORARY_MOUNT.mkdir(parents=True, exist_ok=True)
+    mount(str(NETNS_DIRECTORY), TEMPORARY_MOUNT, flags=MS_MOVE)
     try:
         for name in found.hidden:
-            if name in found.in_sight or not (ASIDE / name).exists():
+            if name in found.in_sight or not (TEMPORARY_MOUNT / name).exists():
                 unmount(str(NETNS_DIRECTORY / name))
             else:
-                mount(str(NETNS_DIRECTORY / name), ASIDE / name, flags=MS_MOVE)
+                mount(str(NETNS_DIRECTORY / name), TEMPORARY_MOUNT / name, flags=MS_MOVE)
     finally:
-        mount(str(ASIDE), NETNS_DIRECTORY, flags=MS_MOVE)
-        ASIDE.rmdir()
+        mount(str(TEMPORARY_MOUNT), NETNS_DIRECTORY, flags=MS_MOVE)
+        TEMPORARY_MOUNT.rmdir()
 
 
 def forget_netns_mount() -> None:

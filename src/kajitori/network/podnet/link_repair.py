@@ -47,7 +47,7 @@ def missing_in_namespace(
     return missing if has_way_out else [*missing, "the default route"]
 
 
-class LinkKeeper:
+class LinkReconciler:
     """The first node keeps the host's links and those to all other nodes; each of these keeps its own namespace."""
 
     def __init__(

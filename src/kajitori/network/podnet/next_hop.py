@@ -13,7 +13,7 @@ USUAL_MTU = 1500
 
 
 @dataclass(frozen=True, slots=True)
-class Way:
+class NextHop:
     is_direct: bool
     """Whether the other machine is on the same link, so that it can be the next hop of a route."""
     mtu: int = USUAL_MTU
@@ -21,7 +21,7 @@ class Way:
     """This machine's address towards the other one."""
 
 
-def parse_ways(found: Iterable[Mapping[str, Any]], links: Mapping[str, Link]) -> dict[str, Way]:
+def parse_ways(found: Iterable[Mapping[str, Any]], links: Mapping[str, Link]) -> dict[str, NextHop]:
     """The ways in the output of `ip -json route get`. This machine's own addresses are left out: another machine with
     such an address cannot be reached."""
     ways = {}
@@ -29,11 +29,11 @@ def parse_ways(found: Iterable[Mapping[str, Any]], links: Mapping[str, Link]) ->
         if route.get("type", "unicast") == "unicast":
             link = links.get(route["dev"])
             is_direct = "gateway" not in route and bool(link and link.finds_neighbours)
-            ways[route["dst"]] = Way(is_direct, (link and link.mtu) or USUAL_MTU, route.get("prefsrc", ""))
+            ways[route["dst"]] = NextHop(is_direct, (link and link.mtu) or USUAL_MTU, route.get("prefsrc", ""))
     return ways
 
 
-async def observe_ways(addresses: Collection[str], links: Mapping[str, Link]) -> dict[str, Way]:
+async def observe_ways(addresses: Collection[str], links: Mapping[str, Link]) -> dict[str, NextHop]:
     """The ways to these machines, without those to which no route leads."""
     if not addresses:
         return {}
@@ -41,7 +41,7 @@ async def observe_ways(addresses: Collection[str], links: Mapping[str, Link]) ->
         return parse_ways(await _ask(addresses), links)
     except CommandFailed:
         # One address without a route hides the others' answers.
-        ways: dict[str, Way] = {}
+        ways: dict[str, NextHop] = {}
         for address in addresses if len(addresses) > 1 else ():
             ways |= await observe_ways([address], links)
         return ways

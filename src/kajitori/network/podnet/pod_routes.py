@@ -25,7 +25,7 @@ from kajitori.network.kernel.monitor import KernelChanges
 from kajitori.network.layout import VXLAN_DEVICE, ClusterNetwork
 from kajitori.network.machines import internal_ip_of, is_here, machine_of, other_machines, place_of, pod_cidr_of
 from kajitori.network.podnet.host import ways_to_services
-from kajitori.network.podnet.next_hop import USUAL_MTU, Way, observe_ways
+from kajitori.network.podnet.next_hop import USUAL_MTU, NextHop, observe_ways
 from kajitori.network.podnet.vxlan import OVERHEAD_BYTES, hop_of, keep_entries, plan_device
 from kajitori.network.sync.changes import Changes
 
@@ -45,7 +45,7 @@ Tunnel = Literal["auto", "always", "never"]
 
 
 @dataclass(frozen=True, slots=True)
-class RouteKeeperConfig:
+class RouteReconcilerConfig:
     node_name: str
     network: ClusterNetwork = field(default_factory=ClusterNetwork)
     is_host: bool = False
@@ -69,7 +69,7 @@ def local_routes(nodes: Iterable[Object], own_name: str, network: ClusterNetwork
     return found
 
 
-def chosen_ways(ways: Mapping[str, Way], tunnel: Tunnel) -> dict[str, Way]:
+def chosen_ways(ways: Mapping[str, NextHop], tunnel: Tunnel) -> dict[str, NextHop]:
     """The ways to other machines that get routes of ours. Without a tunnel, machines behind a router get none: the
     routers themselves must know where pods are."""
     if tunnel == "always":
@@ -77,7 +77,7 @@ def chosen_ways(ways: Mapping[str, Way], tunnel: Tunnel) -> dict[str, Way]:
     return {machine: way for machine, way in ways.items() if tunnel == "auto" or way.is_direct}
 
 
-def machine_routes(machines: Mapping[str, Iterable[str]], ways: Mapping[str, Way]) -> dict[str, str]:
+def machine_routes(machines: Mapping[str, Iterable[str]], ways: Mapping[str, NextHop]) -> dict[str, str]:
     """The routes to what is behind other machines. One to which no way leads gets none."""
     return {
         cidr: f"via {machine}" if ways[machine].is_direct else f"via {machine} dev {VXLAN_DEVICE} onlink"
@@ -87,7 +87,7 @@ def machine_routes(machines: Mapping[str, Iterable[str]], ways: Mapping[str, Way
     }
 
 
-def tunnel_routes(machines: Mapping[str, Iterable[str]], ways: Mapping[str, Way]) -> dict[str, str]:
+def tunnel_routes(machines: Mapping[str, Iterable[str]], ways: Mapping[str, NextHop]) -> dict[str, str]:
     """The routes to ranges of another family than the machines' addresses. They lead through the tunnel, as nothing is
     known of how the machines reach each other in that family."""
     return {
@@ -141,11 +141,11 @@ async def read_routes(families: Iterable[int] = (4,)) -> dict[str, str]:
     return found
 
 
-class RouteKeeper:
+class RouteReconciler:
     """Keeps this namespace's routes and the tunnel current until cancelled; they stay when it ends."""
 
     def __init__(
-        self, config: RouteKeeperConfig, cache: Cache, clock: Clock, kernel: KernelChanges | None = None
+        self, config: RouteReconcilerConfig, cache: Cache, clock: Clock, kernel: KernelChanges | None = None
     ) -> None:
         self._config = config
         self._kernel = kernel

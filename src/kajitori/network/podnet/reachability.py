@@ -17,7 +17,7 @@ from kajitori.network.machines import internal_ip_of, is_here, machine_of, pod_c
 logger = logging.getLogger(__name__)
 
 EVERY_S = 30.0
-PATIENCE_S = 5.0
+TIMEOUT_S = 5.0
 BLOCKED_AFTER = 2
 """Failures in a row after which a node counts as blocked."""
 AT_ONCE = 16
@@ -94,7 +94,7 @@ class Reachability:
     async def _hears(self, address: str) -> bool:
         async with self._room:
             try:
-                return await within(self._clock, PATIENCE_S, self._ask(address, KUBELET_PORT))
+                return await within(self._clock, TIMEOUT_S, self._ask(address, KUBELET_PORT))
             except TimeoutError:
                 return False
 

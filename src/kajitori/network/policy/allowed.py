@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 
 from kajitori.network.policy.blocks import Block, contains
-from kajitori.network.policy.documents import ANYWHERE, EVERY_POD, Direction, Ends, Peers, Port, Rule, together
+from kajitori.network.policy.documents import ANYWHERE, EVERY_POD, Direction, Peers, PeerSet, Port, Rule, together
 from kajitori.network.policy.selections import Pod
 
 PodPorts = Mapping[tuple[str, str], int]
@@ -19,7 +19,7 @@ class Segment:
 
     first: int
     last: int
-    ends: Ends
+    ends: PeerSet
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,15 +42,15 @@ class NamedPort:
 class Allowed:
     """The connections that a pod may have. `always` holds for every port of every protocol; the rest leaves it out."""
 
-    always: Ends = field(default_factory=Ends)
+    always: PeerSet = field(default_factory=PeerSet)
     segments: Mapping[str, tuple[Segment, ...]] = field(default_factory=dict)
     named: frozenset[NamedPort] = frozenset()
 
 
 def allowed(rules: Iterable[Rule], direction: Direction, own_ports: PodPorts) -> Allowed:
     """`own_ports` are those of the selected pod: incoming connections use its names."""
-    whole: list[Ends] = []
-    ranges: dict[str, list[tuple[int, int, Ends]]] = defaultdict(list)
+    whole: list[PeerSet] = []
+    ranges: dict[str, list[tuple[int, int, PeerSet]]] = defaultdict(list)
     named = set[NamedPort]()
     for rule in rules:
         if not rule.ports:
@@ -69,21 +69,21 @@ def allowed(rules: Iterable[Rule], direction: Direction, own_ports: PodPorts) ->
     return Allowed(always, {name: _segments(found) for name, found in sorted(ranges.items())}, frozenset(named))
 
 
-def of_others(ends: Ends, port: Port) -> set[NamedPort]:
+def of_others(ends: PeerSet, port: Port) -> set[NamedPort]:
     """The ports that this name may mean at the allowed ends."""
     found = {NamedPort(each, port.protocol, port.name) for each in ({EVERY_POD} if ends.anywhere else ends.peers)}
     return found | ({NamedPort(EVERY_POD, port.protocol, port.name, ends.blocks)} if ends.blocks else set())
 
 
-def _segments(ranges: Iterable[tuple[int, int, Ends]]) -> tuple[Segment, ...]:
+def _segments(ranges: Iterable[tuple[int, int, PeerSet]]) -> tuple[Segment, ...]:
     """Cuts overlapping ranges at their borders, and joins neighbours that allow the same."""
-    begins: dict[int, dict[int, Ends]] = defaultdict(dict)
+    begins: dict[int, dict[int, PeerSet]] = defaultdict(dict)
     ceases: dict[int, list[int]] = defaultdict(list)
     for index, (first, last, ends) in enumerate(ranges):
         begins[first][index] = ends
         ceases[last + 1].append(index)
     found: list[Segment] = []
-    active: dict[int, Ends] = {}
+    active: dict[int, PeerSet] = {}
     borders = sorted(begins.keys() | ceases.keys())
     for start, after in pairwise(borders):
         for index in ceases.get(start, ()):

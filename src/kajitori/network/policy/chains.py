@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Sequence
 from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.policy.allowed import Allowed, NamedPort, Segment
 from kajitori.network.policy.blocks import written
-from kajitori.network.policy.documents import Direction, Ends, Peers
+from kajitori.network.policy.documents import Direction, Peers, PeerSet
 from kajitori.network.policy.table import REFUSE, client, server
 
 Group = frozenset[Peers] | frozenset[NamedPort]
@@ -54,7 +54,7 @@ def chains_of(
     return add([*rules, f"goto {REFUSE}"]), chains
 
 
-def _matches(ends: Ends, other: str, set_of: Callable[[Group], str], family: IPFamily) -> Iterator[str]:
+def _matches(ends: PeerSet, other: str, set_of: Callable[[Group], str], family: IPFamily) -> Iterator[str]:
     if ends.peers:
         yield f"{other} @{set_of(ends.peers)} return"
     if ends.blocks:

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-PATIENCE_S = 10.0
+START_TIMEOUT_S = 10.0
 """The longest time for which a container's start waits for its pod's rules; then it fails, and is tried again."""
 COURTESY_S = 1.0
 """The same for pods without policies, which others may let in by their labels."""
@@ -36,7 +36,7 @@ IDLE_S = 60.0
 """How long pods are still watched after the last policy has gone: another one may come soon."""
 
 
-class PolicyKeeper:
+class PolicyController:
     """`run` may be called again after it has failed."""
 
     def __init__(
@@ -107,14 +107,14 @@ class PolicyKeeper:
         if not self._policies.has_synced and annotations_of(pod).get(SOURCE, "api") != "api":
             return ""  # the API server itself may depend on a static pod
         try:
-            await within(self._clock, PATIENCE_S, self._up_to_date(namespace_of(pod)))
+            await within(self._clock, START_TIMEOUT_S, self._up_to_date(namespace_of(pod)))
         except TimeoutError:
             return "the NetworkPolicies of its namespace are not synced yet"
         if not self._policies.list():
             return ""
         selecting = self._selecting(pod)
         try:
-            await within(self._clock, PATIENCE_S if selecting else COURTESY_S, self._enforced(pod, ips))
+            await within(self._clock, START_TIMEOUT_S if selecting else COURTESY_S, self._enforced(pod, ips))
         except TimeoutError:
             if selecting:
                 return f"its NetworkPolicies are not enforced yet: {', '.join(selecting)}"

@@ -43,7 +43,7 @@ EVERY_POD = Peers(EVERYTHING)
 
 
 @dataclass(frozen=True, slots=True)
-class Ends:
+class PeerSet:
     """The allowed other ends of a connection."""
 
     anywhere: bool = False
@@ -54,14 +54,14 @@ class Ends:
         return self.anywhere or bool(self.peers) or bool(self.blocks)
 
 
-ANYWHERE = Ends(anywhere=True)
+ANYWHERE = PeerSet(anywhere=True)
 
 
-def together(ends: Collection[Ends]) -> Ends:
+def together(ends: Collection[PeerSet]) -> PeerSet:
     if any(each.anywhere for each in ends):
         return ANYWHERE
     peers = frozenset(peer for each in ends for peer in each.peers)
-    return Ends(False, peers, union(block for each in ends for block in each.blocks))
+    return PeerSet(False, peers, union(block for each in ends for block in each.blocks))
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +78,7 @@ class Port:
 class Rule:
     """Without `ports`, every port of every protocol is allowed."""
 
-    ends: Ends
+    ends: PeerSet
     ports: tuple[Port, ...] = ()
 
 
@@ -131,7 +131,7 @@ def _rules(rules: Iterable[Object] | None, side: str, namespace: str, family: IP
         yield Rule(_ends(peers, namespace, family) if peers else ANYWHERE, tuple(map(_port, rule.get("ports") or ())))
 
 
-def _ends(peers: Iterable[Object], namespace: str, family: IPFamily) -> Ends:
+def _ends(peers: Iterable[Object], namespace: str, family: IPFamily) -> PeerSet:
     found, blocks = set[Peers](), list[Block]()
     for peer in peers:
         if block := peer.get("ipBlock"):
@@ -142,7 +142,7 @@ def _ends(peers: Iterable[Object], namespace: str, family: IPFamily) -> Ends:
         found.add(
             Peers(chosen, namespace) if namespaces is None else Peers(chosen, "", from_label_selector(namespaces))
         )
-    return Ends(False, frozenset(found), union(blocks))
+    return PeerSet(False, frozenset(found), union(blocks))
 
 
 def _port(port: dict[str, Any]) -> Port:

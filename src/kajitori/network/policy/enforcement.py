@@ -40,7 +40,7 @@ UNSEEN_S = 60.0
 """A pod that was admitted this long ago and is not in the API has been deleted."""
 LEAVING_S = 60.0
 """How long a pod keeps its rules when the API forgets it while it runs, as after a deletion by force."""
-TELL_AGAIN_S = 1.0
+EVENT_INTERVAL_S = 1.0
 """The time in which the events that wait are written."""
 _RETRY = Backoff(initial_s=0.2, max_s=30.0)
 
@@ -216,7 +216,7 @@ class Enforcement:
             self._look = False
             for table in self._tables.values():
                 await table.check()
-                table.look_later(self._note_kernel)
+                table.check_later(self._note_kernel)
         callers, self._callers = self._callers, []
         try:
             if await self._take_changes({namespace for namespace, _ in callers}):
@@ -230,9 +230,9 @@ class Enforcement:
             if not caller.done():
                 caller.set_result(None)
         now_s = self._clock.monotonic()
-        self._grants.look_for_ports(lambda family, port: self._rules[family].has_port(port), now_s)
-        if self._grants.tell(self._selects):
-            self._changes.mark_in(TELL_AGAIN_S)
+        self._grants.check_named_ports(lambda family, port: self._rules[family].has_port(port), now_s)
+        if self._grants.write_events(self._selects):
+            self._changes.mark_in(EVENT_INTERVAL_S)
         if (next_s := self._grants.next_s()) is not None:
             self._changes.mark_in(next_s - now_s)
         if any(table.has_retired for table in self._tables.values()):

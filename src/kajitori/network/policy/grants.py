@@ -17,10 +17,10 @@ from kajitori.network.sync.rejections import FindRefused, Refusals
 
 logger = logging.getLogger(__name__)
 
-Wish = Mapping[IPFamily, Policy]
+PolicyByFamily = Mapping[IPFamily, Policy]
 """A policy as each address family reads it."""
 
-TOLD_AT_ONCE = 500
+EVENTS_PER_BATCH = 500
 """The events that wait to be written at a time; more would push out the first ones."""
 
 
@@ -29,11 +29,11 @@ class Grants:
         self._families = families
         self._policies = policies
         self._events = events
-        self.wishes: dict[ObjectKey, Wish] = {}
+        self.wishes: dict[ObjectKey, PolicyByFamily] = {}
         """The policies as their owners want them."""
         self._suspects: set[ObjectKey] = set()
         """Policies that the kernel has not taken yet as they are now."""
-        self._refusals: Refusals[Wish] = Refusals()
+        self._refusals: Refusals[PolicyByFamily] = Refusals()
         self._untold: dict[ObjectKey, tuple[str, str]] = {}
         """Reasons and messages for the owners of policies."""
         self._port_names = PortNames()
@@ -58,7 +58,7 @@ class Grants:
             ranges, own = ", ".join(blocks), " and ".join(family.name for family in self._families)
             self._untold[key] = "RangeIgnored", f"the cluster has only {own} addresses, so {ranges} has no effect"
 
-    def granted(self, key: ObjectKey) -> Wish:
+    def granted(self, key: ObjectKey) -> PolicyByFamily:
         """The policy as it is to be enforced; nothing when it is gone, or does not say which pods it selects."""
         document = self._policies.get(key)
         wish = self.wishes.get(key)
@@ -95,7 +95,7 @@ class Grants:
         return accepted
 
     def next_s(self) -> float | None:
-        """When `reconsider` or `look_for_ports` has something to do."""
+        """When `reconsider` or `check_named_ports` has something to do."""
         times_s = self._refusals.next_s(), self._port_names.next_s()
         return min((time_s for time_s in times_s if time_s is not None), default=None)
 
@@ -103,17 +103,17 @@ class Grants:
         """After a change, look for the ports that policies name, but not at once."""
         self._port_names.wait(selects, now_s)
 
-    def look_for_ports(self, has_port: HasPort, now_s: float) -> None:
+    def check_named_ports(self, has_port: HasPort, now_s: float) -> None:
         """Note policies that name ports which no pod has."""
         for key, message in self._port_names.unknown(has_port, now_s):
             self._untold.setdefault(key, ("PortUnknown", message))
 
-    def tell(self, selects: Callable[[ObjectKey], bool]) -> bool:
+    def write_events(self, selects: Callable[[ObjectKey], bool]) -> bool:
         """Write events of policies that select a pod of this node. Returns whether there are more."""
         waiting = [key for key in self._untold if selects(key)]
-        for key in waiting[:TOLD_AT_ONCE]:
+        for key in waiting[:EVENTS_PER_BATCH]:
             reason, message = self._untold.pop(key)
             if document := self._policies.get(key):
                 about = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", **document}
                 self._events.event(about, WARNING, reason, message)
-        return len(waiting) > TOLD_AT_ONCE
+        return len(waiting) > EVENTS_PER_BATCH

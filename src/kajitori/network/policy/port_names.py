@@ -9,7 +9,7 @@ from kajitori.network.family import IPFamily
 from kajitori.network.policy.allowed import NamedPort, of_others
 from kajitori.network.policy.documents import Direction, Peers, Policy
 
-LOOK_AFTER_S = 10.0
+GRACE_S = 10.0
 """A policy, its pods and those that they talk to are often made together, in any order."""
 
 HasPort = Callable[[IPFamily, NamedPort], bool | None]
@@ -59,7 +59,7 @@ class PortNames:
         """Look a while after a change, for policies that select a pod of this node."""
         for key in self._uses.keys() - self._due_s.keys():
             if selects(key):
-                self._due_s[key] = now_s + LOOK_AFTER_S
+                self._due_s[key] = now_s + GRACE_S
 
     def next_s(self) -> float | None:
         """When `unknown` has something to look for."""

@@ -22,7 +22,7 @@ class Pod:
     """The numbers of its ports by protocol and name."""
 
 
-class Told(Protocol):
+class SelectionListener(Protocol):
     def __call__(self, peers: Peers, old: Pod | None, new: Pod | None) -> None:
         """`old` has left the selection, `new` has joined it."""
 
@@ -31,7 +31,7 @@ class Selections:
     """Only selections that are watched are kept. While a namespace is not known, its pods are in no selection by
     labels of namespaces."""
 
-    def __init__(self, told: Told) -> None:
+    def __init__(self, told: SelectionListener) -> None:
         self._told = told
         self._pods: dict[ObjectKey, Pod] = {}
         self._by_namespace: defaultdict[str, LabelIndex[ObjectKey]] = defaultdict(LabelIndex)

@@ -183,7 +183,7 @@ class Proxy:
         if self._look and self.synced.is_set():
             self._look = False
             is_same = await self._table.check()
-            self._table.look_later(self._note_kernel)
+            self._table.check_later(self._note_kernel)
             if is_same and not self._dirty and not self._table.has_retired:
                 return
         began_s = self._clock.monotonic()

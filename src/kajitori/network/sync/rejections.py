@@ -10,31 +10,31 @@ from kajitori.kit.backoff import Backoff
 
 RETRY = Backoff(initial_s=30.0, max_s=3600.0)
 
-Wish = TypeVar("Wish")
+Spec = TypeVar("Spec")
 FindRefused = Callable[[Collection[ObjectKey]], Awaitable[Mapping[ObjectKey, str]]]
 """Returns those of these objects whose wishes are rejected, with the reasons."""
 
 
 @dataclass(slots=True)
-class _Refusal(Generic[Wish]):
-    wish: Wish
+class _Refusal(Generic[Spec]):
+    wish: Spec
     reason: str
     failures: int
     retry_at_s: float
 
 
-class Refusals(Generic[Wish]):
+class Refusals(Generic[Spec]):
     """A wish is the content that an object asks for, in any form that can be compared. Bounded by the objects that
     exist."""
 
     def __init__(self) -> None:
-        self._found: dict[ObjectKey, _Refusal[Wish]] = {}
+        self._found: dict[ObjectKey, _Refusal[Spec]] = {}
 
-    def left_out(self, wishes: Mapping[ObjectKey, Wish]) -> set[ObjectKey]:
+    def left_out(self, wishes: Mapping[ObjectKey, Spec]) -> set[ObjectKey]:
         """The wishes that are not to be granted now. Rejections of objects that have changed or gone are forgotten."""
         return {key for key in tuple(self._found) if self.holds(key, wishes.get(key))}
 
-    def holds(self, key: ObjectKey, wish: Wish | None) -> bool:
+    def holds(self, key: ObjectKey, wish: Spec | None) -> bool:
         """Whether this wish is not to be granted now. The rejection of one that has changed or gone is forgotten."""
         found = self._found.get(key)
         if found is not None and found.wish != wish:
@@ -57,7 +57,7 @@ class Refusals(Generic[Wish]):
                 self.absolve(key)
         return [key for key in reasons if key not in refused]
 
-    def blame(self, key: ObjectKey, wish: Wish, reason: str, now_s: float) -> None:
+    def blame(self, key: ObjectKey, wish: Spec, reason: str, now_s: float) -> None:
         before = self._found.get(key)
         failures = before.failures + 1 if before and before.wish == wish else 1
         self._found[key] = _Refusal(wish, reason, failures, now_s + RETRY.delay_s(failures))

@@ -20,7 +20,7 @@ from kajitori.scheduler.plugins.resources import BalancedAllocation, ResourcesFi
 from kajitori.scheduler.plugins.spread import PodTopologySpread
 from kajitori.scheduler.plugins.strategies import CPU_AND_MEMORY, Resources, Shape, Strategy, StrategyType
 from kajitori.scheduler.plugins.volumes import VolumeBinding
-from kajitori.scheduler.preemption import Enough
+from kajitori.scheduler.preemption import CandidateLimit
 from kajitori.scheduler.tie_break import TieBreak
 
 GROUP_VERSION = "kubescheduler.config.k8s.io/v1"
@@ -146,7 +146,7 @@ def _preemption(section: Section) -> DefaultPreemption:
     least = _within(section, "minCandidateNodesAbsolute", 100, 0, 2**31 - 1)
     if not percent and not least:
         raise section.error("minCandidateNodesPercentage", "must not be 0 when minCandidateNodesAbsolute is 0")
-    return DefaultPreemption(Enough(percent, least))
+    return DefaultPreemption(CandidateLimit(percent, least))
 
 
 def _volumes(section: Section) -> VolumeBinding:

@@ -4,7 +4,7 @@ import random
 
 from kajitori.scheduler.framework import Cluster, Decision, Filtering, PostFilter, Remedy
 from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.preemption import Enough, preempt
+from kajitori.scheduler.preemption import CandidateLimit, preempt
 
 
 class DefaultPreemption(PostFilter):
@@ -12,8 +12,8 @@ class DefaultPreemption(PostFilter):
 
     name = "DefaultPreemption"
 
-    def __init__(self, enough: Enough | None = None) -> None:
-        self._enough = enough or Enough()
+    def __init__(self, enough: CandidateLimit | None = None) -> None:
+        self._enough = enough or CandidateLimit()
 
     def remedy(
         self, pod: PodView, refusal: Decision, cluster: Cluster, profile: Filtering, rng: random.Random

@@ -172,11 +172,11 @@ class PodTopologySpread(Filter, Score):
             return _fewest_on_node_best(soft[0], qualified, cluster)
         raw = np.zeros(cluster.nodes.rows)
         for constraint in soft:
-            raw += _crowd(pod, constraint, keys, qualified, cluster)
+            raw += _weighted_counts(pod, constraint, keys, qualified, cluster)
         return _fewest_best(np.rint(raw), qualified)
 
 
-def _crowd(
+def _weighted_counts(
     pod: PodView, constraint: SpreadConstraint, keys: tuple[str, ...], qualified: Mask, cluster: Cluster
 ) -> Scores:
     """For each node the matching pods in its domain, weighted by the number of domains: a higher number is worse."""

@@ -177,7 +177,7 @@ async def _all_bound(pod: PodView, node: str, planned: VolumePlan, handle: Handl
     keys = {ObjectKey(pod.namespace, name) for name in pod.claims}
     told: set[ObjectKey] = set()
 
-    def look() -> None:
+    def check() -> None:
         if done.done():
             return
         for key in planned.made:
@@ -194,19 +194,19 @@ async def _all_bound(pod: PodView, node: str, planned: VolumePlan, handle: Handl
 
     def on_claim(_: object, claim: Object, __: object) -> None:
         if key_of(claim) in keys:
-            look()
+            check()
 
     def on_volume(_: object, volume: Object, __: object) -> None:
         reference = volume["spec"].get("claimRef") or {}
         if ObjectKey(reference.get("namespace") or "", reference.get("name") or "") in keys:
-            look()
+            check()
 
     unsubscribe = [
         handle.cache.informer(core.PERSISTENT_VOLUME_CLAIM).subscribe(on_claim, existing=False),
         handle.cache.informer(core.PERSISTENT_VOLUME).subscribe(on_volume, existing=False),
     ]
     try:
-        look()
+        check()
         await within(handle.clock, timeout_s, done)
     except TimeoutError:
         raise VolumesNotBound("context deadline exceeded") from None

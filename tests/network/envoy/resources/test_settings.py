@@ -1,7 +1,7 @@
 """Annotations of ingress-nginx, as their authors expect them to work."""
 
 from kajitori.api.meta import Object
-from kajitori.network.envoy.resources.settings import BasicAuth, Settings, Stickiness
+from kajitori.network.envoy.resources.settings import BasicAuth, SessionAffinity, Settings
 from kajitori.network.ingress.annotations.parser import PREFIX, read_settings
 from tests.support.network.ingresses import WEB, compiled, ingress, routes_of
 
@@ -25,7 +25,7 @@ def test_values_are_read_as_nginx_reads_them() -> None:
 
 def test_sessions_and_passwords_have_settings_of_their_own() -> None:
     settings, _ = read(affinity="cookie", session_cookie_name="sid", session_cookie_expires="60", auth_realm="x")
-    assert settings.stickiness == Stickiness("sid", lifetime_s=60)
+    assert settings.stickiness == SessionAffinity("sid", lifetime_s=60)
     assert settings.auth is None
     assert read(auth_type="basic", auth_secret="shop/users")[0].auth == BasicAuth("users")
 

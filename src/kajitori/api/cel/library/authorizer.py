@@ -1,8 +1,9 @@
 """`authorizer.group("apps").resource("deployments").namespace("a").check("create").allowed()`: whether the user may do
 something.
 
-A response may need the network, and an expression cannot wait. So a check without a response raises `Undecided`, which
-is not an error of the expression: `decided` asks the authorizer, remembers the response and evaluates again.
+A response may need the network, and an expression cannot wait. So a check without a response raises
+`AuthorizationPending`, which is not an error of the expression: `decided` asks the authorizer, remembers the response
+and evaluates again.
 """
 
 from collections.abc import Awaitable, Callable
@@ -43,7 +44,7 @@ class Answer:
     error: str = ""
 
 
-class Undecided(Exception):
+class AuthorizationPending(Exception):
     def __init__(self, query: Query) -> None:
         super().__init__(f"not asked yet: {query}")
         self.query = query
@@ -119,7 +120,7 @@ async def decided(evaluate: Callable[[], T], answers: Answers, ask: Callable[[Qu
     for _ in range(_ASKED_MAX):
         try:
             return evaluate()
-        except Undecided as waiting:
+        except AuthorizationPending as waiting:
             answers[waiting.query] = await ask(waiting.query)
     raise EvaluationError("too many authorization checks")
 
@@ -128,7 +129,7 @@ def _check(step: _Step, verb: str) -> Decision:
     query = replace(step.query, verb=verb)
     answer = step.answers.get(query)
     if answer is None:
-        raise Undecided(query)
+        raise AuthorizationPending(query)
     return Decision(answer)
 
 

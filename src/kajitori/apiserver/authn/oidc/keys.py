@@ -6,14 +6,14 @@ from urllib.parse import urlsplit
 import jwt
 
 from kajitori.apiserver.outside.json_object import json_object
-from kajitori.apiserver.outside.remote import Unanswered
+from kajitori.apiserver.outside.remote import RemoteError
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.transport import Transport, TransportSettings
 from kajitori.kit.clock import Clock
 
 Fetch = Callable[[str], Awaitable[bytes]]
-"""Returns the body at an https URL. Raises Unanswered."""
+"""Returns the body at an https URL. Raises RemoteError."""
 
 DISCOVERY = "/.well-known/openid-configuration"
 REFETCH_AFTER_S = 10.0
@@ -36,12 +36,12 @@ def https_fetch(authority: bytes, clock: Clock) -> Fetch:
             target = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
             answer = await transport.request("GET", target, b"", {})
         except (Disconnected, ValueError, OSError) as error:
-            raise Unanswered(f"{url}: {error}") from error
+            raise RemoteError(f"{url}: {error}") from error
         finally:
             if transport is not None:
                 await transport.close()
         if answer.status != 200:
-            raise Unanswered(f"{url} responded with {answer.status}")
+            raise RemoteError(f"{url} responded with {answer.status}")
         return answer.body
 
     return fetch
@@ -57,7 +57,7 @@ class IssuerKeys:
         self._fetched_s: float | None = None
 
     async def candidates(self, key_id: str | None) -> list[jwt.PyJWK]:
-        """The keys that may have signed a token. Raises Unanswered if the issuer does not respond."""
+        """The keys that may have signed a token. Raises RemoteError if the issuer does not respond."""
         found = self._known(key_id)
         if found:
             return found
@@ -77,10 +77,10 @@ class IssuerKeys:
     async def _read(self) -> dict[str, jwt.PyJWK]:
         document = _object(await self._fetch(self._discovery_url), self._discovery_url)
         if document.get("issuer") != self._issuer:
-            raise Unanswered(f"{self._discovery_url} names another issuer: {document.get('issuer')!r}")
+            raise RemoteError(f"{self._discovery_url} names another issuer: {document.get('issuer')!r}")
         url = document.get("jwks_uri")
         if not isinstance(url, str) or not url.startswith("https://"):
-            raise Unanswered(f"{self._discovery_url} has no https jwks_uri")
+            raise RemoteError(f"{self._discovery_url} has no https jwks_uri")
         keys: dict[str, jwt.PyJWK] = {}
         listed = _object(await self._fetch(url), url).get("keys")
         for number, entry in enumerate(listed[:_KEYS_MAX] if isinstance(listed, list) else []):
@@ -91,7 +91,7 @@ class IssuerKeys:
             except (jwt.PyJWTError, ValueError, TypeError):
                 continue  # a kind of key that no accepted algorithm uses
         if not keys:
-            raise Unanswered(f"{url} lists no usable key")
+            raise RemoteError(f"{url} lists no usable key")
         return keys
 
 
@@ -99,4 +99,4 @@ def _object(body: bytes, url: str) -> dict[str, object]:
     try:
         return json_object(body)
     except ValueError as error:
-        raise Unanswered(f"{url}: {error}") from error
+        raise RemoteError(f"{url}: {error}") from error

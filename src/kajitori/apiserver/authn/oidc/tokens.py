@@ -12,7 +12,7 @@ from kajitori.api.meta import Object
 from kajitori.apiserver.authn.chain import Found
 from kajitori.apiserver.authn.oidc.claims import ClaimRefused, Mappings, user_of
 from kajitori.apiserver.authn.oidc.keys import IssuerKeys
-from kajitori.apiserver.outside.remote import Unanswered
+from kajitori.apiserver.outside.remote import RemoteError
 from kajitori.kit.clock import Clock
 
 log = logging.getLogger(__name__)
@@ -58,7 +58,7 @@ class IdTokens:
             claims = await self._verified(token, header)
             self._check(claims)
             user = user_of(claims, self._issuer.mappings)
-        except (ClaimRefused, Unanswered) as error:
+        except (ClaimRefused, RemoteError) as error:
             log.info("rejected a token from %s: %s", self._issuer.url, error)
             raise Unauthorized() from error
         shared = tuple(a for a in audiences if a in self._audiences) if audiences else self._audiences

@@ -15,7 +15,7 @@ from kajitori.network.errors import NetworkError
 from kajitori.network.sync.bisect import find_refused
 
 _POLL_S = 0.05
-_PATIENCE_S = 60.0
+_TIMEOUT_S = 60.0
 """How long Envoy may take to read a change of everything."""
 
 
@@ -27,7 +27,7 @@ class Acceptance:
 
     async def refused_kinds(self) -> list[str]:
         """Wait until Envoy has taken everything or rejected something. Returns the kinds of the latter's resources."""
-        deadline_s = self._clock.monotonic() + _PATIENCE_S
+        deadline_s = self._clock.monotonic() + _TIMEOUT_S
         while not (refused := self._feed.refused) and (pending := self._feed.pending):
             if self._clock.monotonic() > deadline_s:
                 raise NetworkError(f"Envoy has not acknowledged its {', '.join(map(short, pending))}")

@@ -24,7 +24,7 @@ def places_of(nodes: Iterable[Object], own_name: str) -> tuple[str, ...]:
     return tuple(map(str, sorted(found, key=lambda address: (address.version, address.packed))))
 
 
-class OtherPlaces:
+class PeerAddresses:
     def __init__(self, cache: Cache, own_name: str) -> None:
         self._nodes = cache.informer(NODE)
         self._own_name = own_name

@@ -10,14 +10,14 @@ from kajitori.network.errors import NetworkError
 
 logger = logging.getLogger(__name__)
 SIZE_MAX = 32 << 20
-LOOK_EVERY_S = 60.0
+CHECK_INTERVAL_S = 60.0
 
 
 async def keep_log_small(directory: Path, admin: Admin, clock: Clock) -> None:
     """Move the file aside when it has grown large, in place of the one moved before. Runs until cancelled."""
     log = directory / LOG_FILE
     while True:
-        await clock.sleep(LOOK_EVERY_S)
+        await clock.sleep(CHECK_INTERVAL_S)
         try:
             if log.exists() and log.stat().st_size > SIZE_MAX:
                 log.replace(directory / f"{LOG_FILE}.1")

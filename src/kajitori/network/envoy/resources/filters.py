@@ -6,7 +6,7 @@ from ipaddress import ip_network
 from typing import Any
 
 from kajitori.network.envoy.resources.scripts import ENABLED, LOCATION, PATHS, STATE, script_filter
-from kajitori.network.envoy.resources.settings import Settings, Stickiness
+from kajitori.network.envoy.resources.settings import SessionAffinity, Settings
 
 Resource = dict[str, Any]
 
@@ -181,7 +181,7 @@ def _from_any(cidrs: Iterable[str]) -> Resource:
     return {"or_ids": {"ids": ids}}
 
 
-def _session(stickiness: Stickiness) -> Resource:
+def _session(stickiness: SessionAffinity) -> Resource:
     cookie: Resource = {"name": stickiness.cookie, "path": stickiness.path or "/", "ttl": f"{stickiness.lifetime_s}s"}
     if stickiness.attributes:
         cookie["attributes"] = [{"name": name, "value": value} for name, value in stickiness.attributes]

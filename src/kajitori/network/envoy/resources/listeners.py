@@ -9,7 +9,7 @@ from kajitori.network.envoy.resources.clusters import BUFFER_BYTES, FROM_AGENT, 
 from kajitori.network.envoy.resources.filters import SCOPE, connection_filters, filter_chain, part_filters
 from kajitori.network.envoy.resources.location import set_header
 from kajitori.network.envoy.resources.routes import ROUTES, UPGRADE
-from kajitori.network.envoy.resources.rules import PassedHost
+from kajitori.network.envoy.resources.rules import PassthroughHost
 from kajitori.network.envoy.resources.settings import ClientAuth
 
 Resource = dict[str, Any]
@@ -63,7 +63,7 @@ class ServerCertificate:
 def listeners(
     config: ListenConfig,
     certificates: Sequence[ServerCertificate],
-    passed: Sequence[PassedHost] = (),
+    passed: Sequence[PassthroughHost] = (),
     default: str = FALLBACK_CERTIFICATE,
 ) -> list[Resource]:
     """`default` names the certificate for all other hosts."""
@@ -143,7 +143,7 @@ def tls_socket(certificates: Iterable[str], protocols: Sequence[str] = (), **mor
     return {"name": "tls", "typed_config": context}
 
 
-def _passing_chain(passed: PassedHost) -> Resource:
+def _passing_chain(passed: PassthroughHost) -> Resource:
     proxy = tcp_proxy("ingress_passed", _STREAM_IDLE_TIMEOUT, cluster=passed.upstream.name)
     return {
         "name": f"passed {passed.host}",

@@ -16,7 +16,7 @@ NO_CLASS = "IngressClassMissing"
 PARAMETERS = "ParametersIgnored"
 PORT = "PortIgnored"
 
-PATIENCE_S = 3.0
+GRACE_S = 3.0
 """Objects are often created one after another: a problem that is solved within this time is not reported."""
 
 
@@ -45,7 +45,7 @@ class Notices:
         """The notices to send now, and the seconds after which to call this again."""
         self._since = {notice: self._since.get(notice, now_s) for notice in current}
         self._told &= self._since.keys()
-        waiting = {notice: since_s + PATIENCE_S for notice, since_s in self._since.items() if notice not in self._told}
+        waiting = {notice: since_s + GRACE_S for notice, since_s in self._since.items() if notice not in self._told}
         due = sorted(notice for notice, due_s in waiting.items() if due_s <= now_s)
         self._told |= set(due)
         later = [due_s - now_s for due_s in waiting.values() if due_s > now_s]

@@ -61,7 +61,7 @@ class Split(NamedTuple):
     """One for the index and for each part."""
 
 
-class _Shelf:
+class _FilterBucket:
     """The groups that need the same filters, ordered by a hash of their names, and cut into parts."""
 
     def __init__(self) -> None:
@@ -113,7 +113,7 @@ class Parts:
         self._singles: dict[int, _Group] = {}
         self._groups: dict[str, _Group] = {}
         """The groups by the name of each host, and by each zone of a rate limit."""
-        self._shelves: dict[Filters, _Shelf] = {}
+        self._shelves: dict[Filters, _FilterBucket] = {}
         self._path_parts: dict[str, PathParts] = {}
         self._by_path: dict[str, Section] = {}
         """The hosts that are split by path, and so on no shelf."""
@@ -163,7 +163,7 @@ class Parts:
             if group.section:
                 self._by_path[group.name] = group.section
             else:
-                self._shelves.setdefault(group.filters, _Shelf()).add(group)
+                self._shelves.setdefault(group.filters, _FilterBucket()).add(group)
         self._shelves = {filters: shelf for filters, shelf in self._shelves.items() if shelf.groups}
 
     def _single(self, host: Resource, known: PathParts | None) -> _Group:

@@ -43,11 +43,11 @@ def literal_start(path: str) -> str:
 
 def fault_in(expression: str) -> str:
     """Why Envoy would reject a regular expression; "" when it takes it."""
-    return _look_at(expression)[0]
+    return _check(expression)[0]
 
 
 @lru_cache(maxsize=1 << 14)
-def _look_at(expression: str) -> tuple[str, int]:
+def _check(expression: str) -> tuple[str, int]:
     """The fault of a pattern, and the number of its groups. They are remembered, because compiling a pattern takes
     longer than all other work on a path, and a change of one Ingress looks at all of them."""
     import re2
@@ -99,7 +99,7 @@ def is_plain_target(target: str) -> bool:
 def rewrite(path: str, target: str) -> dict[str, Any]:
     """The rewrite as Envoy's RegexMatchAndSubstitute. A group that the pattern lacks is empty."""
     pattern = f"^{path_pattern(path)}$"
-    count = _look_at(pattern)[1]
+    count = _check(pattern)[1]
     substitution = _GROUP.sub(lambda at: f"\\{at[1]}" if int(at[1]) <= count else "", target.replace("\\", "\\\\"))
     return {"pattern": {"regex": pattern}, "substitution": substitution}
 
@@ -107,5 +107,5 @@ def rewrite(path: str, target: str) -> dict[str, Any]:
 def group_list(path: str) -> tuple[str, str]:
     """A pattern and the substitution that lists its groups, each after a space."""
     pattern = f"^{path_pattern(path)}$"
-    count = min(_look_at(pattern)[1], _GROUPS_MAX)
+    count = min(_check(pattern)[1], _GROUPS_MAX)
     return pattern, "groups" + "".join(f" \\{number + 1}" for number in range(count))

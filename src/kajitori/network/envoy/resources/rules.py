@@ -9,7 +9,7 @@ from kajitori.network.envoy.resources.settings import Settings
 
 ACME = "/.well-known/acme-challenge"
 """A rule below this path needs no HTTPS and no login, as in ingress-nginx: a CA must be able to fetch it."""
-_NOBODY = ObjectKey("", "")
+_NO_OWNER = ObjectKey("", "")
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,7 +23,7 @@ class Rule:
     path: str
     exact: bool
     backend: Backend | None
-    owner: ObjectKey = _NOBODY
+    owner: ObjectKey = _NO_OWNER
     settings: Settings = field(default_factory=Settings)
     fallback: bool = False
     for_alias: bool = False
@@ -56,7 +56,7 @@ class TlsEntry:
     ruled: frozenset[str]
     open: bool
     secret: ObjectKey
-    owner: ObjectKey = _NOBODY
+    owner: ObjectKey = _NO_OWNER
     aliases: frozenset[str] = frozenset()
 
 
@@ -91,7 +91,7 @@ class Routing:
 
 
 @dataclass(frozen=True, slots=True)
-class PassedHost:
+class PassthroughHost:
     host: str
     upstream: Upstream
     settings: Settings

@@ -24,7 +24,7 @@ class Cors:
 
 
 @dataclass(frozen=True, slots=True)
-class Stickiness:
+class SessionAffinity:
     """A cookie that keeps a client with one pod; a lifetime of 0 ends with the browser's session."""
 
     cookie: str = "INGRESSCOOKIE"
@@ -161,7 +161,7 @@ class Settings:
     allowed: tuple[str, ...] = ()
     denied: tuple[str, ...] = ()
     cors: Cors | None = None
-    stickiness: Stickiness | None = None
+    stickiness: SessionAffinity | None = None
     auth: BasicAuth | None = None
     external_auth: ExternalAuth | None = None
     client_auth: ClientAuth | None = None

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from kajitori.api.ingresses import NGINX_PREFIX
-from kajitori.network.envoy.resources.settings import Canary, Cors, Settings, Stickiness, cookie_attributes
+from kajitori.network.envoy.resources.settings import Canary, Cors, SessionAffinity, Settings, cookie_attributes
 from kajitori.network.ingress.annotations import values as values
 from kajitori.network.ingress.annotations.access import with_access
 from kajitori.network.ingress.annotations.foreign import is_for_a_controller, may_restrict_access, sort_foreign
@@ -142,11 +142,11 @@ def _cors(reader: Reader) -> Cors | None:
     return cors if reader.flag("enable-cors") and cors.origins else None
 
 
-def _stickiness(reader: Reader) -> Stickiness | None:
+def _stickiness(reader: Reader) -> SessionAffinity | None:
     max_age_s, expires_s = (reader.take(f"session-cookie-{name}", values.seconds, 0) for name in ("max-age", "expires"))
     same_site = reader.take("session-cookie-samesite", values.same_site, "")
     domain = reader.take("session-cookie-domain", values.token, "")
-    found = Stickiness(
+    found = SessionAffinity(
         reader.take("session-cookie-name", values.token, "INGRESSCOOKIE"),
         reader.take("session-cookie-path", values.path, ""),
         max_age_s or expires_s,

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from kajitori.api.meta import Object, annotations_of, key_of
-from kajitori.network.envoy.resources.settings import Settings, Stickiness, cookie_attributes
+from kajitori.network.envoy.resources.settings import SessionAffinity, Settings, cookie_attributes
 from kajitori.network.ingress.annotations.foreign import TRAEFIK, sort_foreign
 from kajitori.network.ingress.annotations.reader import Reader
 from kajitori.network.ingress.annotations.values import token
@@ -65,11 +65,11 @@ def with_service(settings: Settings, service: Object | None) -> tuple[Settings, 
     return replace(settings, protocol=protocol, stickiness=settings.stickiness or _stickiness(found)), problems
 
 
-def _stickiness(found: Mapping[str, str]) -> Stickiness | None:
+def _stickiness(found: Mapping[str, str]) -> SessionAffinity | None:
     if found.get("sticky.cookie", "").lower() != "true":
         return None
     age = found.get("sticky.cookie.maxage", "0")
-    return Stickiness(
+    return SessionAffinity(
         _cookie(found.get("sticky.cookie.name", "")),
         path="/",
         lifetime_s=int(age) if age.isdecimal() and len(age) < 10 else 0,
@@ -82,6 +82,6 @@ def _stickiness(found: Mapping[str, str]) -> Stickiness | None:
 
 def _cookie(name: str) -> str:
     try:
-        return token(name) or Stickiness().cookie
+        return token(name) or SessionAffinity().cookie
     except ValueError:
-        return Stickiness().cookie
+        return SessionAffinity().cookie

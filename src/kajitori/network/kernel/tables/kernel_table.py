@@ -126,12 +126,12 @@ class KernelTable:
             self.distrust()
         return is_same
 
-    def look_later(self, look: Callable[[], None]) -> None:
-        """Call `look` once the comparison is due that the last `check` left for later. One call waits at a time."""
+    def check_later(self, callback: Callable[[], None]) -> None:
+        """Call `callback` once the comparison is due that the last `check` left for later. One call waits at a time."""
 
         def now() -> None:
             self._later = None
-            look()
+            callback()
 
         if self._left_s and self._later is None:
             self._later = self._clock.call_later(self._left_s, now)
