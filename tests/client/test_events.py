@@ -1,12 +1,13 @@
 """Events as a user reads them: repeats are counted, floods combined and cut, and the recorder never waits."""
 
 import asyncio
+from collections import Counter
 
 import pytest
 
 from kajitori.api.errors import Forbidden, ServiceUnavailable
 from kajitori.client.event_series import BURST, Correlator, Occurrence
-from kajitori.client.events import QUEUE_MAX, SENT_AT_ONCE, EventRecorder
+from kajitori.client.events import DROPPED, SENT_AT_ONCE, EventRecorder
 from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import VirtualClock
 
@@ -146,12 +147,12 @@ def test_a_burst_is_not_sent_one_by_one(server):
             return await create(*args, **options)
 
         server.create = slowly
-        for number in range(QUEUE_MAX):
+        for number in range(1000):
             pod = {**POD, "metadata": {**POD["metadata"], "name": f"p{number}"}}
             recorder.event(pod, "Normal", "Scheduled", "x", action="Binding")
-        await clock.advance(QUEUE_MAX * 0.5 / SENT_AT_ONCE)
+        await clock.advance(1000 * 0.5 / SENT_AT_ONCE)
 
-    assert len(record(server, story)) == QUEUE_MAX
+    assert len(record(server, story)) == 1000
 
 
 def test_a_busy_component_pauses_between_batches_of_events(server):
@@ -232,20 +233,50 @@ def test_lost_response_does_not_duplicate_an_event(server):
     assert event["count"] == 2
 
 
-def test_recording_never_waits_and_the_queue_is_bounded(server, caplog):
-    async def story(recorder, clock):
-        server.fail = [Disconnected("down")]
-        recorder.event(POD, "Normal", "First", "x")
-        await clock.settle()
-        for n in range(QUEUE_MAX + 5):
-            named = {**POD, "metadata": {**POD["metadata"], "name": f"p{n}"}}
-            recorder.event(named, "Normal", "Pulled", "x")
-        await clock.advance(100)
+def pod_named(number):
+    return {**POD, "metadata": {**POD["metadata"], "name": f"p{number}"}}
+
+
+def test_no_event_of_10_000_pods_is_dropped_or_doubled_however_often_they_are_retried(server, caplog):
+    async def scenario(recorder, clock):
+        pods = [pod_named(number) for number in range(10_000)]
+        for pod in pods * 5:
+            recorder.event(pod, "Warning", "FailedScheduling", "no room", action="Scheduling")
+        for pod in pods:
+            recorder.event(pod, "Normal", "Scheduled", "x", action="Binding")
         await recorder.flush()
 
-    kept = record(server, story)
-    assert len(kept) == QUEUE_MAX + 1
-    assert "dropped: 1" in caplog.text
+    kept = Counter((each["reason"], each.get("series", {}).get("count")) for each in record(server, scenario))
+    assert kept == {("FailedScheduling", 5): 10_000, ("Scheduled", None): 10_000}
+    assert not caplog.text
+
+
+def dropped(reason):
+    return sum(count for labels, count in DROPPED.family.read() if labels == {"component": "kubelet", "reason": reason})
+
+
+def test_the_oldest_events_beyond_the_bound_are_dropped_counted_and_logged(server, caplog, monkeypatch):
+    async def scenario(recorder, clock):
+        for number in range(15):
+            recorder.event(pod_named(number), "Normal", "Pulled", "x")
+        await recorder.flush()
+
+    monkeypatch.setattr("kajitori.client.events.QUEUE_MAX", 10)
+    before = dropped("queue_full")
+    assert [each["involvedObject"]["name"] for each in record(server, scenario)] == [f"p{n}" for n in range(5, 15)]
+    assert dropped("queue_full") - before == 5
+    assert caplog.messages == [f"kubelet: more than 10 events were queued; dropped: {count}" for count in (1, 5)]
+
+
+def test_an_event_that_cannot_be_written_is_counted(server):
+    async def scenario(recorder, clock):
+        server.fail = [Disconnected("down")] * 12
+        recorder.event(POD, "Normal", "Pulled", "x")
+        await clock.advance(600)
+
+    before = dropped("api_unavailable")
+    assert record(server, scenario) == []
+    assert dropped("api_unavailable") - before == 1
 
 
 def occurrence(message="m", at_s=0.0, reason="R", name="a"):

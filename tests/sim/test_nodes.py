@@ -222,15 +222,17 @@ def test_rules_that_are_invalid_or_have_no_effect_are_reported_by_events() -> No
     asyncio.run(scenario())
 
 
-def test_the_events_of_many_pods_are_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_every_pod_of_a_burst_gets_its_events_from_its_own_node() -> None:
     async def scenario() -> None:
-        async with ControlPlane() as plane, simulated(plane, 1):
-            for number in range(10):
-                await plane.add(bound_pod(f"web-{number}", "simulated-1"))
+        async with ControlPlane() as plane, simulated(plane, 2):
+            nodes = {f"web-{number}": f"simulated-{number % 2 + 1}" for number in range(210)}
+            for name, node in nodes.items():
+                await plane.add(bound_pod(name, node))
             await plane.virtual.advance(1)
-            assert len((await plane.client.list(EVENT)).items) == 7
+            events = (await plane.client.list(EVENT)).items
+            found = {(each["involvedObject"]["name"], each["reason"], each["source"]["host"]) for each in events}
+            assert found == {(name, why, nodes[name]) for name in nodes for why in ("Pulled", "Created", "Started")}
 
-    monkeypatch.setattr("kajitori.sim.events.BURST", 7)
     asyncio.run(scenario())
 
 

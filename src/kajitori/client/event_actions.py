@@ -27,11 +27,11 @@ class _Repeated:
 
 
 class Actions:
-    """The state of one source of events. Beyond `event_series.REMEMBERED_MAX` series, the one not seen for longest is
+    """The state of one source of events. Beyond `series_max` series, the one not seen for longest is
     forgotten, with the part of its count that was not written yet."""
 
-    def __init__(self) -> None:
-        self._known: Remembered[_Repeated] = Remembered()
+    def __init__(self, series_max: int) -> None:
+        self._known: Remembered[_Repeated] = Remembered(series_max)
 
     def __len__(self) -> int:
         return len(self._known)

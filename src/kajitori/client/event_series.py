@@ -17,9 +17,8 @@ from kajitori.kit.token_bucket import TokenBucket
 
 V = TypeVar("V")
 
-# Series remembered. Beyond that the one not seen for longest is forgotten; its next event starts again with a count of
-# 1.
-REMEMBERED_MAX = 4096
+SERIES_MAX = 4096
+"""Beyond this number the series not seen for longest is forgotten; its next event starts again with a count of 1."""
 SIMILAR_MAX = 10
 SIMILAR_WITHIN_S = 600.0
 BURST = 25.0
@@ -38,6 +37,8 @@ class Occurrence(NamedTuple):
     """The action that was being done, if the reporting component names one."""
     related: Object | None = None
     """A reference to another object that is involved."""
+    host: str = ""
+    """The reporting host, if the recorder serves several."""
 
     @property
     def namespace(self) -> str:
@@ -45,7 +46,7 @@ class Occurrence(NamedTuple):
         return self.involved.get("namespace") or "default"
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class Series:
     """Events that share one object in the API. `name` is empty until the object has been created there."""
 
@@ -64,16 +65,17 @@ class _Similar:
 
 
 class Remembered(Generic[V]):
-    """A dictionary of at most REMEMBERED_MAX entries; the least recently used makes room."""
+    """A dictionary of at most `entries_max` entries; the least recently used makes room."""
 
-    def __init__(self) -> None:
+    def __init__(self, entries_max: int) -> None:
+        self._entries_max = entries_max
         self._entries: OrderedDict[tuple[str, ...], V] = OrderedDict()
 
     def get(self, key: tuple[str, ...], make: Callable[[], V]) -> V:
         if key in self._entries:
             self._entries.move_to_end(key)
             return self._entries[key]
-        if len(self._entries) >= REMEMBERED_MAX:
+        if len(self._entries) >= self._entries_max:
             self._entries.popitem(last=False)
         entry = self._entries[key] = make()
         return entry
@@ -91,10 +93,10 @@ class Remembered(Generic[V]):
 class Correlator:
     """The state of one source of events (a component on a host). All containers of a pod share its limits."""
 
-    def __init__(self) -> None:
-        self._similar: Remembered[_Similar] = Remembered()
-        self._series: Remembered[Series] = Remembered()
-        self._buckets: Remembered[TokenBucket] = Remembered()
+    def __init__(self, series_max: int = SERIES_MAX) -> None:
+        self._similar: Remembered[_Similar] = Remembered(series_max)
+        self._series: Remembered[Series] = Remembered(series_max)
+        self._buckets: Remembered[TokenBucket] = Remembered(series_max)
 
     def take(self, event: Occurrence) -> Series | None:
         """The series of this occurrence, counted up; None when the event is to be left out."""

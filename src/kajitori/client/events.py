@@ -2,7 +2,7 @@
 
 import asyncio
 import logging
-from collections import deque
+from collections import OrderedDict
 from collections.abc import Callable
 
 from kajitori.api.core import EVENT
@@ -17,16 +17,17 @@ from kajitori.api.errors import (
 )
 from kajitori.api.meta import Object, object_reference
 from kajitori.client.event_actions import ENDED_AFTER_S, Actions
-from kajitori.client.event_series import Correlator, Occurrence, Series, event_object, event_patch
+from kajitori.client.event_series import SERIES_MAX, Correlator, Occurrence, Series, event_object, event_patch
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, Timer
+from kajitori.kit.series import Counter
 
 logger = logging.getLogger(__name__)
 
-# Events waiting to be sent, as many as upstream keeps. When the queue is full, the oldest is dropped and a warning
-# logged: events inform, nothing depends on them.
-QUEUE_MAX = 1000
+QUEUE_MAX = 40_000
+"""The series that can wait to be written: four for each pod of a burst of 10,000. Beyond that the oldest is dropped,
+counted and logged. Events only inform, so their component never waits for them."""
 # A burst of a thousand pods makes a thousand events: too many to send one after the other.
 SENT_AT_ONCE = 8
 PAUSE_MAX_S = 1.0
@@ -36,6 +37,10 @@ TRIES = 12
 BACKOFF = Backoff(initial_s=1.0, max_s=20.0)
 _PASSING = (Disconnected, InternalError, ServiceUnavailable, Timeout, TooManyRequests)
 
+DROPPED = Counter(
+    "kajitori_events_dropped_total", "Events that this process could not write to the API server.", "component reason"
+)
+
 NORMAL = "Normal"
 WARNING = "Warning"
 
@@ -44,7 +49,8 @@ class EventRecorder:
     """`event` never waits. Queued events are sent by a task that lives only while there is something to send.
 
     `busy` says whether the component is making more important requests: on average, one event per round trip is sent
-    then, as upstream always does, so that they are held up less.
+    then, as upstream always does, so that they are held up less. `series_max` bounds the series whose repeats are
+    recognized, among events without an action.
     """
 
     def __init__(
@@ -54,19 +60,20 @@ class EventRecorder:
         component: str,
         host: str = "",
         busy: Callable[[], bool] = lambda: False,
+        series_max: int = SERIES_MAX,
     ) -> None:
         self._client = client
         self._clock = clock
         self._component = component
         self._host = host
         self._busy = busy
-        self._queue: deque[tuple[Occurrence, Series | None]] = deque()
-        """Occurrences. One that stands with a series only brings that series' count up to date."""
-        self._dropped = 0
-        """Since the start."""
+        self._queue: OrderedDict[Series, Occurrence] = OrderedDict()
+        """Each series waits once, however often it repeats: one write covers all its occurrences until then."""
+        self._dropped = self._logged = 0
+        """The events dropped since the start, and that number at the last warning."""
         self._silent_until_s = 0.0
-        self._correlator = Correlator()
-        self._actions = Actions()
+        self._correlator = Correlator(series_max)
+        self._actions = Actions(QUEUE_MAX)
         self._look: Timer | None = None
         self._last_name_ns = 0
         self._sender: asyncio.Task[None] | None = None
@@ -81,31 +88,37 @@ class EventRecorder:
         field_path: str = "",
         action: str = "",
         related: Object | None = None,
+        host: str = "",
     ) -> None:
         """Record that something happened to `obj`; `type_` is Normal or Warning, `reason` one CamelCase word.
 
         `field_path` names a part, such as `spec.containers{web}`; `action` names in one word what was being done, and
-        `related` is another object that is involved.
+        `related` is another object that is involved. `host` replaces the recorder's own.
         """
         involved = object_reference(obj)
         if field_path:
             involved["fieldPath"] = field_path
         other = object_reference(related) if related else None
-        self._put(Occurrence(involved, type_, reason, message, self._clock.now(), action, other))
+        event = Occurrence(involved, type_, reason, message, self._clock.now(), action, other, host)
+        if series := self._actions.take(event) if action else self._correlator.take(event):
+            self._put(event, series)
+        if action and self._look is None:
+            self._look = self._clock.call_later(ENDED_AFTER_S, self._write_counts)
 
-    def _put(self, event: Occurrence, series: Series | None = None) -> None:
-        if len(self._queue) >= QUEUE_MAX:
-            self._queue.popleft()
-            self._log_drop()
-        self._queue.append((event, series))
+    def _put(self, event: Occurrence, series: Series) -> None:
+        self._queue.setdefault(series, event)
+        if len(self._queue) > QUEUE_MAX:
+            self._queue.popitem(last=False)
+            self._dropped += 1
+            DROPPED.add(self._component, "queue_full")
+            if self._clock.monotonic() >= self._silent_until_s:
+                self._log_drops()
         if self._sender is None or self._sender.done():
             self._sender = asyncio.get_running_loop().create_task(self._send_all(), name=f"events of {self._component}")
 
-    def _log_drop(self) -> None:
-        self._dropped += 1
-        if self._clock.monotonic() >= self._silent_until_s:
-            self._silent_until_s = self._clock.monotonic() + WARN_EVERY_S
-            logger.warning("%s: the event queue is full; dropped: %d", self._component, self._dropped)
+    def _log_drops(self) -> None:
+        self._logged, self._silent_until_s = self._dropped, self._clock.monotonic() + WARN_EVERY_S
+        logger.warning("%s: more than %d events were queued; dropped: %d", self._component, QUEUE_MAX, self._dropped)
 
     async def flush(self) -> None:
         """Wait until every event recorded so far has been sent or given up."""
@@ -122,29 +135,18 @@ class EventRecorder:
 
     async def _send_all(self) -> None:
         while self._queue:
-            batch = self._next_batch()
+            batch = [self._queue.popitem(last=False) for _ in range(min(SENT_AT_ONCE, len(self._queue)))]
             if len(batch) == 1:
                 await self._send(*batch[0])
                 continue
             is_busy, began_s = self._busy(), self._clock.monotonic()
-            await asyncio.gather(*(self._send(event, series) for event, series in batch))
+            await asyncio.gather(*(self._send(series, event) for series, event in batch))
             # A batch costs half as much per event, and takes about twice as long as a single request.
             pause_s = (self._clock.monotonic() - began_s) * (len(batch) // 2)
             if is_busy and pause_s > 0 and self._queue:
                 await self._clock.sleep(min(pause_s, PAUSE_MAX_S))
-
-    def _next_batch(self) -> list[tuple[Occurrence, Series]]:
-        """The next series to write, each one once: its count covers all its occurrences until now."""
-        batch: list[tuple[Occurrence, Series]] = []
-        while self._queue and len(batch) < SENT_AT_ONCE:
-            event, series = self._queue.popleft()
-            if series is None:
-                series = self._actions.take(event) if event.action else self._correlator.take(event)
-            if series is not None and all(series is not other for _, other in batch):
-                batch.append((event, series))
-        if self._look is None and len(self._actions):
-            self._look = self._clock.call_later(ENDED_AFTER_S, self._write_counts)
-        return batch
+        if self._dropped > self._logged:
+            self._log_drops()
 
     def _write_counts(self) -> None:
         self._look = None
@@ -153,7 +155,7 @@ class EventRecorder:
         if len(self._actions):
             self._look = self._clock.call_later(ENDED_AFTER_S, self._write_counts)
 
-    async def _send(self, event: Occurrence, series: Series) -> None:
+    async def _send(self, series: Series, event: Occurrence) -> None:
         name, is_taken = self._new_name(event), False
         for attempt in range(1, TRIES + 1):
             try:
@@ -166,6 +168,7 @@ class EventRecorder:
                 name, is_taken = self._new_name(event), True  # another component used it in the same instant
             except _PASSING as error:
                 if attempt == TRIES:
+                    DROPPED.add(self._component, "api_unavailable")
                     logger.warning("giving up on event %s of %s: %s", event.reason, event.involved["name"], error)
                     return
                 await self._clock.sleep(BACKOFF.delay_s(attempt))
@@ -187,5 +190,5 @@ class EventRecorder:
             except NotFound:
                 # Events expire after an hour; the series goes on in a new object.
                 series.name = ""
-        await self._client.create(EVENT, event_object(event, series, name, self._component, self._host))
+        await self._client.create(EVENT, event_object(event, series, name, self._component, event.host or self._host))
         series.name = name

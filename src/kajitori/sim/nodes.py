@@ -16,7 +16,7 @@ from kajitori.api.machines import SIMULATED
 from kajitori.api.meta import Object, ObjectKey, annotations_of, condition_is, key_of, labels_of, name_of
 from kajitori.api.times import micro_timestamp
 from kajitori.client.cache import Cache
-from kajitori.client.events import WARNING
+from kajitori.client.events import QUEUE_MAX, WARNING, EventRecorder
 from kajitori.client.interface import Client, Disconnected, PatchType, WatchEventType
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.backoff import Backoff
@@ -25,7 +25,6 @@ from kajitori.kit.workqueue import WorkQueue
 from kajitori.sim.behaviour import NAME, NAMESPACE, ignored, read_rules
 from kajitori.sim.containers import Event
 from kajitori.sim.devices import SimulatedDevices
-from kajitori.sim.events import Events
 from kajitori.sim.groups import NodeShape, shapes_of
 from kajitori.sim.node import (
     FAILURE,
@@ -86,9 +85,9 @@ class SimulatedNodes:
         self._settings = cache.informer(CONFIG_MAP, namespace=NAMESPACE, field_selector=f"metadata.name={NAME}")
         # Keys of pods, and without a namespace of nodes. Bounded by their number, because a key is held once.
         self._queue: WorkQueue[ObjectKey] = WorkQueue(clock, RETRY)
-        self._events = Events(client, clock)
+        self._events = EventRecorder(client, clock, "kubelet", busy=lambda: len(self._queue) > 0, series_max=QUEUE_MAX)
         self._devices = SimulatedDevices(client)
-        record = None if config.fewest_writes else self._events.record
+        record = None if config.fewest_writes else self._record
         pods = cache.informer(POD, field_selector="spec.nodeName!=" if config.owns_cache else "")
         self._volumes = SimulatedVolumes(self._numbers, client, cache, pods, clock)
         self._pods = SimulatedPods(self._numbers, client, self._nodes, pods, clock, self._queue, record, self._volumes)
@@ -125,6 +124,9 @@ class SimulatedNodes:
                 end()
             self._queue.close()
             await self._events.close()
+
+    def _record(self, node: str, obj: Object, event: Event) -> None:
+        self._events.event(obj, event.type, event.reason, event.message, field_path=event.field_path, host=node)
 
     async def _remove_extra(self) -> None:
         """Delete the simulated nodes of an earlier run that had more of them."""
@@ -230,7 +232,7 @@ class SimulatedNodes:
 
     def _warn(self, obj: Object, reason: str, message: str) -> None:
         logger.warning("%s %s: %s", obj["kind"], name_of(obj), message)
-        self._events.record("", obj, Event(WARNING, reason, message))
+        self._record("", obj, Event(WARNING, reason, message))
 
     def _on_node(self, kind: WatchEventType, node: Object, old: Object | None) -> None:
         name = name_of(node)

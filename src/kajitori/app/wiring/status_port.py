@@ -15,6 +15,7 @@ from kajitori.app.state.record import read_record
 from kajitori.app.wiring.access import access_of
 from kajitori.app.wiring.self_signed import certificate_with_key
 from kajitori.cli.interface import CommandError, ComponentOptions
+from kajitori.client.events import DROPPED
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.kit import process_metrics
@@ -60,7 +61,7 @@ class Status:
     """Further pages by path."""
 
     def __post_init__(self) -> None:
-        self.figures.register(build_info(), *process_metrics.families(), *self.client.families())
+        self.figures.register(build_info(), DROPPED.family, *process_metrics.families(), *self.client.families())
 
     async def serve(self, options: ComponentOptions, identity: str, settings: PortSettings, clock: Clock) -> None:
         """Serve over TLS until cancelled; `identity` names the component as in `app.prepare`. Raises CommandError."""

@@ -8,6 +8,7 @@ from cryptography import x509
 
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.pods import SOURCE
+from kajitori.client.events import DROPPED
 from kajitori.kit import process_metrics
 from kajitori.kit.exposition import Family, Labels, Sample
 from kajitori.kubelet.config import KubeletConfig
@@ -59,6 +60,7 @@ def agent_families(
         left = "Seconds until the kubelet's serving certificate expires"
         left_s = certificate_end_s(config.serving_certificate) - now_s
         yield gauge("kubelet_certificate_manager_server_ttl_seconds", left, ({}, left_s))
+    yield DROPPED.family
     yield from process_metrics.families()
 
 
