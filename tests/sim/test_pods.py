@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 
 from kajitori.api.meta import Object, condition_is
-from kajitori.sim.course import PodInputs, next_status
 from kajitori.sim.node import new_node, node_address
+from kajitori.sim.pod_status import PodInputs, next_status
 from kajitori.sim.pods import Addresses, is_settled
 
 

@@ -14,7 +14,7 @@ from kajitori.apiserver.authn.trust import Trust
 from kajitori.apiserver.authn.x509 import CertificateAuthenticator
 from kajitori.apiserver.authz.settings import AuthorizationSettings, build_authorizers
 from kajitori.apiserver.authz.union import UnionAuthorizer
-from kajitori.apiserver.outside.remote import ReviewCaller
+from kajitori.apiserver.external.remote import ReviewCaller
 from kajitori.apiserver.requests.interfaces import Authorizer, User
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import Clock

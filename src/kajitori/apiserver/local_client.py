@@ -13,7 +13,7 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response, Sink, Source
 from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.server import ApiServer
-from kajitori.client.acting import ACTING
+from kajitori.client.service_accounts import ACTING
 from kajitori.client.verbs import WireClient
 from kajitori.client.wire import Answer, read_all
 

@@ -25,6 +25,7 @@ from kajitori.apiserver.discovery import statusz
 from kajitori.apiserver.discovery.groups import Discovery
 from kajitori.apiserver.discovery.openapi import DOCUMENT_BYTES, OpenApi
 from kajitori.apiserver.extension import Extension
+from kajitori.apiserver.flag_warnings import with_notices
 from kajitori.apiserver.flow import dumps
 from kajitori.apiserver.flow.conditions import DanglingConditions
 from kajitori.apiserver.flow.control import FlowControl
@@ -39,7 +40,6 @@ from kajitori.apiserver.journal.recorder import Journal
 from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.apiserver.metrics.requests import Metrics
 from kajitori.apiserver.metrics.server import measure, measure_budget
-from kajitori.apiserver.notices import with_notices
 from kajitori.apiserver.paths import PathTable
 from kajitori.apiserver.pipeline import Pipeline
 from kajitori.apiserver.requests.info import LONG_SUBRESOURCES, RequestInfo
@@ -53,13 +53,13 @@ from kajitori.apiserver.rest.backend import Backend
 from kajitori.apiserver.rest.copies import Copies
 from kajitori.apiserver.rest.objects import ObjectStore
 from kajitori.apiserver.rest.working_memory import bytes_to_write, reserved
-from kajitori.apiserver.siblings import Siblings, is_leading
 from kajitori.apiserver.store.compaction import COMPACTION_S, Compactor
 from kajitori.apiserver.store.measured import MeasuredStorage
 from kajitori.apiserver.store.size import StoreSize
 from kajitori.apiserver.verbs import check_method, has_route, verb_of
 from kajitori.apiserver.watch_cache.cache import BOOKMARK_S, WatchCache
 from kajitori.apiserver.watch_cache.event_expiry import EVENTS_KEPT_S, Expiry
+from kajitori.apiserver.worker_group import WorkerGroup, is_leading
 from kajitori.apiserver.workers.barrier import behind_barrier
 from kajitori.apiserver.workers.metrics import Snapshot, snapshot
 from kajitori.kit import process_metrics
@@ -105,7 +105,7 @@ class ApiServerConfig:
     notices: Sequence[str] = ()
     """Warnings for clients about flags that are ignored."""
     journal: JournalConfig | None = None
-    siblings: Siblings | None = None
+    worker_group: WorkerGroup | None = None
     """The other processes of this server, if it has several."""
 
 
@@ -129,9 +129,9 @@ class ApiServer:
         measured = MeasuredStorage(storage, clock)
         self.backend = Backend(cast(Storage, measured), self.cache, registry, clock, rng or BlockRandom())
         budget = self.backend.budget = MemoryBudget(clock, self.config.limits.memory_bytes)
-        siblings = self.config.siblings
-        self._is_first = is_leading(siblings)
-        self.objects = ObjectStore(self.backend, has_siblings=siblings is not None)
+        worker_group = self.config.worker_group
+        self._is_first = is_leading(worker_group)
+        self.objects = ObjectStore(self.backend, has_siblings=worker_group is not None)
         self.journal: Journal | None = None
         self._unlisted: Mapping[HandlerKey, Handler] = {}
         if self.config.journal is not None:
@@ -147,14 +147,14 @@ class ApiServer:
             self.config.reading_max + self.config.mutating_max,
             lambda resource: len(self.cache.kind(resource)),
             lambda callback: asyncio.get_running_loop().call_soon(callback),
-            siblings,
+            worker_group,
         )
         self._pipeline = Pipeline(registry, clock, self.metrics, self._flow, self._dispatch)
         application = with_batches(around(with_notices(self._pipeline, self.config.notices)))
-        if siblings is not None:
-            application = behind_barrier(application, self.cache, siblings, clock, self._store_answers)
+        if worker_group is not None:
+            application = behind_barrier(application, self.cache, worker_group, clock, self._store_answers)
             for path in _METRICS:
-                siblings.offer(path, partial(self._snapshot, path))
+                worker_group.offer(path, partial(self._snapshot, path))
         self._http = HttpServer(application, clock, self.config.limits, budget)
         self._compactor = Compactor(storage, clock, self.config.compaction_s)
         self._tasks: list[asyncio.Task[None]] = []
@@ -186,9 +186,9 @@ class ApiServer:
             self.journal = Journal(config, storage, self.cache, self.clock)
             self._unlisted = JournalHandlers(self.journal, self.backend).handlers()
         notes = self.backend.notes = self.journal.notes if self.journal is not None else Notes(self.clock)
-        if (siblings := self.config.siblings) is not None:
-            notes.process = siblings.identity
-            self._unlisted = forwarded(self._unlisted, siblings)
+        if (worker_group := self.config.worker_group) is not None:
+            notes.process = worker_group.identity
+            self._unlisted = forwarded(self._unlisted, worker_group)
 
     async def _store_answers(self) -> str:
         try:
@@ -268,9 +268,9 @@ class ApiServer:
         if self.config.shutdown_delay_s:
             await self.clock.sleep(self.config.shutdown_delay_s)
         await self._http.drain(self.config.drain_s, self.config.watches_end_s)
-        if self._is_first and (siblings := self.config.siblings) is not None:
+        if self._is_first and (worker_group := self.config.worker_group) is not None:
             with suppress(StorageError, StatusError):  # the other workers' last requests still need the journal
-                await siblings.call("others stopped")
+                await worker_group.call("others stopped")
                 if self.backend.storage.known_revision() is not None:  # only etcd keeps the authors of writes
                     await self.cache.caught_up()
         self._flow.stop()
@@ -358,8 +358,8 @@ class ApiServer:
 
     async def _metrics(self, context: RequestContext) -> Response:
         accept = context.headers.get("accept", "")
-        if (siblings := self.config.siblings) is not None:
-            return Response(200, *await siblings.call("scrape", context.path, accept))
+        if (worker_group := self.config.worker_group) is not None:
+            return Response(200, *await worker_group.call("scrape", context.path, accept))
         return Response(200, *exposed(await self._families(context.path), accept))
 
     async def _families(self, path: str) -> Iterable[Family]:

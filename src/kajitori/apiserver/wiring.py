@@ -74,7 +74,6 @@ from kajitori.apiserver.serviceaccounts.legacy_tokens import LegacyTokens
 from kajitori.apiserver.serviceaccounts.token_requests import TOKENS, TokenLifetimes, TokenRequests
 from kajitori.apiserver.services.allocation import NODE_PORTS, ServiceHooks, numbers_of
 from kajitori.apiserver.services.claims import ServiceClaims
-from kajitori.apiserver.siblings import Siblings, is_leading
 from kajitori.apiserver.start_checks import WRITTEN, start_checks
 from kajitori.apiserver.streams.kubelets import Kubelets
 from kajitori.apiserver.streams.pods import PodStreams, SimulatedStreams
@@ -82,6 +81,7 @@ from kajitori.apiserver.streams.proxies import Proxies
 from kajitori.apiserver.streams.resource_metrics import NODE_METRICS, POD_METRICS, Measuring, ResourceMetrics
 from kajitori.apiserver.streams.service_endpoints import ServiceEndpoints
 from kajitori.apiserver.streams.webhook_caller import WebhookCaller
+from kajitori.apiserver.worker_group import WorkerGroup, is_leading
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Family
@@ -153,7 +153,7 @@ class SecurityConfig:
     joining: JoiningFacts | None = None
     """Facts for machines that join; None if no other machine reaches this server."""
     simulation: Callable[[Objects], Simulation] | None = None
-    siblings: Siblings | None = None
+    worker_group: WorkerGroup | None = None
     """The other processes of this server. Only the first writes the bootstrap objects and runs the loops."""
 
 
@@ -180,7 +180,7 @@ class Security:
     _loops: Mapping[str, Callable[[], Coroutine[Any, Any, None]]]
     _stops: Sequence[Callable[[], None]]
     _close: Callable[[], Coroutine[Any, Any, None]]
-    _siblings: Siblings | None
+    _worker_group: WorkerGroup | None
     _follow_remotes: Callable[[], None]
     _tasks: dict[str, "asyncio.Task[None]"] = field(default_factory=dict)
 
@@ -207,8 +207,8 @@ class Security:
 
     def _runs(self, name: str) -> bool:
         """The loops begin when all is written. Other processes than the first start after that."""
-        if self._siblings is not None and not self._siblings.is_first:
-            return name == WRITTEN or (name in self._loops and not self._siblings.ended_loops & self._bit_of(name))
+        if self._worker_group is not None and not self._worker_group.is_first:
+            return name == WRITTEN or (name in self._loops and not self._worker_group.ended_loops & self._bit_of(name))
         if name == WRITTEN:
             return bool(self._tasks)
         return name in self._tasks and not self._tasks[name].done()
@@ -218,25 +218,25 @@ class Security:
 
     async def start(self) -> None:
         """Write what is missing, then begin what runs in the background. The store must be writable."""
-        if not is_leading(self._siblings):
+        if not is_leading(self._worker_group):
             self._follow_remotes()
             return
         await self._begin()
         self._tasks |= {name: asyncio.create_task(loop(), name=name) for name, loop in self._loops.items()}
-        if self._siblings is not None:
-            self._siblings.ended_loops = 0
+        if self._worker_group is not None:
+            self._worker_group.ended_loops = 0
             for task in self._tasks.values():
                 task.add_done_callback(self._report_end)
 
     def _report_end(self, task: "asyncio.Task[None]") -> None:
-        if self._siblings is not None and not task.cancelled():
-            self._siblings.ended_loops |= self._bit_of(task.get_name())
+        if self._worker_group is not None and not task.cancelled():
+            self._worker_group.ended_loops |= self._bit_of(task.get_name())
 
     async def reload_trust(self) -> None:
         """The files of `trust_files` have changed. Raises BadConfiguration, StatusError."""
         self._take_keys()
         self.access.reload_trust()
-        if is_leading(self._siblings):
+        if is_leading(self._worker_group):
             await self._begin()
 
     async def stop(self) -> None:
@@ -262,7 +262,7 @@ def build(
     in_memory: dict[str, Authorizer] = {NODE: NodeAuthorizer(graph, node_rules()), RBAC: roles, PARTS: ingress}
     access = _access(config, keys, in_memory, objects, clock)
     authenticator, authorizer = access.authenticator, access.authorizer
-    claims = ServiceClaims(objects, clock, numbers_of, config.siblings)
+    claims = ServiceClaims(objects, clock, numbers_of, config.worker_group)
     services = ServiceHooks(objects, config.service_cidrs, rng, claims, config.node_ports)
     ledger = QuotaLedger(objects, registry, clock)
     own_keys, authorities = TokenKeys(config.pki.directory), config.pki.directory / "ca.crt"
@@ -280,9 +280,9 @@ def build(
     webhooks = WebhookCaller(objects, endpoints, clock)
     fallbacks = snapshot_definitions() if config.has_volumes else ()
     custom = definitions.CustomResourceDefinitions(
-        objects, registry, clock, webhooks.call, rng, fallbacks, has_barrier=config.siblings is not None
+        objects, registry, clock, webhooks.call, rng, fallbacks, has_barrier=config.worker_group is not None
     )
-    around = AdmissionDependencies(objects, authorizer, registry, Versions(registry), clock, config.siblings)
+    around = AdmissionDependencies(objects, authorizer, registry, Versions(registry), clock, config.worker_group)
     node_ranges = config.joining.node_network.split(",") if config.joining else ()
     plugins = default_plugins(around, ledger, webhooks, rng, config.plugin_settings, node_ranges)
     has_pod_groups = POD_GROUP in registry
@@ -369,7 +369,7 @@ def build(
             webhooks.close,
         ],
         _close=plugins.close,
-        _siblings=config.siblings,
+        _worker_group=config.worker_group,
         _follow_remotes=aggregation.follow_remotes,
     )
 

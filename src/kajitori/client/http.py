@@ -1,9 +1,9 @@
 """The `Client` that connects to an API server over TLS."""
 
-from kajitori.client.acting import AccountTokens, ActingWire
 from kajitori.client.batching_wire import BatchingWire
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.measured_wire import MeasuredWire
+from kajitori.client.service_accounts import AccountTokens, ActingWire
 from kajitori.client.transport import Transport, TransportSettings
 from kajitori.client.verbs import WireClient
 from kajitori.client.wire import Wire

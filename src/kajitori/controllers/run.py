@@ -7,10 +7,10 @@ import random
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Any
 
-from kajitori.client.acting import ACTING
 from kajitori.client.cache import Cache, Informer
 from kajitori.client.informer import Trim
 from kajitori.client.interface import Client
+from kajitori.client.service_accounts import ACTING
 from kajitori.controllers.accounts import ACCOUNTS
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Factory, Loop

@@ -3,7 +3,7 @@
 from collections.abc import Awaitable, Callable, Mapping
 
 from kajitori.api.meta import Object
-from kajitori.dashboard import components, editing, objects, past
+from kajitori.dashboard import components, editing, journal, objects
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params
 from kajitori.why.connections import explain_connection
@@ -43,12 +43,12 @@ READS: Mapping[str, Call] = {
     "why": _why,
     "whyUrl": _why_url,
     "whyConnection": _why_connection,
-    "changes": past.changes,
-    "states": past.states,
-    "journey": past.journey,
-    "moment": past.moment,
-    "pastObject": past.past_object,
-    "configMapUses": past.config_map_uses,
+    "changes": journal.changes,
+    "states": journal.states,
+    "journey": journal.journey,
+    "moment": journal.moment,
+    "pastObject": journal.past_object,
+    "configMapUses": journal.config_map_uses,
 }
 WRITES: Mapping[str, Call] = {"preview": editing.preview, "save": editing.save}
 """`--read-only` rejects these."""

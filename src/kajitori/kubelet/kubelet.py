@@ -35,15 +35,15 @@ from kajitori.kubelet.node.registration import NodeRegistration
 from kajitori.kubelet.node.resizes import Resizes
 from kajitori.kubelet.node.runtime_changes import RuntimeChanges
 from kajitori.kubelet.node.shutdown import REFUSAL, SHUTTING_DOWN, Shutdown
-from kajitori.kubelet.node.volume_duties import VolumeReconciler
+from kajitori.kubelet.node.volume_reconciler import VolumeReconciler
 from kajitori.kubelet.plugins.interface import CSI_PLUGIN, DEVICE_PLUGIN, DRA_PLUGIN
 from kajitori.kubelet.plugins.root import make_directories, share_root
 from kajitori.kubelet.plugins.watcher import PluginWatcher
 from kajitori.kubelet.pods.admission import AFFINITY, HostFeatures, refusal
 from kajitori.kubelet.pods.context import Guard, NodeContext
 from kajitori.kubelet.pods.dns import read_host_dns
-from kajitori.kubelet.pods.log_places import settle_logs
-from kajitori.kubelet.pods.manifest_page import ManifestUrl
+from kajitori.kubelet.pods.log_links import settle_logs
+from kajitori.kubelet.pods.manifest_url import ManifestUrl
 from kajitori.kubelet.pods.objects import WatchedObjects
 from kajitori.kubelet.pods.state import PodEnd
 from kajitori.kubelet.pods.static_pods import StaticPods

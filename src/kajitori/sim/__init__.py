@@ -1,5 +1,6 @@
 """Simulated nodes: kubelets without a container runtime, for tests of the control plane, also at scale.
 
-`nodes` runs the nodes that `groups` declares, and `running` runs their pods. The pure modules `course` and `containers`
-compute a pod's next status from the rules in `behaviour`. `volumes` and `devices` simulate CSI and DRA drivers.
+`nodes` runs the nodes that `groups` declares, and `running` runs their pods. The pure modules `pod_status` and
+`containers` compute a pod's next status from the rules in `behaviour`. `volumes` and `devices` simulate CSI and DRA
+drivers.
 """

@@ -1,4 +1,4 @@
-"""Runs the pods of all simulated nodes: gathers the facts for `course`, and writes what it decides."""
+"""Runs the pods of all simulated nodes: gathers the facts for `pod_status`, and writes what it decides."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -29,8 +29,8 @@ from kajitori.kit.workqueue import WorkQueue
 from kajitori.sim import references, resizing
 from kajitori.sim.behaviour import DEFAULT, RUNS_FOR, Behaviour, Rule, annotated_run_time_s, behaviour_of
 from kajitori.sim.containers import Event
-from kajitori.sim.course import RESIZE_PENDING, PodInputs, next_status
 from kajitori.sim.node import failure_of, node_address
+from kajitori.sim.pod_status import RESIZE_PENDING, PodInputs, next_status
 from kajitori.sim.pods import Addresses, is_settled
 from kajitori.sim.volumes import SimulatedVolumes
 

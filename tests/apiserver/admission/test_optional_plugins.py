@@ -27,7 +27,7 @@ from kajitori.apiserver.admission.plugin_settings import (
 from kajitori.apiserver.admission.quotas import QuotaLedger
 from kajitori.apiserver.admission.versions import Versions
 from kajitori.apiserver.admission.webhook_calls import CallFailed
-from kajitori.apiserver.outside.remote import RemoteError
+from kajitori.apiserver.external.remote import RemoteError
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Attributes, Operation, User, Verdict
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock

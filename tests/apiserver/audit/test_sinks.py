@@ -16,7 +16,7 @@ from kajitori.apiserver.audit.log_file import LogFile, Rotation
 from kajitori.apiserver.audit.policy import Decision, Level
 from kajitori.apiserver.audit.sinks import Batches, BatchFile, BlockingFile, Entry, Sink, Webhook
 from kajitori.apiserver.audit.truncation import Limits
-from kajitori.apiserver.outside.remote import RemoteError
+from kajitori.apiserver.external.remote import RemoteError
 from kajitori.apiserver.requests.interfaces import Attributes, User
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock

@@ -22,7 +22,7 @@ from kajitori.apiserver.authn.settings import OidcFlags, issuer_of_flags
 from kajitori.apiserver.authn.static_tokens import StaticTokens
 from kajitori.apiserver.authn.tokens import BootstrapTokens
 from kajitori.apiserver.authn.x509 import CertificateAuthenticator
-from kajitori.apiserver.outside.remote import RemoteError
+from kajitori.apiserver.external.remote import RemoteError
 from kajitori.apiserver.requests.interfaces import Credentials
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects

@@ -15,8 +15,8 @@ from kajitori.apiserver.authn.keyring import VerifyingKey
 from kajitori.apiserver.authn.oidc.keys import IssuerKeys
 from kajitori.apiserver.authn.oidc.tokens import IdTokens
 from kajitori.apiserver.authn.settings import OidcFlags, issuer_of_flags, read_authentication
-from kajitori.apiserver.outside.expressions import compiled
-from kajitori.apiserver.outside.remote import RemoteError
+from kajitori.apiserver.external.expressions import compiled
+from kajitori.apiserver.external.remote import RemoteError
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock

@@ -19,7 +19,7 @@ from kajitori.apiserver.authn.service_accounts import ServiceAccountAuthenticato
 from kajitori.apiserver.authn.static_tokens import StaticTokens
 from kajitori.apiserver.authn.webhook import WebhookTokens
 from kajitori.apiserver.authn.x509 import CertificateAuthenticator
-from kajitori.apiserver.outside.remote import RemoteError
+from kajitori.apiserver.external.remote import RemoteError
 from kajitori.apiserver.requests.interfaces import Credentials, User
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock

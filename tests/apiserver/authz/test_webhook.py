@@ -9,8 +9,8 @@ import pytest
 from kajitori.apiserver.authz.settings import RBAC, Webhook, build_authorizers, read_authorization, steps_of_modes
 from kajitori.apiserver.authz.union import Always, UnionAuthorizer
 from kajitori.apiserver.authz.webhook import WebhookAuthorizer, WebhookPolicy, review_spec
-from kajitori.apiserver.outside.expressions import compiled
-from kajitori.apiserver.outside.remote import RemoteError
+from kajitori.apiserver.external.expressions import compiled
+from kajitori.apiserver.external.remote import RemoteError
 from kajitori.apiserver.requests.interfaces import Attributes, User, Verdict, decided
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock

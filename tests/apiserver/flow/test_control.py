@@ -160,10 +160,10 @@ def test_request_that_waits_too_long_is_rejected():
         assert not world.refused["mouse"]
         await world.clock.advance(0.2)
         assert world.refused["mouse"] == 1
-        tally = world.flow.tallies["global-default", "global-default"]
+        counters = world.flow.schema_counters["global-default", "global-default"]
         assert (
-            tally.rejected["time-out"] >= 1
-            and tally.waiting == world.flow.configuration.levels["global-default"].queues.waiting
+            counters.rejected["time-out"] >= 1
+            and counters.waiting == world.flow.configuration.levels["global-default"].queues.waiting
         )
         await world.clock.advance(60)
 
@@ -177,7 +177,7 @@ def test_full_queue_rejects_immediately_with_retry_after():
         await world.clock.advance(0)
         flow = world.flow.flow_of(creating(tenant("flood")))
         assert flow.level.queues.waiting == 6 * 50 and flow.level.in_use == 400 - 300 - world.refused["flood"]
-        assert flow.tally.rejected == {"queue-full": world.refused["flood"]}
+        assert flow.counters.rejected == {"queue-full": world.refused["flood"]}
         with pytest.raises(TooManyRequests) as caught:
             await world.flow.wait(flow, 1, True)
         assert caught.value.message == "Too many requests, please try again later."
@@ -196,7 +196,7 @@ def test_level_without_queues_rejects_excess_requests():
         await world.clock.advance(5)
         assert world.flow.flow_of(stranger).level.name == "catch-all"
         assert limit <= world.done["odd"] < 70 and world.done["odd"] + world.refused["odd"] == 70
-        assert world.flow.flow_of(stranger).tally.rejected == {"concurrency-limit": world.refused["odd"]}
+        assert world.flow.flow_of(stranger).counters.rejected == {"concurrency-limit": world.refused["odd"]}
 
     run(scenario)
 

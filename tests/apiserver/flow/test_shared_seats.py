@@ -6,11 +6,11 @@ from collections import Counter
 import pytest
 
 from kajitori.api.errors import TooManyRequests
-from kajitori.apiserver import seat_table
+from kajitori.apiserver import shared_seats
 from kajitori.apiserver.bootstrap.flowcontrol import flow_control
 from kajitori.apiserver.flow.control import POLL_S, FlowControl
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes, User
-from kajitori.apiserver.siblings import Siblings, shared_memory
+from kajitori.apiserver.worker_group import WorkerGroup, shared_memory
 from kajitori.kit import shared_numbers
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
@@ -25,8 +25,8 @@ class Server:
 
     def __init__(self, workers, total, defaults=False):
         self.clock, memory, objects = VirtualClock(), shared_memory(workers), FakeObjects()
-        self.siblings = [Siblings(number + 1, "", memory, None, self.clock) for number in range(workers)]
-        self.workers = [FlowControl(self.clock, total, siblings=each) for each in self.siblings]
+        self.worker_group = [WorkerGroup(number + 1, "", memory, None, self.clock) for number in range(workers)]
+        self.workers = [FlowControl(self.clock, total, worker_group=each) for each in self.worker_group]
         for resource, obj in flow_control() if defaults else ():
             objects.put(resource, obj)
         for worker in self.workers:
@@ -97,13 +97,13 @@ def test_a_request_that_is_wider_than_its_level_runs_alone():
 def test_seats_of_an_exited_worker_are_released():
     server = Server(3, 4)
     assert [server.take(0, 1), server.take(1, 4), server.take(2, 4)] == [1, 3, 0]
-    server.siblings[0].seats.clear(1)
+    server.worker_group[0].seats.clear(1)
     assert server.take(2, 4) == 3
 
 
 def test_reserved_seats_need_no_lock():
     server = Server(4, 600, defaults=True)
-    server.siblings[0].seats.lock = None
+    server.worker_group[0].seats.lock = None
     assert server.take(0, 3, TENANT) == 3
     server.leave(0, TENANT)
 
@@ -128,7 +128,7 @@ def test_levels_lend_and_take_back_seats_across_workers():
 
 
 def test_full_table_reuses_only_rows_of_idle_levels(monkeypatch):
-    monkeypatch.setattr(seat_table, "ROWS", 1)
+    monkeypatch.setattr(shared_seats, "ROWS", 1)
     server = Server(2, 1, defaults=True)
     assert [server.take(0, 1, TENANT), server.take(1, 1, NODE)] == [1, 0]
     server.leave(0, TENANT)
@@ -142,7 +142,7 @@ def test_a_worker_that_stops_with_the_lock_leaves_the_others_their_reserved_seat
         server = Server(2, 600, defaults=True)
         worker = server.workers[0]
         flow = worker.flow_of(NODE)
-        with server.siblings[1].seats.lock:
+        with server.worker_group[1].seats.lock:
             assert server.take(0, 600, NODE) == flow.level.limit > 0
             waiting = asyncio.create_task(worker.wait(flow, 1, False))
             await server.clock.advance(2.0)

@@ -3,7 +3,7 @@
 import asyncio
 from types import SimpleNamespace
 
-from kajitori.apiserver.siblings import respond_to_ping
+from kajitori.apiserver.worker_group import respond_to_ping
 from kajitori.apiserver.workers.call_router import CallRouter
 from kajitori.kit.clock import VirtualClock
 

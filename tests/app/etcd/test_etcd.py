@@ -11,7 +11,7 @@ import pytest
 from cryptography import x509
 
 from kajitori.apiserver.authn.rotation import STORE_AUTHORITY, Rotation
-from kajitori.apiserver.bootstrap.presence import lease_name
+from kajitori.apiserver.bootstrap.server_registration import lease_name
 from kajitori.app.commands.up import up
 from kajitori.app.etcd import membership, trust
 from kajitori.app.etcd.cluster import refuse_superseded

@@ -10,8 +10,8 @@ import pytest
 from kajitori.api.core import SECRET
 from kajitori.kit.clock import VirtualClock
 from kajitori.kubelet.config import Verification
+from kajitori.kubelet.images.pull_limiter import SLOW_S, PullLimiter
 from kajitori.kubelet.images.pull_records import PullRecords
-from kajitori.kubelet.images.pull_turns import SLOW_S, PullLimiter
 from kajitori.kubelet.runtime.credentials import (
     BadCredentials,
     Credential,

@@ -10,7 +10,7 @@ from kajitori.apiserver.authz.rbac import RbacAuthorizer
 from kajitori.apiserver.bootstrap.policy import policy
 from kajitori.apiserver.requests.interfaces import Attributes, Verdict
 from kajitori.apiserver.requests.refusals import forbidden
-from kajitori.client.acting import ACTING
+from kajitori.client.service_accounts import ACTING
 from kajitori.testing.objects import FakeObjects
 
 VERBS = {name: name for name in ("get", "list", "create", "update", "patch", "delete")}

@@ -39,7 +39,7 @@ from kajitori.apiserver.admission.volumes import PersistentVolumeClaimResize, St
 from kajitori.apiserver.admission.webhook_calls import Caller
 from kajitori.apiserver.admission.webhook_users import WebhookUsers
 from kajitori.apiserver.admission.webhooks import MutatingWebhooks, ValidatingWebhooks
-from kajitori.apiserver.outside.remote import ReviewCaller
+from kajitori.apiserver.external.remote import ReviewCaller
 
 _OFF = frozenset(
     (
@@ -99,7 +99,7 @@ def default_plugins(
             Priority(objects),
             DefaultTolerationSeconds(settings.not_ready_s, settings.unreachable_s),
             PodTolerationRestriction(objects, settings.tolerations),
-            EventRateLimit(settings.event_limits, clock, around.siblings),
+            EventRateLimit(settings.event_limits, clock, around.worker_group),
             ExtendedResourceToleration(),
             DefaultStorageClass(objects),
             StorageObjectInUseProtection(),

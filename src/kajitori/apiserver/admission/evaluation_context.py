@@ -13,7 +13,7 @@ from kajitori.apiserver.admission.metrics import AdmissionFigures
 from kajitori.apiserver.admission.versions import Versions, shown_in
 from kajitori.apiserver.admission.webhook_review import admission_request
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Authorizer, Objects, Operation
-from kajitori.apiserver.siblings import Siblings
+from kajitori.apiserver.worker_group import WorkerGroup
 from kajitori.kit.clock import Clock
 
 
@@ -26,7 +26,7 @@ class AdmissionDependencies:
     registry: Registry
     versions: Versions
     clock: Clock
-    siblings: Siblings | None = None
+    worker_group: WorkerGroup | None = None
     figures: AdmissionFigures = field(init=False)
 
     def __post_init__(self) -> None:

@@ -7,7 +7,7 @@ from kajitori.api.errors import TooManyRequests
 from kajitori.apiserver.admission.plugin import Plugin, subject
 from kajitori.apiserver.admission.plugin_settings import EventLimit
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
-from kajitori.apiserver.siblings import Siblings
+from kajitori.apiserver.worker_group import WorkerGroup
 from kajitori.kit.clock import Clock
 from kajitori.kit.token_bucket import TokenBucket
 
@@ -53,13 +53,13 @@ class _Limit:
 class EventRateLimit(Plugin):
     kinds = frozenset((("", "events"), ("events.k8s.io", "events")))
 
-    def __init__(self, limits: Sequence[EventLimit], clock: Clock, siblings: Siblings | None = None) -> None:
+    def __init__(self, limits: Sequence[EventLimit], clock: Clock, worker_group: WorkerGroup | None = None) -> None:
         """The first process of a server has the buckets."""
         self._limits = [_Limit(limit) for limit in limits]
         self._clock = clock
         self._refusals: Callable[[list[str]], Awaitable[list[str]]] = self._take
-        if siblings is not None and limits:
-            self._refusals = siblings.in_first("event rates", self._take)
+        if worker_group is not None and limits:
+            self._refusals = worker_group.in_first("event rates", self._take)
 
     async def _take(self, keys: list[str]) -> list[str]:
         now_s = self._clock.monotonic()

@@ -10,7 +10,7 @@ from kajitori.api.errors import Forbidden
 from kajitori.api.meta import Object, annotations_of
 from kajitori.apiserver.admission.plugin import PODS, Plugin, refusal, subject
 from kajitori.apiserver.admission.plugin_settings import ImagePolicy
-from kajitori.apiserver.outside.remote import Answers, RemoteError
+from kajitori.apiserver.external.remote import Answers, RemoteError
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 from kajitori.kit.clock import Clock
 

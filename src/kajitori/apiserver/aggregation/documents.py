@@ -9,7 +9,7 @@ from typing import Any
 
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object
-from kajitori.apiserver.outside.json_object import json_object
+from kajitori.apiserver.external.json_object import json_object
 
 Fetch = Callable[[str, dict[str, str]], Awaitable[tuple[int, dict[str, str], bytes]]]
 """A GET of a path with headers: status, headers, body."""

@@ -11,7 +11,7 @@ from kajitori.apiserver.audit.log_file import Lock, LogFile, Rotation
 from kajitori.apiserver.audit.policy import Policy
 from kajitori.apiserver.audit.sinks import Batches, BatchFile, BlockingFile, Sink, Webhook
 from kajitori.apiserver.audit.truncation import NO_LIMITS, Limits
-from kajitori.apiserver.outside.remote import ReviewCaller
+from kajitori.apiserver.external.remote import ReviewCaller
 from kajitori.kit.clock import Clock
 
 BATCH, BLOCKING, STRICT = "batch", "blocking", "blocking-strict"

@@ -16,7 +16,7 @@ from kajitori.api.meta import Object
 from kajitori.apiserver.audit.event import EventData, Stage, event
 from kajitori.apiserver.audit.log_file import LogFile
 from kajitori.apiserver.audit.truncation import NO_LIMITS, TOO_LARGE, Limits
-from kajitori.apiserver.outside.remote import RemoteError
+from kajitori.apiserver.external.remote import RemoteError
 from kajitori.kit.clock import Clock
 
 log = logging.getLogger(__name__)

@@ -8,7 +8,7 @@ from typing import Any, Protocol
 from kajitori.api.errors import Unauthorized
 from kajitori.api.meta import Object
 from kajitori.apiserver.authn.chain import Found
-from kajitori.apiserver.outside.remote import Answers, RemoteError
+from kajitori.apiserver.external.remote import Answers, RemoteError
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.kit.clock import Clock
 

@@ -8,7 +8,7 @@ from kajitori.apiserver.authn.settings import GROUP, VERSIONS, Compile
 from kajitori.apiserver.authz.node import node_of
 from kajitori.apiserver.authz.union import Always, PrivilegedGroup
 from kajitori.apiserver.authz.webhook import Condition, WebhookAuthorizer, WebhookPolicy
-from kajitori.apiserver.outside.remote import ReviewCaller
+from kajitori.apiserver.external.remote import ReviewCaller
 from kajitori.apiserver.requests.interfaces import Authorizer, User, Verdict
 from kajitori.configuration.section import BadConfiguration, Section
 from kajitori.kit.clock import Clock

@@ -11,7 +11,7 @@ from typing import Protocol
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object
 from kajitori.api.selectors import parse_field_selector, parse_label_selector
-from kajitori.apiserver.outside.remote import Answers, RemoteError
+from kajitori.apiserver.external.remote import Answers, RemoteError
 from kajitori.apiserver.requests.interfaces import Attributes, Verdict
 from kajitori.kit.clock import Clock
 

@@ -23,7 +23,7 @@ async def bootstrap(objects: Objects, facts: ClusterFacts) -> None:
     """Creates or updates all bootstrap objects. The writes run concurrently, so that the store can commit them
     together."""
     await ensure(objects, cluster.namespaces(), _as_it_is)
-    # Without nodes it is a loopback address, and no pod needs it. Servers of one store publish each other (`presence`).
+    # Without nodes it is a loopback address, and no pod needs it. With a shared store, see `server_registration`.
     publishes = not objects.shared and not ip_address(facts.address).is_loopback
     await asyncio.gather(
         ensure(objects, policy.policy(pod_groups=facts.has_pod_groups), policy.reconciled),

@@ -7,7 +7,7 @@ import orjson
 
 from kajitori.api.meta import Object
 from kajitori.api.metadata import validate_annotations, validate_labels
-from kajitori.apiserver.outside.json_object import json_object
+from kajitori.apiserver.external.json_object import json_object
 
 GROUP = "apiextensions.k8s.io"
 _KNOWN = ("v1", "v1beta1")

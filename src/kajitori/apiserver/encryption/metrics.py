@@ -4,7 +4,7 @@ import hashlib
 from collections import OrderedDict
 from collections.abc import Iterator
 
-from kajitori.apiserver.outside.reload import server_id_hash
+from kajitori.apiserver.external.reload import server_id_hash
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Family, Labels
 from kajitori.kit.series import Counter, Histogram

@@ -8,7 +8,7 @@ from collections import OrderedDict
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from kajitori.apiserver.siblings import Siblings
+from kajitori.apiserver.worker_group import WorkerGroup
 from kajitori.storage.interface import Unavailable
 
 if TYPE_CHECKING:  # these modules need gRPC
@@ -21,9 +21,9 @@ _Key = tuple[object, ...]
 
 
 class SharedSeeds:
-    def __init__(self, siblings: Siblings) -> None:
+    def __init__(self, worker_group: WorkerGroup) -> None:
         self._known: OrderedDict[_Key, bytes] = OrderedDict()
-        self._ask = siblings.in_all("kms seeds", self._find)
+        self._ask = worker_group.in_all("kms seeds", self._find)
 
     async def _find(self, key: _Key) -> bytes | None:
         return self._known.get(key)

@@ -19,16 +19,16 @@ from kajitori.api.errors import TooManyRequests
 from kajitori.api.meta import name_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.flow.configuration import Configuration, level_name
+from kajitori.apiserver.flow.counters import SchemaCounters
 from kajitori.apiserver.flow.level import Level
 from kajitori.apiserver.flow.limits import allocate
 from kajitori.apiserver.flow.matching import distinguisher
 from kajitori.apiserver.flow.queues import QueuedRequest, deal
 from kajitori.apiserver.flow.retry_after import RetryAfter
 from kajitori.apiserver.flow.shared_level import SharedLevel
-from kajitori.apiserver.flow.tally import SchemaCounters
 from kajitori.apiserver.requests.interfaces import Attributes, Objects
 from kajitori.apiserver.requests.query import Query
-from kajitori.apiserver.siblings import Siblings
+from kajitori.apiserver.worker_group import WorkerGroup
 from kajitori.kit.clock import Clock, Timer
 from kajitori.kit.numbers import unsigned
 
@@ -51,10 +51,10 @@ Future = asyncio.Future[None]
 class Flow:
     """Requests that are treated alike: those of one schema, from one user or for one namespace."""
 
-    __slots__ = ("headers", "identity", "level", "lines", "tally")
+    __slots__ = ("counters", "headers", "identity", "level", "lines")
 
-    def __init__(self, level: Level, tally: SchemaCounters, identity: str, schema_uid: str) -> None:
-        self.level, self.tally, self.identity = level, tally, identity
+    def __init__(self, level: Level, counters: SchemaCounters, identity: str, schema_uid: str) -> None:
+        self.level, self.counters, self.identity = level, counters, identity
         self.headers = (
             ("X-Kubernetes-PF-FlowSchema-UID", schema_uid),
             ("X-Kubernetes-PF-PriorityLevel-UID", level.uid),
@@ -65,8 +65,8 @@ class Flow:
 
 class FlowControl:
     """`total` is the sum of upstream's max-requests-inflight and max-mutating-requests-inflight. `count_of` returns the
-    number of objects of a kind; `next_turn` calls back in the event loop's next turn. With `siblings`, the seats are
-    those of all workers together."""
+    number of objects of a kind; `next_turn` calls back in the event loop's next turn. With `worker_group`, the seats
+    are those of all workers together."""
 
     def __init__(
         self,
@@ -74,11 +74,11 @@ class FlowControl:
         total: int = 600,
         count_of: Callable[[Resource], int] = lambda resource: 0,
         next_turn: Callable[[Callable[[], None]], object] | None = None,
-        siblings: Siblings | None = None,
+        worker_group: WorkerGroup | None = None,
     ) -> None:
         self._clock = clock
         self._total = total
-        self._table = siblings.seats if siblings is not None else None
+        self._table = worker_group.seats if worker_group is not None else None
         self._count_of = count_of
         self._flows: dict[tuple[object, ...], Flow] = {}
         self._retry: dict[str, RetryAfter] = {}
@@ -89,11 +89,14 @@ class FlowControl:
         self._poll_timer: Timer | None = None
         self._timer: Timer | None = None
         self._next_turn = next_turn
-        self.tallies: dict[tuple[str, str], SchemaCounters] = {}
+        self.schema_counters: dict[tuple[str, str], SchemaCounters] = {}
         """The counts by names of level and schema."""
         self.reading = self.mutating = 0
         self.configuration = Configuration(
-            total, Level if siblings is None else partial(SharedLevel, table=siblings.seats, column=siblings.number - 1)
+            total,
+            Level
+            if worker_group is None
+            else partial(SharedLevel, table=worker_group.seats, column=worker_group.number - 1),
         )
         self.configuration.changed = self._changed
 
@@ -123,11 +126,11 @@ class FlowControl:
     def _classify(self, asked: Attributes) -> Flow:
         schema = self.configuration.schema_of(asked)
         level, name = self.configuration.levels[level_name(schema)], name_of(schema)
-        tally = self.tallies.get((level.name, name))
-        if tally is None:
-            tally = self.tallies[level.name, name] = SchemaCounters()
+        counters = self.schema_counters.get((level.name, name))
+        if counters is None:
+            counters = self.schema_counters[level.name, name] = SchemaCounters()
         identity = f"{name}\0{distinguisher(schema['spec'], asked)}"
-        return Flow(level, tally, identity, schema["metadata"].get("uid", ""))
+        return Flow(level, counters, identity, schema["metadata"].get("uid", ""))
 
     def width_of(self, flow: Flow, resource: Resource, query: Query) -> int:
         """Seats of a LIST, or of a WATCH that begins with one, according to the number of objects of the kind."""
@@ -149,13 +152,13 @@ class FlowControl:
         level.in_use = in_use
         if in_use > level.peak:
             level.peak = in_use
-        self._count(flow.tally, width, mutating)
+        self._count(flow.counters, width, mutating)
         return True
 
-    def _count(self, tally: SchemaCounters, width: int, mutating: bool) -> None:
-        tally.dispatched += 1
-        tally.executing += 1
-        tally.seats += width
+    def _count(self, counters: SchemaCounters, width: int, mutating: bool) -> None:
+        counters.dispatched += 1
+        counters.executing += 1
+        counters.seats += width
         if mutating:
             self.mutating += 1
         else:
@@ -163,7 +166,7 @@ class FlowControl:
 
     async def wait(self, flow: Flow, width: int, mutating: bool) -> QueuedRequest:
         """Waits for a seat, after `enter` found none. Raises TooManyRequests."""
-        level, tally = flow.level, flow.tally
+        level, counters = flow.level, flow.counters
         self._short()
         if self.enter(flow, width, mutating):
             return QueuedRequest("", width, self._clock.monotonic(), None)
@@ -172,7 +175,7 @@ class FlowControl:
         hand = deal(flow.identity, level.shape) if level.shape is not None else ()
         if reason := level.refuses(waiting, hand):
             raise self._refuse(flow, reason)
-        tally.enqueued(width, level.queues.length(waiting.queue))
+        counters.enqueued(width, level.queues.length(waiting.queue))
         self._publish(level)
         timer = self._clock.call_later(WAIT_S_MAX, lambda: _give_up(owner))
         try:
@@ -183,7 +186,7 @@ class FlowControl:
             if owner.done() and not owner.cancelled() and owner.exception() is None:
                 self._release(flow.level, width)  # the seat was assigned at the moment of the cancellation
             else:
-                tally.refused("cancelled")
+                counters.refused("cancelled")
             raise
         finally:
             timer.cancel()
@@ -191,14 +194,14 @@ class FlowControl:
             seated = owner.done() and not owner.cancelled() and owner.exception() is None
             if waiting.queued:
                 level.queues.leave(waiting)
-            tally.dequeued(width, waited_s, seated)
-        self._count(tally, width, mutating)
+            counters.dequeued(width, waited_s, seated)
+        self._count(counters, width, mutating)
         return waiting
 
     def leave(self, flow: Flow, width: int, mutating: bool, waited: QueuedRequest | None) -> None:
-        tally = flow.tally
-        tally.executing -= 1
-        tally.seats -= width
+        counters = flow.counters
+        counters.executing -= 1
+        counters.seats -= width
         if mutating:
             self.mutating -= 1
         else:
@@ -245,7 +248,7 @@ class FlowControl:
             self._dispatch(level)
 
     def _refuse(self, flow: Flow, reason: str) -> TooManyRequests:
-        flow.tally.refused(reason)
+        flow.counters.refused(reason)
         retry = self._retry.setdefault(flow.level.name, RetryAfter())
         return TooManyRequests(_REFUSAL, retry.refused(self._clock.monotonic()))
 
@@ -285,8 +288,8 @@ class FlowControl:
     def _changed(self) -> None:
         self._flows.clear()
         known = {(level_name(schema), name_of(schema)) for schema in self.configuration.schemas}
-        for key in [key for key, tally in self.tallies.items() if key not in known and not tally.busy]:
-            del self.tallies[key]
+        for key in [key for key, counters in self.schema_counters.items() if key not in known and not counters.busy]:
+            del self.schema_counters[key]
         for name in self._retry.keys() - self.configuration.levels.keys():
             del self._retry[name]
         for level in self.configuration.levels.values():

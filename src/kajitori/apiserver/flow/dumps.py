@@ -44,10 +44,10 @@ def respond(control: FlowControl, path: str, now_s: float) -> Response | None:
 
 def _levels(control: FlowControl) -> Iterable[Sequence[object]]:
     for name, level in sorted(control.configuration.levels.items()):
-        tallies = [tally for (of, _), tally in control.tallies.items() if of == name]
+        schema_counters = [counters for (of, _), counters in control.schema_counters.items() if of == name]
         reasons: dict[str, int] = {}
-        for tally in tallies:
-            for reason, count in tally.rejected.items():
+        for counters in schema_counters:
+            for reason, count in counters.rejected.items():
                 reasons[reason] = reasons.get(reason, 0) + count
         yield (
             name,
@@ -55,8 +55,8 @@ def _levels(control: FlowControl) -> Iterable[Sequence[object]]:
             _shown(level.demand == 0),
             _shown(False),
             level.queues.waiting,
-            sum(tally.executing for tally in tallies),
-            sum(tally.dispatched for tally in tallies),
+            sum(counters.executing for counters in schema_counters),
+            sum(counters.dispatched for counters in schema_counters),
             reasons.get("queue-full", 0) + reasons.get("concurrency-limit", 0),
             reasons.get("time-out", 0),
             reasons.get("cancelled", 0),

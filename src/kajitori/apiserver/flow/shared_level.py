@@ -5,7 +5,7 @@ from contextlib import suppress
 from kajitori.api.meta import Object
 from kajitori.apiserver.flow.level import Current, Level
 from kajitori.apiserver.flow.limits import Demand, SeatLimits
-from kajitori.apiserver.seat_table import LIMIT, NOMINAL, PEAK, SMOOTHED, TARGET, Row, SeatTable, key_of_level
+from kajitori.apiserver.shared_seats import LIMIT, NOMINAL, PEAK, SMOOTHED, TARGET, Row, SeatTable, key_of_level
 
 _RESERVED_PART = 4
 """Up to a quarter of the nominal seats is divided among the workers, which use them without the lock."""

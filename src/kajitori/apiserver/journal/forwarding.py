@@ -11,14 +11,14 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.responses import status_response
 from kajitori.apiserver.requests.types import Handler, HandlerKey, Request, RequestContext
-from kajitori.apiserver.siblings import Siblings
+from kajitori.apiserver.worker_group import WorkerGroup
 from kajitori.storage.interface import Unavailable
 
 _Row = tuple[Any, ...]
 _ATTRIBUTES = tuple(each.name for each in fields(Attributes) if each.name != "user")
 
 
-def forwarded(handlers: Mapping[HandlerKey, Handler], siblings: Siblings) -> Mapping[HandlerKey, Handler]:
+def forwarded(handlers: Mapping[HandlerKey, Handler], worker_group: WorkerGroup) -> Mapping[HandlerKey, Handler]:
     """The handlers for this worker. `handlers` are those of its own journal, which only the first worker has."""
 
     async def respond(query: str, headers: dict[str, str], user: _Row, sender: _Row | None, asked: _Row) -> _Row:
@@ -34,14 +34,14 @@ def forwarded(handlers: Mapping[HandlerKey, Handler], siblings: Siblings) -> Map
             response = status_response(ServiceUnavailable(str(error), {"retryAfterSeconds": 1}))
         return response.status, response.body, response.content_type, response.headers
 
-    ask = siblings.in_first("journal", respond)
+    ask = worker_group.in_first("journal", respond)
 
     async def forward(context: RequestContext) -> Response:
         sender, asked = context.request.impersonator, tuple(getattr(context.attributes, name) for name in _ATTRIBUTES)
         users = _row(context.user), _row(sender) if sender else None
         return Response(*await ask(context.query.text, dict(context.headers), *users, asked))
 
-    return handlers if siblings.is_first else {(GROUP, each.plural, ""): forward for each in (CHANGE, SNAPSHOT)}
+    return handlers if worker_group.is_first else {(GROUP, each.plural, ""): forward for each in (CHANGE, SNAPSHOT)}
 
 
 def _row(user: User) -> _Row:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator
 
-from kajitori.apiserver.flow import measures
+from kajitori.apiserver.flow import metrics as flow_metrics
 from kajitori.apiserver.flow.control import FlowControl
 from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.apiserver.metrics.requests import Metrics
@@ -15,7 +15,7 @@ from kajitori.kit.version import build_info
 
 
 def measure(metrics: Metrics, flow: FlowControl, cache: WatchCache, size: StoreSize, version: dict[str, str]) -> None:
-    for family in (*measures.families(flow), *process_metrics.families()):
+    for family in (*flow_metrics.families(flow), *process_metrics.families()):
         metrics.register(family)
     metrics.gauge("apiserver_storage_size_bytes", "Size of the datastore on disk.", size.gauge)
     metrics.gauge(

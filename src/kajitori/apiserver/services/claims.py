@@ -19,7 +19,7 @@ from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.api.times import parse_timestamp
 from kajitori.apiserver.requests.interfaces import Objects
-from kajitori.apiserver.siblings import Siblings
+from kajitori.apiserver.worker_group import WorkerGroup
 from kajitori.kit.addresses import Address
 from kajitori.kit.clock import Clock
 from kajitori.storage.interface import StorageError
@@ -91,14 +91,16 @@ Holds = Callable[[Object], Numbers]
 
 
 class ServiceClaims:
-    def __init__(self, objects: Objects, clock: Clock, holds: Holds, siblings: Siblings | None = None) -> None:
+    def __init__(self, objects: Objects, clock: Clock, holds: Holds, worker_group: WorkerGroup | None = None) -> None:
         self._objects = objects
         self._clock = clock
         self._holds = holds
         self._changed = asyncio.Event()
         self._changed.set()
         self._returning: dict[Claim, asyncio.Task[None]] = {}
-        self._returned_everywhere = siblings.in_all("claims", self._until_returned) if siblings is not None else None
+        self._returned_everywhere = (
+            worker_group.in_all("claims", self._until_returned) if worker_group is not None else None
+        )
 
     async def take(self, service: Object, numbers: Numbers) -> None:
         """Claims the numbers. Raises AlreadyClaimed if another Service has one; the caller then releases the rest."""

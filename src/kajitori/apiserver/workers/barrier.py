@@ -16,7 +16,7 @@ from kajitori.api.errors import ServiceUnavailable, Timeout
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.responses import status_response
 from kajitori.apiserver.requests.types import Request
-from kajitori.apiserver.siblings import Siblings
+from kajitori.apiserver.worker_group import WorkerGroup
 from kajitori.kit.clock import Clock
 from kajitori.storage.interface import Change, Event, Key, Revision, Storage
 
@@ -39,12 +39,12 @@ class _Cache(Protocol):
 def behind_barrier(
     application: _Application,
     cache: _Cache,
-    siblings: Siblings,
+    worker_group: WorkerGroup,
     clock: Clock,
     store_fault: Callable[[], Awaitable[str]],
 ) -> _Application:
     """`store_fault` returns why the store does not respond, or ""."""
-    revisions = siblings.revisions
+    revisions = worker_group.revisions
     stuck_at, stuck_since_s = 0, 0.0
 
     async def restart_if_stuck() -> None:
@@ -56,14 +56,14 @@ def behind_barrier(
             stuck_since_s = now_s
             if not await store_fault():
                 log.error("the watch cache is stuck at revision %d; restarting this worker", stuck_at)
-                siblings.restart()
+                worker_group.restart()
 
     async def later(request: Request, revision: Revision) -> Response:
         try:
             await cache.reached(revision)
         except Timeout:
             await restart_if_stuck()
-            behind = f"apiserver-{siblings.number} is at revision {cache.revision} of {revision}: try again"
+            behind = f"apiserver-{worker_group.number} is at revision {cache.revision} of {revision}: try again"
             return status_response(ServiceUnavailable(behind, {"retryAfterSeconds": 1}))
         return await application(request)
 
@@ -79,9 +79,9 @@ def behind_barrier(
 class AnnouncingStorage:
     """Passes every call on to etcd, and announces the revisions of writes and events to the other workers."""
 
-    def __init__(self, storage: Storage, siblings: Siblings) -> None:
+    def __init__(self, storage: Storage, worker_group: WorkerGroup) -> None:
         self._storage = storage
-        self._announce = siblings.announce
+        self._announce = worker_group.announce
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._storage, name)

@@ -1,4 +1,4 @@
-"""Routes calls between the workers, in the main process. The workers' side is `siblings`.
+"""Routes calls between the workers, in the main process. The workers' side is `worker_group`.
 
 A call is delivered at most once and is never retried. A call to the first worker raises LinkError while that worker is
 down. A call to all workers returns the first result that is not None, and skips those that fail or take longer than
@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from kajitori.apiserver.siblings import PING
+from kajitori.apiserver.worker_group import PING
 from kajitori.apiserver.workers.metrics import Snapshot, Totals, snapshot
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.exposition import Family, exposed

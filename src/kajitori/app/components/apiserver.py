@@ -12,12 +12,12 @@ from kajitori.apiserver import wiring
 from kajitori.apiserver.audit.settings import build_auditor
 from kajitori.apiserver.authn import pki, pki_files
 from kajitori.apiserver.bootstrap.joining import JoiningFacts
-from kajitori.apiserver.bootstrap.presence import ServerRegistration
+from kajitori.apiserver.bootstrap.server_registration import ServerRegistration
 from kajitori.apiserver.http.tls import ServingTls, TlsSettings
 from kajitori.apiserver.journal.config import IN_MEMORY_BYTES_MAX, JournalConfig
 from kajitori.apiserver.journal.file import JournalFile
 from kajitori.apiserver.server import ApiServer
-from kajitori.apiserver.siblings import is_leading
+from kajitori.apiserver.worker_group import is_leading
 from kajitori.app.components.apiserver_links import WorkerLinks
 from kajitori.app.components.apiserver_listening import cannot_listen, log_missing_socket
 from kajitori.app.components.encrypted_store import encrypted_storage
@@ -74,7 +74,7 @@ async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> N
         try:
             if record.store == ETCD:
                 await _answering(storage, clock)
-                if is_leading(links.siblings if links else None):
+                if is_leading(links.worker_group if links else None):
                     upkeep = _start_etcd_maintenance(layout, storage, clock)
             await _serve(layout, replace(record, apiserver=arguments), settings, used, clock, stopping, links, began_s)
         finally:
@@ -176,13 +176,13 @@ async def _serve(
     began_s: float,
 ) -> None:
     """`links` is None in a server with a single process."""
-    siblings = links.siblings if links is not None else None
-    is_first = is_leading(siblings)
+    worker_group = links.worker_group if links is not None else None
+    is_first = is_leading(worker_group)
     has_groups = GENERIC_WORKLOAD in enabled_gates(Flags(record.controllers).list("feature-gates"))
     registry = Registry((*settings.versions.resources, *(pod_groups.RESOURCES if has_groups else ())))
-    encrypted = await encrypted_storage(storage, settings.encryption_file, clock, siblings)
+    encrypted = await encrypted_storage(storage, settings.encryption_file, clock, worker_group)
     limits = replace(settings.server.limits, memory_bytes=memory_per_process(record))
-    served = replace(settings.server, limits=limits, journal=_journal(layout, record), siblings=siblings)
+    served = replace(settings.server, limits=limits, journal=_journal(layout, record), worker_group=worker_group)
     server = ApiServer(encrypted.storage if encrypted else storage, registry, clock, served)
     if encrypted is not None:
         encrypted.attach(server, reloads=settings.reloads_encryption)
@@ -210,14 +210,14 @@ async def _serve(
         administrators=record.administrators if record.administrators != MASTERS else "",
         components=component_checks(layout, record, server.health.live["etcd"], clock),
         joining=_joining(record, keys.authority.certificate),
-        siblings=siblings,
+        worker_group=worker_group,
     )
     config = settings.applied(own)
     reloads = Reloads(settings, encrypted, clock)
     for family in reloads.families:
         server.metrics.register(family)
     if settings.audit is not None:
-        auditor = build_auditor(settings.audit, clock, siblings.lock if siblings is not None else None)
+        auditor = build_auditor(settings.audit, clock, worker_group.lock if worker_group is not None else None)
         auditor.measure(server.metrics)
         config = replace(config, auditor=auditor)
     guard = wiring.build(config, server.objects, registry, clock)
@@ -232,16 +232,16 @@ async def _serve(
     else:
         server.serve_handed_over(links.connections, tls.front, tls.authorities)
         links.notify_ready()
-    presence = (
+    registration = (
         ServerRegistration(server.objects, clock, place_of(record, network, server.objects)) if is_first else None
     )
-    if presence is not None:
-        tasks.append(asyncio.create_task(presence.run(), name="identity lease"))
+    if registration is not None:
+        tasks.append(asyncio.create_task(registration.run(), name="identity lease"))
     await stopping.wait()
     for task in tasks:
         task.cancel()
-    if presence is not None:
-        await presence.leave()
+    if registration is not None:
+        await registration.leave()
     await server.stop(_leases_given_back(layout) if server.objects.shared else None)
     await guard.stop()
     if encrypted is not None:

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import cast
 
 from kajitori import __version__
-from kajitori.apiserver.siblings import PING, Siblings, committed, respond_to_ping
+from kajitori.apiserver.worker_group import PING, WorkerGroup, committed, respond_to_ping
 from kajitori.apiserver.workers.barrier import AnnouncingStorage
 from kajitori.app.host.worker import Worker
 from kajitori.app.state.flags import Flags
@@ -40,8 +40,8 @@ class WorkerLinks:
         self._clock = clock
         self._memory = SharedNumbers(worker.memory)
         self._link = Link({PING: respond_to_ping})
-        self.siblings = Siblings(worker.number, worker.identity, self._memory, self._link, clock)
-        self.siblings.restart = stopping.set
+        self.worker_group = WorkerGroup(worker.number, worker.identity, self._memory, self._link, clock)
+        self.worker_group.restart = stopping.set
         self.connections = socket.socket(fileno=worker.connections)
 
     async def join(self, flags: Flags) -> None:
@@ -54,13 +54,13 @@ class WorkerLinks:
         """The store as it was opened, and as the server must use it. Raises StorageError."""
         if self._worker.store is None:
             etcd = await open_storage(where, self._clock)
-            return etcd, cast(Storage, AnnouncingStorage(etcd, self.siblings))
+            return etcd, cast(Storage, AnnouncingStorage(etcd, self.worker_group))
         replica = await ReplicaStorage.open(socket.socket(fileno=self._worker.store), committed(self._memory))
         return replica, replica
 
     async def bootstrapped(self) -> None:
         """Waits until the first worker has written the keys and the bootstrap objects, unless this is the first."""
-        if not self.siblings.is_first:
+        if not self.worker_group.is_first:
             await self._link.call("bootstrapped")
 
     def notify_ready(self) -> None:

@@ -7,7 +7,7 @@ from contextlib import AsyncExitStack
 from dataclasses import replace
 from typing import Any
 
-from kajitori.apiserver import siblings
+from kajitori.apiserver import worker_group
 from kajitori.apiserver.http.sockets import own_socket, tcp_socket
 from kajitori.apiserver.workers.acceptor import Acceptor
 from kajitori.app.components.apiserver_listening import cannot_listen, log_missing_socket
@@ -35,7 +35,7 @@ async def run_main(options: ComponentOptions, stopping: asyncio.Event) -> None:
     record = require_record(layout)
     record = replace(record, apiserver=(*record.apiserver, *options.apiserver))
     check_processes(record)
-    memory, host = siblings.shared_memory(record.apiserver_processes), None
+    memory, host = worker_group.shared_memory(record.apiserver_processes), None
     async with AsyncExitStack() as stack:
         if record.store == "sqlite":
             try:
@@ -43,7 +43,7 @@ async def run_main(options: ComponentOptions, stopping: asyncio.Event) -> None:
             except StorageError as error:
                 raise CommandError(str(error)) from error
             stack.push_async_callback(storage.close)
-            host = ReplicaHost(storage, siblings.committed(memory))
+            host = ReplicaHost(storage, worker_group.committed(memory))
             stack.push_async_callback(host.close)
         acceptor = Acceptor(clock)
         stack.callback(acceptor.close)

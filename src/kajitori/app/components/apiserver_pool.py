@@ -11,7 +11,7 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 
-from kajitori.apiserver.siblings import end_all_loops, seat_table
+from kajitori.apiserver.worker_group import end_all_loops, seat_table
 from kajitori.apiserver.workers.acceptor import Acceptor
 from kajitori.apiserver.workers.call_router import CallRouter
 from kajitori.app.host.processes import NOTIFY, Part, command_of, process_end, started_now, worker_name, write_state

@@ -29,11 +29,11 @@ from kajitori.app.wiring.status_port import Status, configuration_page
 from kajitori.cli.interface import ComponentOptions
 from kajitori.cli.options.controllers import WITHOUT_EFFECT
 from kajitori.cli.options.option import renewed
-from kajitori.client.acting import ACTING
 from kajitori.client.cache import Cache
 from kajitori.client.compaction import Compactor
 from kajitori.client.informer import Trim
 from kajitori.client.interface import Client
+from kajitori.client.service_accounts import ACTING
 from kajitori.controllers.accounts import ACCOUNTS
 from kajitori.controllers.catalogue import chosen
 from kajitori.controllers.run import ControllerManager

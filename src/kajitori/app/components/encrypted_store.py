@@ -10,7 +10,7 @@ from kajitori.apiserver.encryption.plugins import kms_providers
 from kajitori.apiserver.encryption.shared_seeds import SharedSeeds
 from kajitori.apiserver.encryption.storage import EncryptedStorage
 from kajitori.apiserver.server import ApiServer
-from kajitori.apiserver.siblings import Siblings
+from kajitori.apiserver.worker_group import WorkerGroup
 from kajitori.kit.clock import Clock
 from kajitori.storage.interface import Storage, StorageError
 
@@ -48,12 +48,12 @@ class Encrypted:
 
 
 async def encrypted_storage(
-    storage: Storage, path: Path | None, clock: Clock, siblings: Siblings | None = None
+    storage: Storage, path: Path | None, clock: Clock, worker_group: WorkerGroup | None = None
 ) -> Encrypted | None:
     """The storage with encryption; None without a configuration file. Raises BadConfiguration."""
     if path is None:
         return None
-    figures, seeds = EncryptionFigures(clock), SharedSeeds(siblings) if siblings is not None else None
+    figures, seeds = EncryptionFigures(clock), SharedSeeds(worker_group) if worker_group is not None else None
     encryption = read_encryption(path, kms_providers(clock, figures, seeds))
     found = EncryptedStorage(storage, encryption, clock, figures)
     await found.begin()

@@ -36,7 +36,7 @@ from kajitori.client.http import HttpClient
 from kajitori.client.interface import WatchEventType
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.kit.health import Health
-from kajitori.kubelet.images.elsewhere import PeerImages
+from kajitori.kubelet.images.peer_images import PeerImages
 from kajitori.kubelet.kubelet import Kubelet
 from kajitori.kubelet.node.machine import outlive_pods
 from kajitori.kubelet.runtime.cgroup_driver import with_cgroup_driver

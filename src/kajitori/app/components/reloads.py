@@ -5,8 +5,8 @@ Static tokens, the audit policy and the kubeconfigs of webhooks are read only at
 
 from collections.abc import Iterator, Sequence
 
+from kajitori.apiserver.external.reload import Reload, Reloader, ReloadFigures
 from kajitori.apiserver.http.tls import ServingTls
-from kajitori.apiserver.outside.reload import Reload, Reloader, ReloadFigures
 from kajitori.apiserver.wiring import Security
 from kajitori.app.components.encrypted_store import Encrypted
 from kajitori.app.settings.apiserver import ServerSettings

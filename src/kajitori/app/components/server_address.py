@@ -3,7 +3,7 @@
 import socket
 
 from kajitori.api.core import NODE
-from kajitori.apiserver.bootstrap.presence import ServerLocation
+from kajitori.apiserver.bootstrap.server_registration import ServerLocation
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.app.state.record import ClusterRecord
 from kajitori.kit.addresses import with_port

@@ -15,7 +15,7 @@ from kajitori.app.wiring.prepare import kubelet_serving
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.plugins.paths import STANDARD_ROOT
-from kajitori.kubelet.pods.log_places import SYSTEM_LOGS
+from kajitori.kubelet.pods.log_links import SYSTEM_LOGS
 from kajitori.kubelet.runtime.containerd_config import CDI_DIR
 from kajitori.network.dns.service import METRICS_PORT as DNS_METRICS_PORT
 from kajitori.network.envoy.process.envoy import Envoy, EnvoyConfig

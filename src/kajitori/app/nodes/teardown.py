@@ -22,7 +22,7 @@ from kajitori.kubelet.node.logind import Logind
 from kajitori.kubelet.node.purge import has_processes, purge_node, release_node
 from kajitori.kubelet.plugins.paths import STANDARD_ROOT
 from kajitori.kubelet.plugins.root import other_kubelet_conflict, release_root
-from kajitori.kubelet.pods.log_places import purge_logs
+from kajitori.kubelet.pods.log_links import purge_logs
 from kajitori.network.kernel.netns_mounts import tidy_netns_mounts
 from kajitori.network.podnet.cni_results import read_results
 from kajitori.network.podnet.removal import remove_all, remove_node_network, remove_pod_networks

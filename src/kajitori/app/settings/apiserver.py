@@ -25,7 +25,7 @@ from kajitori.apiserver.authz.settings import (
 )
 from kajitori.apiserver.authz.webhook import AUTHORIZED_S, UNAUTHORIZED_S, WebhookPolicy
 from kajitori.apiserver.encryption.configuration import read_encryption
-from kajitori.apiserver.outside.expressions import compiled
+from kajitori.apiserver.external.expressions import compiled
 from kajitori.apiserver.server import ApiServerConfig
 from kajitori.apiserver.services.allocation import NODE_PORTS
 from kajitori.apiserver.wiring import CLUSTER_ISSUER, SecurityConfig

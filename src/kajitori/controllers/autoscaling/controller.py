@@ -12,7 +12,7 @@ from kajitori.api.selectors import parse_label_selector
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.client.interface import Disconnected
 from kajitori.controllers.autoscaling.behavior import ScalingHistory, limit, tolerance_of
-from kajitori.controllers.autoscaling.measuring import Measured, MetricEvaluator, MetricQuery, MetricUnavailable
+from kajitori.controllers.autoscaling.evaluation import Measured, MetricEvaluator, MetricQuery, MetricUnavailable
 from kajitori.controllers.autoscaling.metrics import AutoscalerFigures
 from kajitori.controllers.autoscaling.overlap import Overlap
 from kajitori.controllers.autoscaling.replicas import ReplicaInputs, Tolerances

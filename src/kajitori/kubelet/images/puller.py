@@ -15,8 +15,8 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.token_bucket import TokenBucket
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.images.loaded import CtrFailed
+from kajitori.kubelet.images.pull_limiter import PullLimiter, pulls_at_once
 from kajitori.kubelet.images.pull_records import PullRecords
-from kajitori.kubelet.images.pull_turns import PullLimiter, pulls_at_once
 from kajitori.kubelet.metrics import AgentFigures, image_size
 from kajitori.kubelet.object_source import ObjectSource
 from kajitori.kubelet.runtime.credential_providers import CredentialProviders

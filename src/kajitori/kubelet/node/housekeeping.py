@@ -29,8 +29,8 @@ from kajitori.kubelet.node.headroom import read_headroom
 from kajitori.kubelet.node.log_rotation import is_too_large, rotate
 from kajitori.kubelet.node.pod_usage import VOLUMES, usage_by_pod
 from kajitori.kubelet.pods.container_spec import log_path
-from kajitori.kubelet.pods.ending import spec_grace_s
 from kajitori.kubelet.pods.state import PodEnd
+from kajitori.kubelet.pods.termination import spec_grace_s
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.interface import Runtime, RuntimeFailure
 from kajitori.kubelet.volumes.in_tree import EMPTY_DIRS

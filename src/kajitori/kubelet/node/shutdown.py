@@ -10,8 +10,8 @@ from typing import Protocol
 from kajitori.api.meta import Object
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
-from kajitori.kubelet.pods.ending import spec_grace_s
 from kajitori.kubelet.pods.state import PodEnd
+from kajitori.kubelet.pods.termination import spec_grace_s
 from kajitori.kubelet.pods.worker import PodWorker
 
 logger = logging.getLogger(__name__)

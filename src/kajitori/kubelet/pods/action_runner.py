@@ -42,13 +42,13 @@ from kajitori.kubelet.pods.actions import (
 from kajitori.kubelet.pods.container_start import ContainerStarter, StartProblem
 from kajitori.kubelet.pods.context import NodeContext
 from kajitori.kubelet.pods.dns import pod_dns
-from kajitori.kubelet.pods.ending import STOP_MIN_S, spec_grace_s
 from kajitori.kubelet.pods.hosts_file import LongHostname
-from kajitori.kubelet.pods.log_places import make_pod_logs, remove_log, remove_pod_logs
+from kajitori.kubelet.pods.log_links import make_pod_logs, remove_log, remove_pod_logs
 from kajitori.kubelet.pods.resize_message import resize_message
 from kajitori.kubelet.pods.resizing import applied, exceeded, outdated_amounts, resizable, shrinks_memory
 from kajitori.kubelet.pods.sandbox_spec import sandbox_config
 from kajitori.kubelet.pods.state import PodEnd, PodState, Waiting, container_named
+from kajitori.kubelet.pods.termination import STOP_MIN_S, spec_grace_s
 from kajitori.kubelet.pods.user_namespaces import NoUserNamespace, has_own_users, refuse_without_support, user_range
 from kajitori.kubelet.probes.hooks import HookFailed, HookTarget, run_hook
 from kajitori.kubelet.runtime.interface import Resources, RuntimeFailure, RuntimeNotFound, UserRange

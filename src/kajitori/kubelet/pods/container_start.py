@@ -24,7 +24,7 @@ from kajitori.kubelet.pods.env_files import FILE_BYTES_MAX
 from kajitori.kubelet.pods.environment import ConfigProblem, container_environment, service_variables
 from kajitori.kubelet.pods.field_paths import pod_field, resource_field
 from kajitori.kubelet.pods.hosts_file import hosts_text, pod_hostname, with_node
-from kajitori.kubelet.pods.log_places import views
+from kajitori.kubelet.pods.log_links import views
 from kajitori.kubelet.pods.sandbox_spec import sandbox_config
 from kajitori.kubelet.pods.security import container_security, has_strict_groups, pod_namespaces
 from kajitori.kubelet.pods.state import PodState, container_named
@@ -37,7 +37,7 @@ from kajitori.kubelet.runtime.interface import (
     SandboxRecord,
     UserRange,
 )
-from kajitori.kubelet.secrets_text import variable_text
+from kajitori.kubelet.secret_values import variable_text
 from kajitori.kubelet.volumes.content import Downward
 from kajitori.kubelet.volumes.pod_volumes import USES, PodVolumes
 from kajitori.kubelet.volumes.problems import VolumeProblem

@@ -1,7 +1,7 @@
 """The environment of a container: variables for Services, then `envFrom`, then `env`, each able to refer to earlier
 ones.
 
-Values are strings that can hold any bytes (`secrets_text`).
+Values are strings that can hold any bytes (`secret_values`).
 """
 
 import re
@@ -11,7 +11,7 @@ from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.kit.addresses import with_port
 from kajitori.kubelet.pods.env_files import value_in
 from kajitori.kubelet.probes.expansion import expand
-from kajitori.kubelet.secrets_text import decode_secret, variable_text
+from kajitori.kubelet.secret_values import decode_secret, variable_text
 
 Lookup = Callable[[str, str], Object | None]
 """Finds an object of the pod's namespace by its kind ("ConfigMap" or "Secret") and name."""

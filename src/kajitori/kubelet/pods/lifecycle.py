@@ -19,13 +19,13 @@ from kajitori.kubelet.pods.actions import (
     StopSandbox,
 )
 from kajitori.kubelet.pods.container_spec import has_changed
-from kajitori.kubelet.pods.ending import STOP_MIN_S, end, kill, kill_all, spec_grace_s
 from kajitori.kubelet.pods.plan import Plan
 from kajitori.kubelet.pods.resize_message import resize_message
 from kajitori.kubelet.pods.resizing import applied, differs, needs_restart
 from kajitori.kubelet.pods.restart_all import is_restarting_all, restart_all
 from kajitori.kubelet.pods.restart_policy import go_duration, next_turn, restarts
 from kajitori.kubelet.pods.state import KillRequest, PodEnd, PodState, Waiting, container_named
+from kajitori.kubelet.pods.termination import STOP_MIN_S, end, kill, kill_all, spec_grace_s
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
 
 DEAD_CONTAINERS_KEPT = 1

@@ -10,10 +10,10 @@ from collections.abc import Iterator
 from kajitori.api.meta import Object, condition_is
 from kajitori.api.pods import may_restart_all
 from kajitori.kubelet.pods.actions import RemoveContainer
-from kajitori.kubelet.pods.ending import kill
 from kajitori.kubelet.pods.plan import Plan
 from kajitori.kubelet.pods.restart_policy import RESTART_ALL, next_turn, rule_action
 from kajitori.kubelet.pods.state import PodState
+from kajitori.kubelet.pods.termination import kill
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
 
 CONDITION = "AllContainersRestarting"

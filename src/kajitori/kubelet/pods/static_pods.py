@@ -19,7 +19,7 @@ from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, name
 from kajitori.api.pods import MIRROR
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock, within
-from kajitori.kubelet.pods.manifest_page import ManifestUrl
+from kajitori.kubelet.pods.manifest_url import ManifestUrl
 from kajitori.kubelet.pods.static_manifest import FILE_BYTES_MAX, BadManifest, static_pod
 from kajitori.kubelet.pods.worker import PodWorker
 

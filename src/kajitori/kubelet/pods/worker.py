@@ -33,7 +33,7 @@ from kajitori.kubelet.pods.actions import Action, Report
 from kajitori.kubelet.pods.container_status import container_id
 from kajitori.kubelet.pods.context import NodeContext
 from kajitori.kubelet.pods.lifecycle import decide
-from kajitori.kubelet.pods.log_places import link_log
+from kajitori.kubelet.pods.log_links import link_log
 from kajitori.kubelet.pods.state import (
     KillRequest,
     PodEnd,
@@ -47,8 +47,8 @@ from kajitori.kubelet.pods.state import (
 from kajitori.kubelet.pods.status import known_status, status_of
 from kajitori.kubelet.pods.status_writer import StatusWriter
 from kajitori.kubelet.pods.termination_message import read_message, share_of
-from kajitori.kubelet.probes.pace import Throttle
 from kajitori.kubelet.probes.prober import FIELDS, ProbeKind, Prober, Target
+from kajitori.kubelet.probes.throttle import Throttle
 from kajitori.kubelet.runtime import labels
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, RuntimeFailure
 from kajitori.kubelet.volumes.content import Downward

@@ -21,7 +21,7 @@ from kajitori.kubelet.runtime.interface import (
     SelinuxLabel,
     UserRange,
 )
-from kajitori.kubelet.secrets_text import variable_bytes
+from kajitori.kubelet.secret_values import variable_bytes
 
 NANOSECONDS = 1e9
 _PROPAGATION = {

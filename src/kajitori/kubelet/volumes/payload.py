@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from kajitori.api.meta import Object
-from kajitori.kubelet.secrets_text import decode_secret
+from kajitori.kubelet.secret_values import decode_secret
 
 MODE_DEFAULT = 0o644
 

@@ -5,8 +5,8 @@ from urllib.parse import urlsplit
 
 import jwt
 
-from kajitori.apiserver.outside.json_object import json_object
-from kajitori.apiserver.outside.remote import RemoteError
+from kajitori.apiserver.external.json_object import json_object
+from kajitori.apiserver.external.remote import RemoteError
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.transport import Transport, TransportSettings

@@ -12,7 +12,7 @@ from kajitori.api.meta import Object
 from kajitori.apiserver.authn.chain import Found
 from kajitori.apiserver.authn.oidc.claims import ClaimRefused, Mappings, user_of
 from kajitori.apiserver.authn.oidc.keys import IssuerKeys
-from kajitori.apiserver.outside.remote import RemoteError
+from kajitori.apiserver.external.remote import RemoteError
 from kajitori.kit.clock import Clock
 
 log = logging.getLogger(__name__)

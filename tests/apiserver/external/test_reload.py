@@ -6,7 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.apiserver.outside.reload import POLL_INTERVAL_S, SETTLE_S, Reload, Reloader, ReloadFigures, server_id_hash
+from kajitori.apiserver.external.reload import (
+    POLL_INTERVAL_S,
+    SETTLE_S,
+    Reload,
+    Reloader,
+    ReloadFigures,
+    server_id_hash,
+)
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.exposition import exposition

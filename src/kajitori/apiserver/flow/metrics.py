@@ -4,8 +4,8 @@ from collections.abc import Callable, Iterator
 from functools import partial
 
 from kajitori.apiserver.flow.control import FlowControl
+from kajitori.apiserver.flow.counters import LENGTH_BUCKETS, WAIT_BUCKETS_S, SchemaCounters
 from kajitori.apiserver.flow.level import Level
-from kajitori.apiserver.flow.tally import LENGTH_BUCKETS, WAIT_BUCKETS_S, SchemaCounters
 from kajitori.kit.exposition import Distribution, Family, Labels, Sample
 
 _PREFIX = "apiserver_flowcontrol_"
@@ -27,10 +27,10 @@ _OF_LEVEL: tuple[tuple[str, str, Callable[[Level], float]], ...] = (
     ("demand_seats_smoothed", "Demand, smoothed.", lambda level: level.current().smoothed),
 )
 _OF_SCHEMA: tuple[tuple[str, str, Callable[[SchemaCounters], float]], ...] = (
-    ("current_inqueue_requests", "Requests in queues.", lambda tally: tally.waiting),
-    ("current_inqueue_seats", "Seats requested by queued requests.", lambda tally: tally.waiting_seats),
-    ("current_executing_requests", "Requests being executed.", lambda tally: tally.executing),
-    ("current_executing_seats", "Seats in use.", lambda tally: tally.seats),
+    ("current_inqueue_requests", "Requests in queues.", lambda counters: counters.waiting),
+    ("current_inqueue_seats", "Seats requested by queued requests.", lambda counters: counters.waiting_seats),
+    ("current_executing_requests", "Requests being executed.", lambda counters: counters.executing),
+    ("current_executing_seats", "Seats in use.", lambda counters: counters.seats),
 )
 
 
@@ -43,7 +43,7 @@ def families(control: FlowControl) -> Iterator[Family]:
         f"{_PREFIX}dispatched_requests_total",
         "counter",
         "Requests that were dispatched.",
-        partial(_schemas, control, lambda tally: tally.dispatched),
+        partial(_schemas, control, lambda counters: counters.dispatched),
     )
     yield Family(f"{_PREFIX}rejected_requests_total", "counter", "Requests rejected.", partial(_rejected, control))
     yield Family(
@@ -65,36 +65,36 @@ def _levels(control: FlowControl, value: Callable[[Level], float]) -> list[Sampl
 
 
 def _labelled(control: FlowControl) -> Iterator[tuple[Labels, SchemaCounters]]:
-    for (level, schema), tally in control.tallies.items():
-        yield {"flow_schema": schema, "priority_level": level}, tally
+    for (level, schema), counters in control.schema_counters.items():
+        yield {"flow_schema": schema, "priority_level": level}, counters
 
 
 def _schemas(control: FlowControl, value: Callable[[SchemaCounters], float]) -> list[Sample]:
-    return [(labels, value(tally)) for labels, tally in _labelled(control)]
+    return [(labels, value(counters)) for labels, counters in _labelled(control)]
 
 
 def _rejected(control: FlowControl) -> list[Sample]:
     return [
         ({**labels, "reason": reason}, count)
-        for labels, tally in _labelled(control)
-        for reason, count in tally.rejected.items()
+        for labels, counters in _labelled(control)
+        for reason, count in counters.rejected.items()
     ]
 
 
 def _waits(control: FlowControl) -> Iterator[Sample]:
     """Waiting times. Requests that found a seat at once waited 0 s; they are not counted one by one, but added here."""
-    for labels, tally in _labelled(control):
-        for ran, counts in tally.waited.items():
-            at_once = tally.dispatched - sum(counts) if ran else 0
+    for labels, counters in _labelled(control):
+        for ran, counts in counters.waited.items():
+            at_once = counters.dispatched - sum(counts) if ran else 0
             shown = [counts[0] + max(at_once, 0), *counts[1:]]
             if any(shown):
-                found = Distribution(WAIT_BUCKETS_S, shown, tally.waited_sum_s[ran])
+                found = Distribution(WAIT_BUCKETS_S, shown, counters.waited_sum_s[ran])
                 yield {**labels, "execute": "true" if ran else "false"}, found
 
 
 def _lengths(control: FlowControl) -> list[Sample]:
     return [
-        (labels, Distribution(LENGTH_BUCKETS, tally.lengths, tally.lengths_sum))
-        for labels, tally in _labelled(control)
-        if any(tally.lengths)
+        (labels, Distribution(LENGTH_BUCKETS, counters.lengths, counters.lengths_sum))
+        for labels, counters in _labelled(control)
+        if any(counters.lengths)
     ]

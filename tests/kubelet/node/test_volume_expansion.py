@@ -8,7 +8,7 @@ import pytest
 from kajitori.api.claim_resize import grown
 from kajitori.api.core import EVENT, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
 from kajitori.api.meta import Object, uid_of
-from kajitori.kubelet.node.volume_growth import wanted_size
+from kajitori.kubelet.node.volume_expansion import wanted_size
 from kajitori.kubelet.volumes import in_tree
 from kajitori.kubelet.volumes.host_mounts import growing_command
 from kajitori.kubelet.volumes.problems import ExpansionFailed

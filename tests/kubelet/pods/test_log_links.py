@@ -8,7 +8,7 @@ import pytest
 
 from kajitori.api.core import POD
 from kajitori.kubelet.config import KubeletConfig
-from kajitori.kubelet.pods.log_places import link_log, make_pod_logs, purge_logs, remove_log, settle_logs, views
+from kajitori.kubelet.pods.log_links import link_log, make_pod_logs, purge_logs, remove_log, settle_logs, views
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, Mount
 from kajitori.testing.node import fake_node, pod_object
@@ -106,7 +106,7 @@ def test_a_read_only_view_of_the_host_has_places_for_the_logs_of_its_own_node(co
     """The first pod of a second node mounts the host's root or its logs read-only, as node agents and log collectors
     do. Without these places the runtime could not start it, though its status soon says Running."""
     host = tmp_path / "host"
-    monkeypatch.setattr("kajitori.kubelet.pods.log_places.SYSTEM_LOGS", host / "log")
+    monkeypatch.setattr("kajitori.kubelet.pods.log_links.SYSTEM_LOGS", host / "log")
     source = host / path
     for view in views(config, [Mount("/host", str(source), True)])[1:]:
         assert (source / Path(view.container_path).relative_to("/host")).is_dir()

@@ -10,7 +10,7 @@ import pytest
 from kajitori.api.machines import MACHINE_IP
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.http_messages import Failure, Request
-from kajitori.kubelet.images.elsewhere import ASKED_MAX, Peer, PeerImages, peers
+from kajitori.kubelet.images.peer_images import ASKED_MAX, Peer, PeerImages, peers
 from kajitori.kubelet.server.access import Access
 from kajitori.kubelet.server.loaded_images import LoadedImages
 from kajitori.testing.node import fake_node, pod_object

@@ -7,7 +7,7 @@ Workers call each other through the main process, whose side is `workers/call_ro
 from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
-from kajitori.apiserver.seat_table import SeatTable, table_size
+from kajitori.apiserver.shared_seats import SeatTable, table_size
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.link import Link, LinkError
 from kajitori.kit.shared_numbers import SharedNumbers
@@ -47,7 +47,7 @@ async def respond_to_ping() -> bool:
     return True
 
 
-class Siblings:
+class WorkerGroup:
     """`number` counts from 1. `identity` is the same for all workers, and changes with each start of the server.
     Arguments and results of calls are plain values (`kit.link`)."""
 
@@ -104,6 +104,6 @@ class Siblings:
             raise Unavailable(f"another process of the API server is unavailable ({why}): try again") from None
 
 
-def is_leading(siblings: Siblings | None) -> bool:
+def is_leading(worker_group: WorkerGroup | None) -> bool:
     """Whether this process does the work that a server does only once: it is the only one, or the first worker."""
-    return siblings is None or siblings.is_first
+    return worker_group is None or worker_group.is_first

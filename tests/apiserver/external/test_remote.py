@@ -8,7 +8,7 @@ from pathlib import Path
 import orjson
 import pytest
 
-from kajitori.apiserver.outside.remote import Answers, RemoteError, ReviewCaller
+from kajitori.apiserver.external.remote import Answers, RemoteError, ReviewCaller
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.clock import SystemClock, VirtualClock
 

@@ -19,7 +19,7 @@ from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.types import Request
 from kajitori.apiserver.server import ApiServerConfig
-from kajitori.apiserver.siblings import Siblings, committed, shared_memory
+from kajitori.apiserver.worker_group import WorkerGroup, committed, shared_memory
 from kajitori.apiserver.workers.call_router import CallRouter
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.link import Link
@@ -60,13 +60,13 @@ async def start(stack, folder, clock):
             stack.callback(link.close)
         links[0].handlers["others stopped"] = lambda: asyncio.sleep(0)
         router.add(number, links[0])
-        siblings, replica = Siblings(number, "server", memory, links[1], clock), await host.replica()
+        worker_group, replica = WorkerGroup(number, "server", memory, links[1], clock), await host.replica()
         secured = secured_server(
             folder / "pki",
             clock,
             replica,
-            config=ApiServerConfig(journal=JournalConfig(), siblings=siblings),
-            siblings=siblings,
+            config=ApiServerConfig(journal=JournalConfig(), worker_group=worker_group),
+            worker_group=worker_group,
             plugins_on=frozenset({"EventRateLimit"}),
             plugin_settings=PluginSettings(event_limits=(EventLimit("Server", 1, 3, 1),)),
         )
@@ -123,7 +123,7 @@ def test_a_worker_that_stays_behind_rejects_requests_but_reports_its_health(play
 def test_a_worker_whose_cache_is_stuck_restarts(play):
     async def scenario(first, second, clock):
         restarts, counts = [], []
-        second.server.config.siblings.restart = lambda: restarts.append(1)
+        second.server.config.worker_group.restart = lambda: restarts.append(1)
         with stalled(second.replica):
             await first.ask("POST", f"{DEFAULT}/configmaps", {"metadata": {"name": "later"}})
             for _ in range(4):
@@ -235,7 +235,7 @@ def test_only_the_first_worker_runs_loops_and_all_report_one_that_has_ended(play
         await ended
         first.guard._report_end(ended)
         assert (await second.ask("GET", check)).status == 500
-        first.guard._siblings.ended_loops = 0
+        first.guard._worker_group.ended_loops = 0
 
     play(scenario)
 
@@ -243,7 +243,7 @@ def test_only_the_first_worker_runs_loops_and_all_report_one_that_has_ended(play
 def test_a_worker_gets_a_kms_seed_from_another_while_the_plugin_is_down(play):
     async def scenario(first, second, clock):
         plugin = Plugin()
-        seeds = [SharedSeeds(each.server.config.siblings) for each in (first, second)]
+        seeds = [SharedSeeds(each.server.config.worker_group) for each in (first, second)]
         wrap = await SharingPlugin(plugin, "unix:a", seeds[0]).encrypt(b"seed")
         plugin.down = "no such socket"
         assert await SharingPlugin(plugin, "unix:a", seeds[1]).decrypt(wrap) == b"seed"

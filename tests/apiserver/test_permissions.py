@@ -1,8 +1,8 @@
 """Users without permission learn nothing: identities x verbs x resources, through the whole server, against
-`who_may.txt`.
+`permissions.txt`.
 
 `+` means that the request passed authorization (it may still fail), `-` that it is forbidden (403), `!` that the user
-is not authenticated (401). After an intended change, `python tests/apiserver/test_who_may.py` prints the new table.
+is not authenticated (401). After an intended change, `python tests/apiserver/test_permissions.py` prints the new table.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ from kajitori.apiserver.requests.types import Request
 from tests.support.apiserver import new_objects
 from tests.support.apiserver.world import DAY_S, World, binding, within, world
 
-TABLE = Path(__file__).with_name("who_may.txt")
+TABLE = Path(__file__).with_name("permissions.txt")
 
 
 @dataclass(frozen=True)

@@ -14,7 +14,7 @@ from typing import Generic, TypeVar
 import orjson
 
 from kajitori.api.meta import Object
-from kajitori.apiserver.outside.json_object import json_object
+from kajitori.apiserver.external.json_object import json_object
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.client.transport import Transport, TransportSettings

@@ -12,8 +12,14 @@ from kajitori.api import core, discovery
 from kajitori.api.coordination import LEASE
 from kajitori.api.errors import ServiceUnavailable
 from kajitori.api.times import parse_timestamp, timestamp
-from kajitori.apiserver.bootstrap import presence
-from kajitori.apiserver.bootstrap.presence import GONE_S, RENEW_S, ServerLocation, ServerRegistration, lease_name
+from kajitori.apiserver.bootstrap import server_registration
+from kajitori.apiserver.bootstrap.server_registration import (
+    GONE_S,
+    RENEW_S,
+    ServerLocation,
+    ServerRegistration,
+    lease_name,
+)
 from kajitori.client.servers import servers_of
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects
@@ -184,7 +190,7 @@ def test_leases_that_expired_are_deleted() -> None:
     async def story(servers: Servers) -> None:
         await servers.start(A, B)
         await servers.kill(B)
-        await servers.clock.advance(2 * presence.COLLECT_S + 2 * RENEW_S)
+        await servers.clock.advance(2 * server_registration.COLLECT_S + 2 * RENEW_S)
         assert [lease["metadata"]["name"] for lease in servers.objects.cached_list(LEASE)] == [lease_name(f"host-{A}")]
 
     in_time(story)
@@ -210,7 +216,7 @@ def test_a_server_whose_clock_is_behind_keeps_its_lease() -> None:
         await servers.start(B)
         servers.clock, events = right, list[str]()
         servers.objects.subscribe(LEASE, lambda event, _: events.append(event))
-        await servers.clock.advance(2 * presence.COLLECT_S + 2 * RENEW_S)
+        await servers.clock.advance(2 * server_registration.COLLECT_S + 2 * RENEW_S)
         assert "DELETED" not in events
         assert servers.published() == [A, B]
 
@@ -229,7 +235,7 @@ def test_the_lease_is_renewed_as_soon_as_the_store_answers_again(monkeypatch: py
         await servers.clock.advance(60)
         monkeypatch.setattr(servers.objects, "change", change)
         before = servers.objects.writes
-        await servers.clock.advance(presence.AGAIN.max_s)
+        await servers.clock.advance(server_registration.AGAIN.max_s)
         assert servers.objects.writes == before + 1
 
     in_time(story)

@@ -8,7 +8,7 @@ from typing import Any
 from kajitori.api.core import CONFIG_MAP
 from kajitori.api.errors import NotFound
 from kajitori.api.times import timestamp
-from kajitori.client.acting import ACTING, AccountTokens, ActingWire
+from kajitori.client.service_accounts import ACTING, AccountTokens, ActingWire
 from kajitori.client.wire import Answer
 from kajitori.kit.clock import VirtualClock
 

@@ -18,7 +18,7 @@ from kajitori.kit.keyed_tasks import KeyedTasks
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.local_path_cleanup import LocalPathCleanup
 from kajitori.kubelet.node.local_path_creation import LocalPathCreation
-from kajitori.kubelet.node.volume_growth import VolumeExpansion
+from kajitori.kubelet.node.volume_expansion import VolumeExpansion
 from kajitori.kubelet.pods.worker import PodWorker
 
 BY_CLAIM = "claim that a volume is bound to"
