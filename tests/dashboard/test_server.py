@@ -1,5 +1,6 @@
 """The dashboard's server, as the command starts it: who gets in, what they may do, and the live feeds."""
 
+import asyncio
 import json
 import socket
 import subprocess
@@ -9,6 +10,7 @@ import pytest
 from websocket import WebSocketBadStatusException
 
 from tests.support.dashboard import Api, config_map, deployment
+from tests.support.malformed_http import MALFORMED_HEADS, status_for
 
 pytestmark = pytest.mark.slow
 WEB = {"apiVersion": "apps/v1", "plural": "deployments", "namespace": "shop", "name": "web"}
@@ -20,6 +22,11 @@ def test_it_listens_on_loopback_only(served):
     with open("/proc/net/tcp") as table:  # noqa: PTH123
         listening = {line.split()[1] for line in table if line.split()[1].endswith(f":{port:04X}") and " 0A " in line}
     assert listening == {f"0100007F:{port:04X}"}
+
+
+@pytest.mark.parametrize("name", MALFORMED_HEADS)
+def test_a_malformed_head_is_rejected(served, name):
+    assert asyncio.run(status_for(int(served.origin.rpartition(":")[2]), MALFORMED_HEADS[name])) == 400
 
 
 def test_a_code_signs_in_once(api, served):

@@ -4,11 +4,14 @@ import asyncio
 import contextlib
 import socket
 
+import pytest
+
 from kajitori.kit.clock import SystemClock, VirtualClock
 from kajitori.kit.exposition import Figures
 from kajitori.kit.health import Health
 from kajitori.serving.about import About
 from kajitori.serving.port import StatusPort
+from tests.support.malformed_http import MALFORMED_HEADS, status_for
 
 LOCAL = "127.0.0.1"
 
@@ -80,3 +83,14 @@ def test_port_in_use_is_retried():
                 assert status.port == port
 
     asyncio.run(scenario())
+
+
+@pytest.mark.parametrize("name", MALFORMED_HEADS)
+def test_a_malformed_head_is_rejected(name):
+    async def scenario():
+        status = StatusPort(SystemClock(), Health(), Figures())
+        async with served(status):
+            await status.listening.wait()
+            return await status_for(status.port, MALFORMED_HEADS[name])
+
+    assert asyncio.run(scenario()) == 400

@@ -34,8 +34,9 @@ from kajitori.dashboard.session import Session
 from kajitori.dashboard.usage import Usage
 from kajitori.history.reading import NoJournal
 from kajitori.kit.clock import within
-from kajitori.kit.http_messages import Answer, BadMessage, ChunkedBody, Failure, Request, read_request, send_answer
-from kajitori.kit.racing import until_either_ends
+from kajitori.kit.http_messages import Answer, ChunkedBody, Failure, Request, read_request, send_answer
+from kajitori.kit.http_parser import BadMessage
+from kajitori.kit.streams import until_either_ends
 from kajitori.kit.websocket import WebSocketError, handshake
 from kajitori.why.explanation import WhyError
 

@@ -3,9 +3,7 @@
 import asyncio
 import base64
 import secrets
-from contextlib import suppress
 
-import httptools
 import orjson
 
 from kajitori.api.errors import StatusError
@@ -15,11 +13,13 @@ from kajitori.client.wire import Answer
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params, Target
 from kajitori.kit.clock import within
-from kajitori.kit.racing import until_either_ends
+from kajitori.kit.http_parser import BadMessage, read_response
+from kajitori.kit.streams import copy_both_ways
 from kajitori.kit.websocket import NORMAL, WebSocket
 
 SHELL = ("sh", "-c", "export TERM=xterm-256color; command -v bash >/dev/null && exec bash || exec sh")
 _STATUS_CHANNEL = b"\x03"
+_REJECTION_BYTES_MAX = 64 << 10
 _PATIENCE_S = 30.0
 
 
@@ -43,7 +43,7 @@ async def relay(cluster: Cluster, path: str, reader: asyncio.StreamReader, write
         from_pod, to_pod = await cluster.upgrade(path, headers)
         try:
             await within(cluster.clock, _PATIENCE_S, _accepted(from_pod))
-            await until_either_ends(_copy(reader, to_pod), _copy(from_pod, writer))
+            await copy_both_ways((reader, writer), (from_pod, to_pod))
         finally:
             to_pod.close()
     except (StatusError, Disconnected, TimeoutError) as error:
@@ -52,36 +52,11 @@ async def relay(cluster: Cluster, path: str, reader: asyncio.StreamReader, write
         await writer.drain()
 
 
-class _Rejection:
-    """Collects a response for httptools."""
-
-    def __init__(self) -> None:
-        self.body, self.is_complete = b"", False
-
-    def on_body(self, body: bytes) -> None:
-        self.body += body
-
-    def on_message_complete(self) -> None:
-        self.is_complete = True
-
-
 async def _accepted(reader: asyncio.StreamReader) -> None:
-    """Reads the response's head. Raises StatusError and Disconnected."""
-    rejection = _Rejection()
-    parser = httptools.HttpResponseParser(rejection)
+    """Reads the response to the upgrade request. Raises StatusError and Disconnected."""
     try:
-        parser.feed_data(await reader.readuntil(b"\r\n\r\n"))
-        while not rejection.is_complete and len(rejection.body) < 1 << 16 and (data := await reader.read(1 << 16)):
-            parser.feed_data(data)
-    except httptools.HttpParserUpgrade:
-        return
-    except (OSError, EOFError, asyncio.LimitOverrunError, httptools.HttpParserError) as error:
+        response = await read_response(reader, _REJECTION_BYTES_MAX)
+    except (OSError, BadMessage) as error:
         raise Disconnected(f"the API server did not open the terminal: {error}") from error
-    raise error_of(Answer(parser.get_status_code(), {}, rejection.body))
-
-
-async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    with suppress(OSError):
-        while data := await reader.read(1 << 16):
-            writer.write(data)
-            await writer.drain()
+    if response.status != 101:
+        raise error_of(Answer(response.status, {}, bytes(response.body)))

@@ -6,11 +6,7 @@ from dataclasses import dataclass, field
 from http import HTTPStatus
 from urllib.parse import parse_qs, urlsplit
 
-HEAD_BYTES_MAX = 64 * 1024
-
-
-class BadMessage(Exception):
-    """Not HTTP, or larger than allowed."""
+from kajitori.kit.http_parser import HEAD_BYTES_MAX, BadMessage, encode_head, read_request_head
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,35 +52,19 @@ class Answer:
     headers: Mapping[str, str] = field(default_factory=dict)
 
 
-def parse_head(head: bytes) -> Request:
+async def read_request(reader: asyncio.StreamReader, head_bytes_max: int = HEAD_BYTES_MAX) -> Request | None:
+    """None when the peer closed the connection without sending anything. Raises BadMessage."""
+    if (head := await read_request_head(reader, head_bytes_max)) is None:
+        return None
     try:
-        lines = head.decode("latin-1").split("\r\n")
-        method, target, version = lines[0].split(" ")
-        url = urlsplit(target)
-        headers = tuple((k.strip(), v.strip()) for k, _, v in (line.partition(":") for line in lines[1:] if line))
+        url = urlsplit(head.target)
     except ValueError:
-        raise BadMessage("the request line is malformed") from None
-    if not version.startswith("HTTP/1."):
-        raise BadMessage(f"{version} is not supported")
-    return Request(method, url.path, parse_qs(url.query, keep_blank_values=True), headers)
-
-
-async def read_request(reader: asyncio.StreamReader) -> Request | None:
-    """None when the peer closed the connection without sending anything."""
-    try:
-        head = await reader.readuntil(b"\r\n\r\n")
-    except asyncio.IncompleteReadError as error:
-        if not error.partial:
-            return None
-        raise BadMessage("the request ended early") from None
-    except asyncio.LimitOverrunError:
-        raise BadMessage("the request head is too long") from None
-    return parse_head(head[:-4])
+        raise BadMessage("the request target is malformed") from None
+    return Request(head.method, url.path, parse_qs(url.query, keep_blank_values=True), tuple(head.headers))
 
 
 def head_of(status: HTTPStatus, headers: Mapping[str, str]) -> bytes:
-    lines = [f"HTTP/1.1 {status.value} {status.phrase}", *(f"{k}: {v}" for k, v in headers.items())]
-    return ("\r\n".join(lines) + "\r\n\r\n").encode("latin-1")
+    return encode_head(f"HTTP/1.1 {status.value} {status.phrase}", headers.items())
 
 
 async def send_answer(writer: asyncio.StreamWriter, answer: Answer) -> None:

@@ -19,7 +19,8 @@ from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.exposition import Figures, exposed
 from kajitori.kit.health import Health
-from kajitori.kit.http_messages import HEAD_BYTES_MAX, Answer, BadMessage, Request, read_request, send_answer
+from kajitori.kit.http_messages import Answer, Request, read_request, send_answer
+from kajitori.kit.http_parser import BadMessage
 from kajitori.serving.about import About
 from kajitori.serving.guard import Guard, refused
 
@@ -62,7 +63,7 @@ class StatusPort:
         backoff, failures = Backoff(initial_s=1.0, max_s=60.0), 0
         while True:
             try:
-                server = await asyncio.start_server(self._connection, address, port, ssl=tls, limit=HEAD_BYTES_MAX)
+                server = await asyncio.start_server(self._connection, address, port, ssl=tls)
             except OSError as error:
                 failures += 1
                 if failures == 1:

@@ -5,7 +5,6 @@ import asyncio
 import pytest
 
 from kajitori.kit.exposition import exposition
-from kajitori.kit.http_messages import BadMessage, parse_head
 from kajitori.kubelet.cgroups.usage import Swap
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.pods.state import PodState
@@ -126,19 +125,6 @@ def test_a_termination_message_comes_from_the_file_or_the_log(tmp_path, log):
 def test_the_messages_of_a_pod_have_a_common_bound():
     assert len(share_of("é" * 4096, 1)) == 4096
     assert len(share_of("é" * 4096, 12)) == 512
-
-
-def test_request_heads():
-    request = parse_head(
-        b"POST /exec/ns/pod/c?command=a&command=b%20c&tty=1 HTTP/1.1\r\nConnection: Upgrade\r\nHost: x"
-    )
-    assert (request.method, request.path) == ("POST", "/exec/ns/pod/c")
-    assert request.query["command"] == ["a", "b c"]
-    assert request.flag("tty")
-    assert request.wants_upgrade
-    for wrong in (b"nonsense", b"GET / SPDY/3"):
-        with pytest.raises(BadMessage):
-            parse_head(wrong)
 
 
 NODE = NodeUsage(1000.0, 5_000_000_000, 100, 40, 200, 50, 1.0)

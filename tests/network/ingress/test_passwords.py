@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from kajitori.api.meta import ObjectKey
+from kajitori.kit.http_messages import Request
 from kajitori.network.envoy.resources.settings import BasicAuth
 from kajitori.network.ingress.password_server import Access, PasswordServer
 from kajitori.network.ingress.passwords import is_password, read_users
@@ -47,22 +48,17 @@ def test_users_are_read_from_an_htpasswd_file_or_a_map() -> None:
 @pytest.mark.parametrize(
     ("path", "credentials", "status"),
     [
-        ("/shop/web/page", "anna:open", "200 OK"),
-        ("/shop/web?x", "anna:open", "200 OK"),
-        ("/shop/web/", "anna:shut", "401 Unauthorized"),
-        ("/shop/web/", "eve:open", "401 Unauthorized"),
-        ("/shop/web/", "", "401 Unauthorized"),
-        ("/shop/gone/", "anna:open", "503 Service Unavailable"),
-        ("/", "anna:open", "503 Service Unavailable"),
+        ("/shop/web/page", "anna:open", 200),
+        ("/shop/web", "anna:open", 200),
+        ("/shop/web/", "anna:shut", 401),
+        ("/shop/web/", "eve:open", 401),
+        ("/shop/web/", "", 401),
+        ("/shop/gone/", "anna:open", 503),
+        ("/", "anna:open", 503),
     ],
 )
-def test_envoy_gets_the_authentication_result(path: str, credentials: str, status: str, tmp_path: Path) -> None:
+def test_envoy_gets_the_authentication_result(path: str, credentials: str, status: int, tmp_path: Path) -> None:
     access = {ObjectKey("shop", "web"): Access("Shop", {"anna": "{PLAIN}open"})}
-    head = f"GET {path} HTTP/1.1\r\nhost: x\r\nAuthorization: Basic {encoded(credentials)}\r\n\r\n".encode()
-
-    async def main() -> None:
-        found, headers = await PasswordServer(tmp_path, access.get).judge(head)
-        assert found == status
-        assert ('realm="Shop"' in headers) == (status[:3] == "401")
-
-    asyncio.run(main())
+    request = Request("GET", path, {}, (("Authorization", f"Basic {encoded(credentials)}"),))
+    found, headers = asyncio.run(PasswordServer(tmp_path, access.get).check(request))
+    assert (found, headers) == (status, {"www-authenticate": 'Basic realm="Shop"'} if status == 401 else {})

@@ -13,9 +13,10 @@ from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.streams.dial_errors import dial_words
 from kajitori.apiserver.streams.protocol_bridge import TUNNELLED, V4, RemoteCommand, Wire
-from kajitori.apiserver.streams.tunnel import Ends, not_dialled, upgraded
+from kajitori.apiserver.streams.tunnel import not_dialled, upgraded
 from kajitori.client.connection import Address
 from kajitori.client.interface import Disconnected
+from kajitori.kit.streams import Ends
 from kajitori.kit.websocket import WebSocketError, handshake
 
 OWED_BYTES_MAX = 1 << 20

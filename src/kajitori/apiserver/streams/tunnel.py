@@ -17,17 +17,17 @@ from kajitori.apiserver.streams.relay import handed_on
 from kajitori.client.connection import KEEPALIVE, Address, encode_head
 from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import SystemClock, within
+from kajitori.kit.http_parser import BadMessage, Message, read_response
+from kajitori.kit.streams import Ends, copy_both_ways
 
 DIAL_TIMEOUT_S = 30.0
 """Longest time for connecting to a backend, including TLS (upstream's)."""
 
-_PIECE_BYTES = 64 << 10
-_REFUSAL_BYTES_MAX = 1 << 20
+_REJECTION_BYTES_MAX = 1 << 20
 # Headers that a backend must not see, or that belong to one hop only.
 _NOT_FORWARDED = frozenset(
     ("authorization", "host", "content-length", "transfer-encoding", "keep-alive", "te", "trailer", "expect")
 )
-Ends = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 _TOKEN_PROTOCOL = "base64url.bearer.authorization.k8s.io."
 
 
@@ -71,8 +71,9 @@ async def pass_through(
         backend, head = answer
         try:
             client = await context.take_connection()
-            client[1].write(head)
-            await join(client, backend)
+            with contextlib.closing(client[1]):
+                client[1].write(head)
+                await copy_both_ways(client, backend)
         finally:
             backend[1].close()
         return CONNECTION_TAKEN
@@ -94,22 +95,22 @@ async def upgraded(
     try:
         writer.write(encode_head(method, target, headers))
         await writer.drain()
-        answer = await _read_head(reader, address)
-        if _status(answer) == 101:
-            return (reader, writer), answer
-        refusal = await _refusal(answer, reader)
+        try:
+            response = await read_response(reader, 0 if method == "HEAD" else _REJECTION_BYTES_MAX)
+        except BadMessage as error:
+            raise Disconnected(f"{address}: no valid response to the upgrade request: {error}") from error
     except BaseException:
         writer.close()
         raise
+    if response.status == 101:
+        return (reader, writer), bytes(response.head)
     writer.close()
-    return refusal
+    return _rejection(response)
 
 
 async def _open(address: Address) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     name = (address.server_name or address.host) if address.tls else None
-    dial = asyncio.open_connection(
-        address.host, address.port, ssl=address.tls, server_hostname=name, limit=_PIECE_BYTES
-    )
+    dial = asyncio.open_connection(address.host, address.port, ssl=address.tls, server_hostname=name)
     try:
         reader, writer = await within(SystemClock(), DIAL_TIMEOUT_S, dial)
     except OSError as error:
@@ -122,72 +123,13 @@ async def _open(address: Address) -> tuple[asyncio.StreamReader, asyncio.StreamW
     return reader, writer
 
 
-async def _read_head(reader: asyncio.StreamReader, address: Address) -> bytes:
-    try:
-        return await reader.readuntil(b"\r\n\r\n")
-    except (asyncio.IncompleteReadError, asyncio.LimitOverrunError) as error:
-        raise Disconnected(f"{address}: no response to the upgrade request: {error}") from error
-
-
-def _status(head: bytes) -> int:
-    parts = head.split(b"\r\n", 1)[0].split(b" ")
-    return int(parts[1]) if len(parts) > 1 and parts[1].isdigit() else 502
-
-
-async def _refusal(head: bytes, reader: asyncio.StreamReader) -> Response:
-    """The backend's own answer, for the client. Raises Disconnected if it cannot be read."""
+def _rejection(response: Message) -> Response:
+    """The backend's own response, for the client."""
     headers: dict[str, str] = {}
-    for line in head.decode("latin-1").split("\r\n")[1:]:
-        name, _, value = line.partition(":")
-        if key := name.strip().lower():
-            joint = "\n" if key == "set-cookie" else ", "
-            headers[key] = f"{headers[key]}{joint}{value.strip()}" if key in headers else value.strip()
-    try:
-        body = await _refusal_body(_status(head), headers, reader)
-    except ValueError as error:
-        raise Disconnected(f"cannot read the response to the upgrade request: {error}") from error
-    return Response(_status(head), body, headers.get("content-type", "text/plain"), handed_on(headers))
-
-
-async def _refusal_body(status: int, headers: Mapping[str, str], reader: asyncio.StreamReader) -> bytes:
-    """The body, of which at most 1 MiB is read. Raises ValueError."""
-    if "chunked" in headers.get("transfer-encoding", ""):
-        return await _read_chunks(reader)
-    if length := headers.get("content-length", ""):
-        return await reader.readexactly(min(int(length), _REFUSAL_BYTES_MAX))
-    if status in (204, 304):
-        return b""
-    body = b""
-    while len(body) < _REFUSAL_BYTES_MAX and (piece := await reader.read(_PIECE_BYTES)):
-        body += piece
-    return body
-
-
-async def _read_chunks(reader: asyncio.StreamReader) -> bytes:
-    body = b""
-    while len(body) < _REFUSAL_BYTES_MAX:
-        size = int((await reader.readline()).split(b";")[0].strip() or b"0", 16)
-        if not size:
-            break
-        body += (await reader.readexactly(size + 2))[:-2]
-    return body
-
-
-async def join(left: Ends, right: Ends) -> None:
-    """Copies both ways until one side ends, then closes both. Everything that was read has been written by then."""
-    tasks = [asyncio.create_task(_copy(left[0], right[1])), asyncio.create_task(_copy(right[0], left[1]))]
-    try:
-        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-    finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
-        for writer in (left[1], right[1]):
-            writer.close()
-
-
-async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    with contextlib.suppress(OSError, RuntimeError):
-        while piece := await reader.read(_PIECE_BYTES):
-            writer.write(piece)
-            await writer.drain()
+    for name, value in response.headers:
+        key = name.lower()
+        joint = "\n" if key == "set-cookie" else ", "
+        headers[key] = f"{headers[key]}{joint}{value}" if key in headers else value
+    return Response(
+        response.status, bytes(response.body), headers.get("content-type", "text/plain"), handed_on(headers)
+    )

@@ -16,7 +16,7 @@ from kajitori.apiserver.http.outgoing import Outgoing
 from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response, Sink, Source
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.streams.tunnel import is_token, wants_upgrade
-from kajitori.kit.racing import until_either_ends
+from kajitori.kit.streams import until_either_ends
 from kajitori.kit.websocket import (
     NORMAL,
     WebSocket,

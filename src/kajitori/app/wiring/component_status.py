@@ -10,6 +10,7 @@ from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.health import Check
+from kajitori.kit.http_parser import BadMessage, fetch
 
 SCHEDULER_PORT, CONTROLLERS_PORT = 10259, 10257
 _PATIENCE_S = 2.0
@@ -46,7 +47,7 @@ async def _asked(port: int, clock: Clock) -> str:
         status = await within(clock, _PATIENCE_S, _status(port))
     except ConnectionRefusedError:
         return f'Get "{url}": dial tcp 127.0.0.1:{port}: connect: connection refused'
-    except (OSError, TimeoutError, ValueError, IndexError) as error:
+    except (OSError, TimeoutError, BadMessage) as error:
         return f'Get "{url}": {error}'
     return "" if status == 200 else f'Get "{url}": status {status}'
 
@@ -55,9 +56,5 @@ async def _status(port: int) -> int:
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     tls.check_hostname = False  # upstream's components present certificates that they created for themselves
     tls.verify_mode = ssl.CERT_NONE
-    reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=tls)
-    try:
-        writer.write(b"GET /healthz HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n")
-        return int((await reader.readline()).split()[1])
-    finally:
-        writer.close()
+    connection = await asyncio.open_connection("127.0.0.1", port, ssl=tls)
+    return (await fetch(connection, "GET", "127.0.0.1", "/healthz", body_bytes_max=0)).status

@@ -12,15 +12,14 @@ from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.health import Health
 from kajitori.kit.http_messages import (
-    HEAD_BYTES_MAX,
     Answer,
-    BadMessage,
     ChunkedBody,
     Failure,
     Request,
     read_request,
     send_answer,
 )
+from kajitori.kit.http_parser import BadMessage
 from kajitori.kit.numbers import unsigned
 from kajitori.kubelet.pods.container_spec import log_path
 from kajitori.kubelet.pods.state import PodState, container_named
@@ -92,7 +91,6 @@ class NodeServer:
             config.port,
             ssl=server_context(config.serving_certificate, config.serving_key, config.client_ca),
             ssl_handshake_timeout=TLS_HANDSHAKE_TIMEOUT_S,
-            limit=HEAD_BYTES_MAX,
         )
         async with server, self._plain_health():
             await server.serve_forever()
@@ -115,12 +113,14 @@ class NodeServer:
             yield
 
     async def _health_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        with contextlib.suppress(BadMessage, ConnectionError, asyncio.IncompleteReadError):
-            if request := await within(self._clock, TLS_HANDSHAKE_TIMEOUT_S, read_request(reader)):
-                answer = await self._health.answer(request.path.rstrip("/"), request.query)
-                missing = Answer(b"404 page not found", status=HTTPStatus.NOT_FOUND)
-                await send_answer(writer, answer or missing)
-        writer.close()
+        with contextlib.closing(writer), contextlib.suppress(OSError):
+            try:
+                if request := await within(self._clock, TLS_HANDSHAKE_TIMEOUT_S, read_request(reader)):
+                    answer = await self._health.answer(request.path.rstrip("/"), request.query)
+                    missing = Answer(b"404 page not found", status=HTTPStatus.NOT_FOUND)
+                    await send_answer(writer, answer or missing)
+            except BadMessage as error:
+                await send_answer(writer, Answer(str(error).encode(), status=HTTPStatus.BAD_REQUEST))
 
     async def _connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         # The loop refers to tasks only weakly, and the stream drops this one when its connection is lost.

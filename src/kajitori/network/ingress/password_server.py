@@ -9,13 +9,16 @@ import binascii
 import contextlib
 import hashlib
 import logging
-import os
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from http import HTTPStatus
 from pathlib import Path
 
 from kajitori.api.meta import Object, ObjectKey
+from kajitori.kit.files import short_path
+from kajitori.kit.http_messages import Request, head_of, read_request
+from kajitori.kit.http_parser import BadMessage
 from kajitori.network.envoy.resources.filters import AUTH_SOCKET
 from kajitori.network.envoy.resources.settings import BasicAuth
 from kajitori.network.ingress.passwords import is_password, read_users
@@ -65,46 +68,29 @@ class PasswordServer:
 
     async def run(self) -> None:
         """Serve until cancelled."""
-        directory = os.open(self._directory, os.O_PATH | os.O_DIRECTORY)
-        try:
-            # Bound through the descriptor, because the path of a socket may not be longer than 107 bytes.
-            path = f"/proc/self/fd/{directory}/{AUTH_SOCKET}"
-            with contextlib.suppress(FileNotFoundError):
-                (self._directory / AUTH_SOCKET).unlink()
-            server = await asyncio.start_unix_server(self._serve, path, limit=_HEAD_BYTES_MAX)
-            async with server:
+        (self._directory / AUTH_SOCKET).unlink(missing_ok=True)
+        with short_path(self._directory / AUTH_SOCKET) as alias:
+            async with await asyncio.start_unix_server(self._serve, alias, limit=_HEAD_BYTES_MAX) as server:
                 await server.serve_forever()
-        finally:
-            os.close(directory)
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        try:
-            while True:
-                head = await reader.readuntil(b"\r\n\r\n")
-                status, headers = await self.judge(head)
-                writer.write(f"HTTP/1.1 {status}\r\n{headers}content-length: 0\r\n\r\n".encode())
+        with contextlib.closing(writer), contextlib.suppress(OSError, BadMessage):
+            while request := await read_request(reader, _HEAD_BYTES_MAX):
+                status, headers = await self.check(request)
+                writer.write(head_of(status, {**headers, "content-length": "0"}))
                 await writer.drain()
-        except (EOFError, OSError, asyncio.LimitOverrunError):
-            return
-        finally:
-            writer.close()
 
-    async def judge(self, head: bytes) -> tuple[str, str]:
-        """The status and header lines for a request of Envoy, whose path begins with the Ingress's namespace and
-        name."""
-        first, *lines = head.split(b"\r\n")
-        _, namespace, name, *_ = [*first.split(b" ")[1].decode("latin-1").split("/"), "", "", ""]
-        access = self._access_of(ObjectKey(namespace, name.partition("?")[0]))
-        if access is None:
-            return "503 Service Unavailable", ""
-        given = next((line[14:].strip() for line in lines if line[:14].lower() == b"authorization:"), b"")
-        user, password = _credentials(given)
-        hashed = access.users.get(user, "")
-        if self._waiting >= _WAITING_MAX:
-            return "503 Service Unavailable", ""
-        if hashed and await self._fits(password, hashed):
-            return "200 OK", ""
-        return "401 Unauthorized", f'www-authenticate: Basic realm="{access.realm}"\r\n'
+    async def check(self, request: Request) -> tuple[HTTPStatus, dict[str, str]]:
+        """The status and headers for a request of Envoy, whose path begins with the Ingress's namespace and name."""
+        _, namespace, name, *_ = [*request.path.split("/"), "", ""]
+        access = self._access_of(ObjectKey(namespace, name))
+        if access is None or self._waiting >= _WAITING_MAX:
+            return HTTPStatus.SERVICE_UNAVAILABLE, {}
+        user, password = _credentials(request.header("authorization").encode("latin-1"))
+        if (hashed := access.users.get(user)) and await self._fits(password, hashed):
+            return HTTPStatus.OK, {}
+        realm = access.realm.encode().decode("latin-1")  # sent as UTF-8
+        return HTTPStatus.UNAUTHORIZED, {"www-authenticate": f'Basic realm="{realm}"'}
 
     async def _fits(self, password: bytes, hashed: str) -> bool:
         digest = hashlib.sha256(hashed.encode() + b"\0" + password).digest()

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.streams import copy
 from kajitori.network.kernel.netns import join_netns
 
 logger = logging.getLogger(__name__)
@@ -33,7 +34,6 @@ RELAYS_MAX = 256
 _TIMEOUT_S = 10.0
 _LOOKUP_S = 2.0
 """Names of the loopback are resolved on the host itself, so a slow lookup is that of another machine."""
-_CHUNK_BYTES = 256 << 10
 _DNS_PORT = 53
 _UNREACHED = re.compile(r"dial tcp (?:\[(::1)\]|(127(?:\.\d{1,3}){3})):(\d{1,5}): (?:connect|socket):")
 """Go's error for a failed connection. It names only the first address of `localhost`."""
@@ -142,7 +142,9 @@ class HostLoopback:
                 connection = await self._connect(endpoint, socket.SOCK_STREAM)
                 host_reader, host_writer = await asyncio.open_connection(sock=connection)
                 with contextlib.closing(host_writer):
-                    await asyncio.gather(_copy(reader, host_writer), _copy(host_reader, writer))
+                    await asyncio.gather(
+                        copy(reader, host_writer, half_close=True), copy(host_reader, writer, half_close=True)
+                    )
 
         if len(self._tasks) < RELAYS_MAX:
             self._spawn(relay)
@@ -185,11 +187,3 @@ def _is_loopback(address: str) -> bool:
         return ip_address(address).is_loopback
     except ValueError:
         return False
-
-
-async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    while data := await reader.read(_CHUNK_BYTES):
-        writer.write(data)
-        await writer.drain()
-    if not writer.is_closing():
-        writer.write_eof()

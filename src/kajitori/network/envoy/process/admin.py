@@ -2,14 +2,15 @@
 
 import asyncio
 import json
-import os
 from pathlib import Path
 
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.files import short_path
+from kajitori.kit.http_parser import BadMessage, fetch
 from kajitori.network.errors import NetworkError
 
 ADMIN_SOCKET, OLD_ADMIN_SOCKET = "admin.sock", "admin-before.sock"
-_ANSWER_BYTES_MAX = 1 << 24
+_RESPONSE_BYTES_MAX = 1 << 24
 _PATIENCE_S = 30.0
 """Envoy answers nothing while it reads a change, and needs a second for each thousand Services."""
 
@@ -64,29 +65,12 @@ class Admin:
         return await within(self._clock, _PATIENCE_S, self._exchange(path, method))
 
     async def _exchange(self, path: str, method: str) -> tuple[int, bytes]:
-        directory = os.open(self._directory, os.O_PATH | os.O_DIRECTORY)
+        with short_path(self._directory / self._socket) as alias:
+            connection = await asyncio.open_unix_connection(alias)
         try:
-            # Through the descriptor, because the path of a socket may not be longer than 107 bytes.
-            reader, writer = await asyncio.open_unix_connection(f"/proc/self/fd/{directory}/{self._socket}")
-        finally:
-            os.close(directory)
-        try:
-            writer.write(f"{method} {path} HTTP/1.1\r\nhost: admin\r\nconnection: close\r\n\r\n".encode())
-            head = await reader.readuntil(b"\r\n\r\n")
-            return int(head.split()[1]), await _body(reader, head)
-        except (asyncio.IncompleteReadError, ValueError, IndexError) as error:
+            response = await fetch(connection, method, "admin", path, _RESPONSE_BYTES_MAX)
+        except BadMessage as error:
             raise NetworkError(f"Envoy's response to {path} is invalid: {error}") from None
-        finally:
-            writer.close()
-
-
-async def _body(reader: asyncio.StreamReader, head: bytes) -> bytes:
-    """Envoy sends its responses in chunks (RFC 9112, 7.1), except for empty ones."""
-    if b"transfer-encoding: chunked" not in head.lower():
-        return await reader.read(_ANSWER_BYTES_MAX)
-    body = bytearray()
-    while size := int(await reader.readline(), 16):
-        body += (await reader.readexactly(size + 2))[:-2]
-        if len(body) > _ANSWER_BYTES_MAX:
-            raise NetworkError("Envoy's response is too long")
-    return bytes(body)
+        if not response.is_complete:
+            raise NetworkError(f"Envoy's response to {path} is too long")
+        return response.status, bytes(response.body)

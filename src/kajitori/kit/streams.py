@@ -1,0 +1,34 @@
+"""Copies between asyncio streams, and runs the two directions of a connection until one of them ends."""
+
+import asyncio
+from collections.abc import Coroutine
+from typing import Any
+
+PIECE_BYTES = 64 << 10
+Ends = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+
+
+async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, half_close: bool = False) -> None:
+    """Holds one piece at a time, so a slow receiver slows down the sender. `half_close` passes the end of the stream
+    on, which TLS cannot do. Raises OSError."""
+    while piece := await reader.read(PIECE_BYTES):
+        writer.write(piece)
+        await writer.drain()
+    if half_close and not writer.is_closing():
+        writer.write_eof()
+
+
+async def copy_both_ways(left: Ends, right: Ends) -> None:
+    """Returns when one side ends or fails. The caller closes both."""
+    await until_either_ends(copy(left[0], right[1]), copy(right[0], left[1]))
+
+
+async def until_either_ends(*sides: Coroutine[Any, Any, object]) -> None:
+    """Cancels the other sides and waits for them. Exceptions are dropped."""
+    tasks = [asyncio.create_task(side) for side in sides]
+    try:
+        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
