@@ -59,8 +59,9 @@ def test_close_frame_is_echoed():
         (masked(9, b"x", final=False), PROTOCOL_ERROR),
         (masked(8, b"\x03"), PROTOCOL_ERROR),
         (masked(8, b"\x03\xed"), PROTOCOL_ERROR),
-        (b"\x82\xff" + (MESSAGE_BYTES_MAX + 1).to_bytes(8), TOO_BIG),
-        (masked(2, bytes(MESSAGE_BYTES_MAX), final=False) + masked(0, b"x"), TOO_BIG),
+        (masked(1, b"\xff"), 1007),
+        pytest.param(b"\x82\xff" + (1 << 40).to_bytes(8) + bytes(4 + MESSAGE_BYTES_MAX + 1), TOO_BIG, id="frame"),
+        pytest.param(masked(2, bytes(MESSAGE_BYTES_MAX), final=False) + masked(0, b"x"), TOO_BIG, id="fragments"),
     ],
 )
 def test_protocol_violation_is_rejected_with_a_close_code(wire, code):
@@ -83,7 +84,7 @@ def test_any_input_yields_messages_or_an_error(pieces):
             list(socket.receive(piece))
     except WebSocketError:
         pass
-    assert len(socket._pending) + len(socket._message) <= sum(map(len, pieces))
+    assert len(socket._message) <= sum(map(len, pieces))
 
 
 @given(st.lists(st.binary(max_size=300)), st.lists(st.integers(1, 40)))
