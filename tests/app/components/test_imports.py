@@ -7,7 +7,7 @@ import pytest
 
 HEAVY = {"apsw", "dns", "google.protobuf", "grpc", "jwt", "nacl", "numpy", "re2", "kajitori.api.cel.parser"}
 ON_FIRST_USE = {
-    *("csv", "difflib", "html", "importlib.metadata", "importlib.resources", "tarfile", "tomllib"),
+    *("csv", "difflib", "html", "importlib.metadata", "importlib.resources", "passlib", "tarfile", "tomllib"),
     *("kajitori.api.validation.jobs", "kajitori.api.validation.resource_slices", "kajitori.network.dns.answering"),
     *("kajitori.kubelet.server.cadvisor", "kajitori.network.policy.enforcement"),
 }
