@@ -1,4 +1,4 @@
-"""`python -m kajitori`: the command; how `up` starts the other processes, too, with its own interpreter."""
+"""`python -m kajitori` runs the command. `up` also starts the other processes this way, with its own interpreter."""
 
 from kajitori.app.main import main
 

@@ -1,4 +1,5 @@
-"""Cron schedules of five fields, with names, ranges, steps, `@hourly` and its sisters, and `@every 90m` (crontab(5)).
+"""Cron schedules of five fields, with names, ranges, steps, `@hourly` and similar macros, and `@every 90m`
+(crontab(5)).
 
 The messages are those of the library upstream uses, because kubectl shows them.
 """

@@ -1,4 +1,4 @@
-"""Measures of a decoded document that its size in bytes does not show."""
+"""Measures and limits what a decoded document costs beyond its bytes: objects in lists, and indentation."""
 
 from collections.abc import Iterator
 from typing import Any

@@ -1,4 +1,4 @@
-"""Readings of a Pod document that several parts share: resource needs, quality of service, readiness, host ports.
+"""Values derived from a Pod that several components share: resource requests, QoS class, readiness, host ports.
 
 Amounts are whole numbers: `cpu` in thousandths of a core, everything else in its own unit (bytes, devices), rounded up,
 as the scheduler counts them.

@@ -1,4 +1,4 @@
-"""The fields of a Service that depend on its type: cluster IPs, node ports and policies come and go with it."""
+"""The fields of a Service that depend on its type: cluster IPs, node ports and policies are set and cleared with it."""
 
 from kajitori.api.defaults.status import keep_status
 from kajitori.api.errors import Invalid

@@ -1,4 +1,4 @@
-"""Endpoints below an object: what travels there, and what a write through each may change.
+"""Subresources: the document that each one exchanges, and the fields that a write through it may change.
 
 `status(...)` and `scale()` declare the two that many kinds have.
 """

@@ -1,4 +1,5 @@
-"""Requests outside the generic path (bindings, evictions, tokens, reviews, streams) before what users have configured.
+"""Runs admission webhooks and policies for requests outside the generic path: bindings, evictions, tokens, reviews and
+streams.
 
 Of the plugins that are built in, none has a say here that the handlers do not have themselves. While nothing is
 configured, a request goes straight to its handler.

@@ -56,7 +56,7 @@ class Extension:
     """The discovery and OpenAPI documents of those versions."""
     hooks: HookTable = field(default_factory=dict)
     server_address: str = ""
-    """Host and port, as `/api` tells them to clients."""
+    """Host and port, as `/api` reports them to clients."""
     user_headers: tuple[str, ...] = STANDARD.all
     """The prefixes of headers in which an authenticating proxy names users. Such headers go no further than
     authentication."""

@@ -1,4 +1,4 @@
-"""Authentication and authorization as configured now: built once, and changed while serving when a file changes.
+"""The current authentication and authorization configuration, which is reloaded when a file changes.
 
 A file that cannot be used changes nothing: known users and their permissions stay. A replaced authenticator or
 authorizer finishes the requests that it has, and is closed afterwards.

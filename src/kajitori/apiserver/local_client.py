@@ -100,7 +100,7 @@ class ServerWire:
             yield response.status, pieces
 
     async def close(self) -> None:
-        """Nothing to let go of."""
+        """There are no resources to release."""
 
     async def _respond(self, method: str, target: str, body: bytes, headers: Mapping[str, str]) -> Response:
         raw_path, _, query = target.partition("?")

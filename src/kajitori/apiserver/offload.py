@@ -1,8 +1,8 @@
 """Work on large documents, done in a thread beside the event loop.
 
 A body of 3 MiB can mean seconds of work in Python: a million YAML scalars, forty thousand list items to be merged. In
-another thread that work and the loop take turns every few milliseconds, so that everybody else goes on being served.
-There is one thread: several would leave the loop a smaller share each, and what is large can wait for what is large.
+another thread that work and the loop take turns every few milliseconds, so that other clients are still served. There
+is one thread: several would leave the loop a smaller share each, and what is large can wait for what is large.
 """
 
 import asyncio
@@ -31,7 +31,7 @@ def in_a_hurry() -> bool:
 
 
 class Aside:
-    """How many wait for the thread is bounded by priority and fairness, as all requests under way are."""
+    """The number of waiting calls is bounded by priority and fairness, like all requests in flight."""
 
     def __init__(self) -> None:
         self._thread: ThreadPoolExecutor | None = None
@@ -67,6 +67,6 @@ class Aside:
             self.busy -= 1
 
     def close(self) -> None:
-        """Work that has begun is finished by nobody's wish, and not waited for."""
+        """Work that has started runs to completion, and is not awaited."""
         if self._thread is not None:
             self._thread.shutdown(wait=False, cancel_futures=True)

@@ -1,4 +1,4 @@
-"""The table of paths that are no resources."""
+"""The table of non-resource paths."""
 
 from collections.abc import Mapping
 

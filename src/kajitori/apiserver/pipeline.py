@@ -1,4 +1,4 @@
-"""The way of every request: authenticate, impersonate, authorize, control the flow, and hand on."""
+"""The request pipeline: authentication, impersonation, authorization, priority and fairness, and dispatch."""
 
 import asyncio
 import base64

@@ -72,7 +72,7 @@ from kajitori.serving import profiles
 from kajitori.storage.interface import Storage, StorageError
 
 STORE_TIMEOUT_S = 2.0
-"""A store that has not answered by then counts as ill (upstream's limit of its etcd check)."""
+"""A store that has not responded by then counts as unhealthy (upstream's limit of its etcd check)."""
 _WRITES = frozenset(("create", "update", "patch", "delete"))
 _METRICS = ("/metrics", "/metrics/slis")
 _PATHS = (
@@ -92,13 +92,13 @@ class ApiServerConfig:
     bookmark_s: float = BOOKMARK_S
     """The interval between bookmarks of a watch."""
     shutdown_delay_s: float = 0.0
-    """How long a stopping server says that it is not ready and goes on serving (upstream's --shutdown-delay-duration):
+    """How long a stopping server reports that it is not ready and keeps serving (upstream's --shutdown-delay-duration):
     balancers send their clients elsewhere meanwhile."""
     watches_end_s: float = 0.0
     """During how long it then ends its watches, one after the other; 0: at once (upstream's
     --shutdown-watch-termination-grace-period)."""
     drain_s: float = 10.0
-    """How long a stop waits for requests that are under way."""
+    """How long a stop waits for requests in flight."""
     version: str = VERSION
     flags: Sequence[str] = ()
     """`--name=value`, as they were given: what /flagz shows."""
@@ -260,8 +260,8 @@ class ApiServer:
         self._http.start_handed_over(channel, tls, authorities)
 
     async def stop(self, until: Awaitable[object] | None = None) -> None:
-        """Say that it stops, finish what is under way, end the watches, let go of the cache. The storage stays open: it
-        was given. With `until`, new requests are still served until that is done."""
+        """Report not ready, finish the requests in flight, end the watches, and close the cache. The storage stays
+        open: it was given. With `until`, new requests are still served until that is done."""
         self._stopping = True
         if until is not None:
             await until

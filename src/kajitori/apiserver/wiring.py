@@ -1,4 +1,4 @@
-"""Everything around the plain store, put together: who may, what admission changes, the special endpoints.
+"""Assembles the server around the datastore: authentication, authorization, admission and the special endpoints.
 
 `build` wires the parts on `Objects`; `Security.start` brings the cluster's own objects into being and begins what runs
 in the background. The server's core takes the fields as they are.
@@ -120,11 +120,11 @@ class SecurityConfig:
     front_proxy: tuple[Path, Path] | None = None
     """The certificate and the key that aggregated API servers are shown, instead of the PKI's."""
     signing_key: SigningKey | None = None
-    """Instead of the PKI's own, which goes on verifying what it signed."""
+    """Instead of the PKI's own, which still verifies what it signed."""
     verifying_keys: Sequence[VerifyingKey] = ()
     token_lifetime_max_s: int | None = None
     extends_tokens: bool = True
-    """Whether a pod's token goes on holding for a year, for clients that do not read its file again."""
+    """Whether a pod's token stays valid for a year, for clients that do not read its file again."""
     authentication: AuthenticationSettings = field(default_factory=AuthenticationSettings)
     authorization: AuthorizationSettings = field(default_factory=AuthorizationSettings)
     components: Mapping[str, Check] = field(default_factory=dict)

@@ -41,7 +41,7 @@ class Cache:
         field_selector: str = "",
         owner: Hashable = None,
     ) -> Informer:
-        """An informer that is declared while `run` is under way starts at once. An `owner` shares its informers with
+        """An informer that is declared while `run` is running starts at once. An `owner` shares its informers with
         nobody, and so may drop them at any time."""
         identity = _identity(resource, namespace, label_selector, field_selector, owner)
         informer = self._informers.get(identity)

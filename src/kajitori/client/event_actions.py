@@ -14,7 +14,7 @@ from kajitori.client.event_series import Occurrence, Remembered, Series
 ENDED_AFTER_S = 360.0
 """A series ends after this long without another occurrence. The next one begins a new series."""
 REFRESHED_AFTER_S = 1800.0
-"""The API server deletes events after an hour; this keeps a series that goes on."""
+"""The API server deletes events after an hour; this keeps an ongoing series."""
 
 
 @dataclass(slots=True)

@@ -1,4 +1,5 @@
-"""Decides which events become new objects, which only count up an old one, and which are left out. Without I/O.
+"""Decides which events become new objects, which increment the count of an existing one, and which are dropped. Without
+I/O.
 
 The rules and numbers are those of upstream's event correlator: equal events count up; more than ten that differ only in
 their message within ten minutes are combined; a source with too many events about one object is silenced for a while.
@@ -65,7 +66,7 @@ class _Similar:
 
 
 class Remembered(Generic[V]):
-    """A dictionary of at most `entries_max` entries; the least recently used makes room."""
+    """A dictionary of at most `entries_max` entries; the least recently used is evicted."""
 
     def __init__(self, entries_max: int) -> None:
         self._entries_max = entries_max

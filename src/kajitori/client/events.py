@@ -121,7 +121,7 @@ class EventRecorder:
         logger.warning("%s: more than %d events were queued; dropped: %d", self._component, QUEUE_MAX, self._dropped)
 
     async def flush(self) -> None:
-        """Wait until every event recorded so far has been sent or given up."""
+        """Wait until every event recorded so far has been sent or dropped."""
         if self._sender is not None:
             await asyncio.shield(self._sender)
 

@@ -55,7 +55,7 @@ class IdleConnections:
         connection.close()
 
     def close(self) -> None:
-        """Close the kept connections, and every one that is given back later."""
+        """Close the kept connections, and every one that is returned later."""
         self._most = 0
         while self._kept:
             self._kept.popitem()[0].close()

@@ -10,7 +10,7 @@ from kajitori.kit.greeting import Greeting
 from kajitori.kit.reread import Reread
 
 CHECK_INTERVAL_S = 2.0
-"""How often a client in use looks whether its kubeconfig has changed. A new CA waits for this at each step."""
+"""How often a client in use checks whether its kubeconfig has changed. A new CA waits for this at each step."""
 
 
 class RenewedAddress:

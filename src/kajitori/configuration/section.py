@@ -1,4 +1,4 @@
-"""Reading the configuration files that an administrator writes: every mistake names the file, the place and the remedy.
+"""Reads administrators' configuration files. Every error names the file, the position and the fix.
 
 Unknown fields and repeated keys are rejected, as upstream's strict decoding does: a mistyped `resorces` must not switch
 off encryption. Kinds that upstream reads leniently are read leniently here too: such mistakes are only logged.

@@ -1,4 +1,4 @@
-"""The three classes of everything that a user can write, and the tables that list them in the manual."""
+"""Classifies every setting as implemented, ignored or rejected, and generates the manual's tables of them."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass

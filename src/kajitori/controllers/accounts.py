@@ -1,4 +1,4 @@
-"""The service account of kube-system as which each control loop acts: upstream's accounts, with upstream's roles."""
+"""The service account in kube-system that each controller uses, with upstream's names and roles."""
 
 ACCOUNTS = {
     "bootstrap-signer-controller": "bootstrap-signer",

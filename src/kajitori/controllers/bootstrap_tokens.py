@@ -1,4 +1,4 @@
-"""Bootstrap tokens, with which machines join: signs the data that these machines may trust, and deletes expired tokens.
+"""Bootstrap tokens, with which machines join: signs the ConfigMap cluster-info, and deletes expired tokens.
 
 `kube-public/cluster-info` describes how to reach the cluster. A machine that knows a token can check the signature
 there before it trusts anything ("Authenticating with Bootstrap Tokens").

@@ -1,4 +1,4 @@
-"""The catalogue of all control loops."""
+"""The catalogue of all controllers."""
 
 from kajitori.controllers.autoscaling.controller import HorizontalPodAutoscalerController
 from kajitori.controllers.bootstrap_tokens import BootstrapSigner, BootstrapTokenCleaner

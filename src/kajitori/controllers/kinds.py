@@ -1,4 +1,4 @@
-"""Lists every served kind that can be listed, watched and deleted, for loops that deal with all of them.
+"""Lists every served kind that can be listed, watched and deleted, for controllers that deal with all of them.
 
 Built-in kinds and those of CustomResourceDefinitions are both found through discovery, and each gets an informer.
 `discovery.DiscoveryController` refreshes the list when a definition changes.

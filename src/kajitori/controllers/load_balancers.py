@@ -1,4 +1,4 @@
-"""Gives Services of type LoadBalancer the addresses of the cluster's own machines, as no cloud has others.
+"""Gives Services of type LoadBalancer the addresses of the cluster's own machines, because there is no cloud provider.
 
 Each machine already serves the Services that have its address in their status, so the status is all that is written. A
 port of a machine belongs to one Service; the Service says in a condition which addresses it got, or why it got none.

@@ -1,4 +1,4 @@
-"""Upstream's names of the control loops, as `--controllers` takes them, and the choice of those to run. The loops
+"""Upstream's names of the controllers, as `--controllers` takes them, and the choice of those to run. The loops
 themselves are in `catalogue` or in the API server.
 """
 

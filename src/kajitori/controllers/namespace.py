@@ -118,7 +118,7 @@ class NamespaceController(Controller):
         self.kinds.subscribe(self._gone)
 
     def _gone(self, resource: Resource, kind: WatchEventType, obj: Object, _old: Object | None) -> None:
-        """Look at a terminating namespace when the last object of a kind is gone: it may have been the last of all."""
+        """Requeue a terminating namespace when the last object of a kind is gone: it may have been the last of all."""
         if kind is not WatchEventType.DELETED or not (name := namespace_of(obj)):
             return
         cached = self.kinds.cached(resource)

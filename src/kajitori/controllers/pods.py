@@ -1,4 +1,5 @@
-"""Functions that pod controllers share: create a pod from a template, tell when it is available, order deletions."""
+"""Functions that pod controllers share: create a pod from a template, determine when it is available, order
+deletions."""
 
 import math
 from collections.abc import Iterable, Mapping

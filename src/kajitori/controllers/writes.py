@@ -1,5 +1,5 @@
-"""Writes objects, then waits until the cache shows the write, so that a loop never plans with data older than its own
-last write.
+"""Writes objects, then waits until the cache shows the write, so that a controller never plans with data older than its
+own last write.
 
 Upstream counts "expectations" for the same purpose. Only one worker at a time works on a key, so waiting inside
 `reconcile` is enough, and a stale cache can neither duplicate a creation nor repeat a deletion.

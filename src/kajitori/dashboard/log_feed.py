@@ -13,7 +13,7 @@ from kajitori.dashboard.feed import Feed
 from kajitori.dashboard.params import Params, Target
 
 LINES_MAX = 5000
-"""Lines held for a slow tab. Beyond that the oldest are dropped, and the tab is told how many."""
+"""Lines held for a slow tab. Beyond that the oldest are dropped, and the page gets their number."""
 LINE_BYTES_MAX = 8192
 """Longer lines are cut."""
 PODS_MAX = 20
@@ -94,7 +94,7 @@ class LogFeed(Feed):
                     )
 
     async def _read(self, run: Run, is_running: bool) -> bool:
-        """Returns whether there is nothing more to read. Otherwise the next look starts a reader again."""
+        """Returns whether there is nothing more to read. Otherwise the next check starts a reader again."""
         path = Target("v1", "pods", self._pods.namespace, run.pod).path(
             "log",
             container=run.container,

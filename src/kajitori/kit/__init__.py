@@ -1,1 +1,8 @@
-"""Utilities that every component uses: clock, backoff, bounded queues, logging and metrics."""
+"""Utilities that every component uses, without knowledge of the Kubernetes API.
+
+- Time and retries: `clock`, `deadlines`, `backoff`, `token_bucket`.
+- Concurrency: `workqueue`, `keyed_tasks`, `latest`, `threads`; between processes, `link` and `shared_numbers`.
+- Observability: `log`, `health`, and for metrics `series` and `exposition`.
+- Protocols: `http_parser`, `http_messages`, `websocket`, `streams`, `rpc`.
+- Files and the host: `files`, `durability`, `inotify`, `mounts`, `linux`.
+"""

@@ -1,4 +1,4 @@
-"""Addresses of either family."""
+"""Helpers for IPv4 and IPv6 addresses."""
 
 import socket
 from collections.abc import Iterable

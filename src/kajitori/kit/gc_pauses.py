@@ -31,7 +31,7 @@ log = logging.getLogger(__name__)
 
 
 def give_back_memory() -> None:
-    """Takes up to a tenth of a second per gigabyte, while other threads go on. Only glibc has this call."""
+    """Takes up to a tenth of a second per gigabyte, while other threads continue. Only glibc has this call."""
     trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
     if trim is not None:
         trim(0)

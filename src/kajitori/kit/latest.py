@@ -10,7 +10,7 @@ T = TypeVar("T")
 
 class Latest(Generic[T]):
     """Everybody gets a response that is not older than their question: a request is shared by those who asked before it
-    was sent. While one is under way, the next waits for it, but no longer than `patience_s`."""
+    was sent. While one is in flight, the next waits for it, but no longer than `patience_s`."""
 
     def __init__(self, ask: Callable[[], Awaitable[T]], patience_s: float) -> None:
         self._ask = ask
@@ -32,6 +32,6 @@ class Latest(Generic[T]):
 
 
 def _consume_exception(task: "asyncio.Task[T]") -> None:
-    """All who wanted the response may have gone; an error is then nobody's."""
+    """Retrieves the exception, so that asyncio does not log it if all callers were cancelled."""
     with suppress(asyncio.CancelledError):
         task.exception()

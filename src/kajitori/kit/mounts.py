@@ -1,4 +1,5 @@
-"""Mounts of this machine: makes, finds and ends them, and deletes directories without reaching through a mount."""
+"""Mounts of this machine: creates, finds and unmounts them, and deletes directories without reaching through a
+mount."""
 
 import ctypes
 import errno

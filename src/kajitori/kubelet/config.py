@@ -99,7 +99,7 @@ class KubeletConfig:
     registry_pull_qps: int = 5
     registry_burst: int = 10
     serialize_image_pulls: bool | None = None
-    """None: some pulls run at once, so that a slow registry does not hold up the others."""
+    """None: some pulls run at once, so that a slow registry does not block the others."""
     max_parallel_image_pulls: int = 0
     """The number of pulls at once; 0 leaves it to `serialize_image_pulls`, where False then means any number."""
     shutdown_grace_s: float = 0.0

@@ -138,7 +138,7 @@ class Kubelet:
         return self._client
 
     async def run(self) -> None:
-        """Runs until cancelled. Containers then go on running, and the next agent finds them."""
+        """Runs until cancelled. Containers then keep running, and the next agent finds them."""
         make_directories(self.config.root_dir)
         # Secrets lie below, readable for any user that a container runs as, while the data directory may be open to
         # others.

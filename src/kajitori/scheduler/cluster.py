@@ -77,7 +77,7 @@ class Tracker:
         """A pod no longer counts on a node. After a trial or an update it is added again."""
 
     def pod_released(self, uid: str) -> None:
-        """A pod left its node for good: it finished, was deleted, or its assumption was undone."""
+        """A pod left its node permanently: it finished, was deleted, or its assumption was undone."""
 
 
 T = TypeVar("T", bound=Tracker)

@@ -40,7 +40,7 @@ class ExtenderSettings:
     ignored_resources: tuple[str, ...] = ()
     """Those of them that the scheduler itself does not count."""
     ignorable: bool = False
-    """Whether scheduling goes on when this extender fails."""
+    """Whether scheduling continues when this extender fails."""
 
 
 Proposals = Mapping[str, tuple[Sequence[PodView], int]]

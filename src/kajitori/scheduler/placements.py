@@ -1,4 +1,4 @@
-"""The one owner of where pods are: assumed, bound, or nominated for a node."""
+"""The single source of truth for the placement of pods: assumed, bound, or nominated for a node."""
 
 from collections.abc import Container, Hashable, Iterator, Sequence
 from contextlib import contextmanager

@@ -64,7 +64,7 @@ def try_gang(
 
 
 def _preempts_on(attempt: Attempt, cluster: Cluster) -> str:
-    """The node where the pod fits after evictions: new ones, or those of an earlier attempt that are under way."""
+    """The node where the pod fits after evictions: new ones, or those of an earlier attempt that are in progress."""
     if attempt.remedy.node is None and (nomination := cluster.nominated.get(attempt.pod.uid)):
         return nomination.node
     return attempt.remedy.node or ""

@@ -42,7 +42,7 @@ class CandidateLimit:
 
 @dataclass(slots=True)
 class Budget:
-    """A PodDisruptionBudget: how many more of its pods may leave; pods in `released` have already been let go."""
+    """A PodDisruptionBudget: how many more of its pods may leave; pods in `released` have already been counted."""
 
     namespace: str
     selector: LabelSelector

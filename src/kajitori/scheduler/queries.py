@@ -22,7 +22,7 @@ _UNSUPPORTED_RETRY_S = 300.0
 
 
 class Queries:
-    """Trials and queries about pods have separate budgets, so that long trials do not hold up the others."""
+    """Trials and queries about pods have separate budgets, so that long trials do not delay the others."""
 
     def __init__(self, core: SchedulingCore) -> None:
         self._core = core

@@ -32,7 +32,7 @@ class ChangeLog:
             del self._rows[: LOG_MAX // 2]
 
     def since(self, revision: int) -> list[int] | None:
-        """Rows changed since that revision; None when it is too long ago to tell."""
+        """Rows changed since that revision; None if the change log does not reach back that far."""
         count = self.revision - revision
         if count > len(self._rows):
             return None

@@ -106,7 +106,7 @@ class Scheduler:
         return bool(self._writing)
 
     def pause(self) -> None:
-        """Make no decisions until `resume`. The queue keeps filling, and bindings under way finish."""
+        """Make no decisions until `resume`. The queue keeps filling, and bindings in flight finish."""
         self._paused = True
 
     def schedule_ready(self) -> bool:

@@ -105,7 +105,7 @@ def needs_of(pod: Object) -> Needs:
 
 
 def needs_follow_status(pod: Object) -> bool:
-    """Whether a resize is under way. Otherwise a pod's needs follow from its spec."""
+    """Whether a resize is in progress. Otherwise a pod's needs follow from its spec."""
     return bool((pod.get("status") or {}).get("containerStatuses")) and may_be_resizing(pod)
 
 

@@ -27,7 +27,7 @@ class Guard:
         self._open_paths = open_paths
 
     async def refusal(self, request: Request, certificate: Mapping[str, Any] | None) -> Answer | None:
-        """None when the request may go on; `certificate` is what `getpeercert` gives."""
+        """None when the request may proceed; `certificate` is what `getpeercert` gives."""
         try:
             await self._admit(request, certificate)
         except StatusError as error:

@@ -1,7 +1,7 @@
 """The port on which a part serves health and metrics: /healthz, /livez, /readyz, /metrics, /metrics/slis, /statusz and
 /flagz.
 
-If the port is not available (another cluster on this machine may use it), the part goes on without it: a warning is
+If the port is not available (another cluster on this machine may use it), the part continues without it: a warning is
 logged, and the port is tried again with back-off.
 """
 

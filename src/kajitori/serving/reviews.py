@@ -22,7 +22,7 @@ T = TypeVar("T")
 
 MASTERS = "system:masters"
 ANSWERS_MAX = 1024
-"""Cached answers; the oldest make room for new ones."""
+"""Cached responses; the oldest are evicted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +76,7 @@ class Reviews:
         self._verdicts: _Answers[bool] = _Answers()
 
     async def bearer(self, token: str) -> Caller | None:
-        """The owner of this token; None when it is nobody's."""
+        """The owner of this token; None if it is invalid."""
         key, now_s = sha256(token.encode()).hexdigest(), self._clock.monotonic()
         if (known := self._callers.get(key, now_s)) is not None:
             return known[0]

@@ -1,6 +1,6 @@
 """The next status of a simulated pod, as a kubelet would report it. Pure.
 
-The next status follows from the present one, so that another process can go on with a pod.
+The next status follows from the present one, so that another process can take over a pod.
 """
 
 from collections.abc import Sequence

@@ -1,4 +1,4 @@
-"""Copies a whole store: into an empty etcd, and into a new SQLite file. Its revisions go on from where they were.
+"""Copies a whole store: into an empty etcd, and into a new SQLite file. Its revisions continue from where they were.
 
 Objects get new revisions, and the ones of before count as compacted: clients that know them list again.
 """

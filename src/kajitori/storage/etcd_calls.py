@@ -34,10 +34,10 @@ logger = logging.getLogger(__name__)
 T = TypeVar("T")
 
 SOON_S = 1.5
-"""How long a small request waits for a member before another one is asked. A new leader stands within two seconds, and
-each further try waits twice as long, so that a slow cluster is not asked in vain."""
+"""How long a small request waits for a member before another one is asked. A new leader is elected within two seconds,
+and each further try waits twice as long, so that a slow cluster is not overloaded with retries."""
 FILES_CHECK_S = 5.0
-"""How often a client in use looks whether its certificates have changed."""
+"""How often a client in use checks whether its certificates have changed."""
 HOME_LOOK_S, HOME_ANSWER_S = 2.0, 1.0
 # A member that has lost the others ends the watch instead of falling silent.
 _WITH_LEADER = (("hasleader", "true"),)

@@ -22,7 +22,7 @@ CALL_TIMEOUT_S = 10.0
 CALLS_MAX = 256
 """Calls at the same time. Further ones wait here, where the wait does not count towards the timeout of a call."""
 KEEPALIVE_S = 6.0
-"""etcd rejects clients that look more often than every 5 s, unless it is told otherwise."""
+"""etcd rejects clients that ping more often than every 5 s, unless configured otherwise."""
 _OPTIONS = (
     NO_PROXY,
     ("grpc.max_receive_message_length", -1),

@@ -1,4 +1,4 @@
-"""The members of an etcd cluster: who they are, how they are, who joins and who leaves."""
+"""The membership API of an etcd cluster: list, status, add and remove."""
 
 import asyncio
 from collections.abc import Callable, Sequence

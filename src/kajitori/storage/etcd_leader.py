@@ -1,4 +1,4 @@
-"""Finds a member for the requests that another one did not answer.
+"""Selects the member to fail over to when another one does not respond.
 
 A member is of no use without a leader. While a lost leader has no successor, the members that are left swallow writes,
 or send them on to the lost one.
@@ -13,7 +13,7 @@ from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_channel import Members
 
 FIRST_S, LAST_S = 0.1, 0.8
-"""How long the members have for a response. The lost one uses this time up at each look, and a busy one needs it."""
+"""How long the members have for a response. A lost member takes this long at each check, and a busy one needs it."""
 AGAIN_S = 0.1
 FOUND_MAX_S = 3.0
 """Twice the time in which a new leader stands."""

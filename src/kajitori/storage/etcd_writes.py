@@ -1,4 +1,4 @@
-"""Carries out each write once, even when the response is lost together with a member.
+"""Applies each write exactly once, even if its response is lost with a failed member.
 
 A write that is not answered may have been carried out, or may be on its way for minutes, in the buffers of a frozen
 member. To know for certain, every transaction has two additions:
@@ -29,7 +29,7 @@ from kajitori.storage.etcd_calls import SOON_S, Calls, MemberChanged
 from kajitori.storage.interface import ABSENT, Full, OutcomeUnknown, Revision, StorageError, Unavailable
 
 WRITE_LIMIT_S = 15.0
-"""After this time a write without a known outcome is given up."""
+"""After this time a write without a known outcome is abandoned."""
 
 
 @dataclass(slots=True, eq=False)
@@ -168,7 +168,7 @@ class Writes:
                 raise OutcomeUnknown(str(error)) from error
 
     async def _raise_fence(self) -> None:
-        """Settle all attempts that are under way now."""
+        """Settle all attempts in flight."""
         attempts = {attempt.mark: attempt for attempt in self._open}
         read: Callable[[bytes], pb.PutResponse] = pb.PutResponse.FromString
         answer = await self.calls.ask("KV/Put", pb.PutRequest(key=self._fence_key), read, SOON_S)

@@ -1,6 +1,6 @@
-"""Checks whether SQLite's file is whole: its pages and indexes before they are relied on, its records as they are read.
+"""Checks the integrity of the SQLite file: its pages and indexes before they are used, its records as they are read.
 
-Every record has a checksum of ours. SQLite itself checks the structure, which takes 3 ms per megabyte: a small file is
+Every record has a checksum. SQLite itself checks the structure, which takes 3 ms per megabyte: a small file is
 checked when it is opened, a large one afterwards, while current records are already being read. These reads rely on the
 small table `current`, which is checked at every opening, and on the records' checksums, which cover key and revision.
 """

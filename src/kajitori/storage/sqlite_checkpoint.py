@@ -1,4 +1,4 @@
-"""Copies SQLite's write-ahead log into the database file while the writer goes on.
+"""Copies SQLite's write-ahead log into the database file while the writer continues.
 
 A checkpoint of the whole log takes 50 to 150 ms, and SQLite's own would block every write for that long. Here a thread
 with its own connection copies what the log holds, then what was added in the meantime; only the rest, a few hundred

@@ -1,5 +1,5 @@
-"""Forgets old revisions in two halves: they become unreadable at once, and their rows and pages are deleted little by
-little.
+"""Compacts old revisions in two phases: they become unreadable at once, and their rows and pages are deleted
+incrementally.
 
 `oldest` is the first half; `swept` says how far the second has come. A step is a short transaction between those of the
 writers, so that no write waits for more than a few milliseconds, however much there is to forget. Steps are not synced:

@@ -2,7 +2,7 @@
 
 Each group and version has its own part, encoded once and kept until its kinds change. With hundreds of custom kinds,
 making the whole document takes seconds, though usually one kind has changed. The parts are small, so that the thread
-that makes them never holds up others for long.
+that makes them never blocks others for long.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence

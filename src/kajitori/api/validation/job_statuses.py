@@ -1,7 +1,7 @@
 """The status of a Job. Other controllers may write it too (`spec.managedBy`), and everybody relies on it: a Job that
 has ended does not begin again, and its counts do not decrease.
 
-Most rules apply only if what they are about has changed, so that a Job that breaks one already can go on.
+Most rules apply only if their fields have changed, so that a Job that already violates one can still be updated.
 """
 
 from dataclasses import dataclass

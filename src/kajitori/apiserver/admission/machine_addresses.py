@@ -1,4 +1,4 @@
-"""A node may only name an address for its machine at which the server has seen it.
+"""A node may claim for its machine only an address from which the API server has seen it connect.
 
 The other machines let that address through their firewalls. A node of the server's own machine may name any address of
 that machine.
@@ -16,8 +16,8 @@ def unseen_address(new: Object, old: Object | None, peer: str, node_ranges: Sequ
     """The first new address that the node has not proven; "" without one. `peer` is the other end of the connection,
     "" for a request from within this process. Nodes of this machine connect from its addresses or from `node_ranges`.
 
-    A machine's address of the other family cannot be seen by the same connection. A single one is believed beside one
-    that is seen, unless it is this machine's."""
+    A machine's address of the other family cannot be seen by the same connection. A single one is trusted in addition
+    to an observed one, unless it is this machine's."""
     named, before = _addresses(new), _addresses(old) if old else frozenset()
     seen = plain(peer)
     for address in sorted(named - before - {seen}) if peer else ():

@@ -1,4 +1,4 @@
-"""Compiles a ValidatingAdmissionPolicy and evaluates it on a scene.
+"""Compiles a ValidatingAdmissionPolicy and evaluates it for a request.
 
 Import it only when a policy matches, because it loads the expression language.
 """

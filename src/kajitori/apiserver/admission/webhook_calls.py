@@ -58,7 +58,7 @@ class Deadline:
         return self._clock.monotonic() >= self.ends_s
 
     def at_most(self, timeout_s: float) -> float:
-        """The timeout for a call, which the webhook is told: `timeout_s`, or the remaining time if that is less."""
+        """The timeout for a call, which is sent to the webhook: `timeout_s`, or the remaining time if that is less."""
         left_s = self.ends_s - self._clock.monotonic()
         return timeout_s if left_s >= timeout_s else max(left_s, 0.001)
 

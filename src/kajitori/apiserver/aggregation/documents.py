@@ -1,4 +1,4 @@
-"""Discovery and OpenAPI documents of an API server behind this one, fetched again at every check, by ETag.
+"""Discovery and OpenAPI documents of an aggregated API server, fetched again at every check, by ETag.
 
 For each APIService this keeps one APIVersionDiscovery, one OpenAPI version 2 document and one entry of the version 3
 index.

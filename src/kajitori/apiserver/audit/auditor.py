@@ -1,6 +1,6 @@
 """Follows one request through the pipeline and passes each of its stages to the sinks.
 
-Upstream's rules: the policy judges the authenticated user, before impersonation; a request that fails authentication
+Upstream's rules: the policy matches the authenticated user, before impersonation; a request that fails authentication
 gets a single event, at the stage ResponseStarted; otherwise only watches and streams have that stage.
 """
 

@@ -85,7 +85,7 @@ def fitting(entries: Sequence[Entry], limits: Limits, losses: DropCounter) -> li
 
 
 class BlockingFile:
-    """Writes each event before the request goes on. With `strict`, a request whose first event cannot be written is
+    """Writes each event before the request continues. With `strict`, a request whose first event cannot be written is
     rejected."""
 
     def __init__(
@@ -119,7 +119,7 @@ class BlockingFile:
 
 class BatchFile:
     """Writes events in a thread, which also makes the JSON: the event loop only appends to a queue. The thread wakes a
-    few times a second at most, because the event loop stands still whenever it does."""
+    few times a second at most, because the event loop is blocked whenever it does."""
 
     def __init__(
         self, file: LogFile, line: Callable[[Object], bytes], clock: Clock, limits: Limits = NO_LIMITS

@@ -1,4 +1,5 @@
-"""Makes certificates and keys in PEM: EC P-256, and RSA for people. Pure: times are in seconds since the epoch.
+"""Creates certificates and keys in PEM: EC P-256, and RSA for users' client certificates. Pure: times are in seconds
+since the epoch.
 
 `pki_files.py` keeps them.
 """

@@ -5,7 +5,7 @@
 3. `finish`: the old one is trusted no longer.
 
 `NAME.crt` is a bundle whose first certificate belongs to `NAME.key`. Every step may be interrupted and repeated. The
-old CA also signs the new one's key (`NAME-cross.crt`), so that clients that know only the old one go on trusting
+old CA also signs the new one's key (`NAME-cross.crt`), so that clients that know only the old one continue to trust
 servers. The replaced key stands in `NAME-before.key` until the last step.
 """
 
@@ -39,7 +39,7 @@ class Rotation:
     name: str
 
     def step(self) -> Step:
-        """A server that only followed the first step cannot go on with it, as it has no key of the new CA."""
+        """A server that only followed the first step cannot continue the rotation, as it has no key of the new CA."""
         if self._new() is not None:
             return Step.TRUSTED
         return Step.SIGNING if self._has_switched() else Step.DONE
@@ -54,7 +54,7 @@ class Rotation:
         return cross.subject == first.subject and cross.issuer in {other.subject for other in others}
 
     def begin(self, now_s: float) -> None:
-        """A rotation that has begun before goes on."""
+        """An interrupted rotation is resumed."""
         new = self._new()
         if new is None:
             name = common_name(self._bundle()[0]).partition(" since ")[0]

@@ -1,7 +1,7 @@
 """The keys of service account tokens as files: `sa.key` signs, and all keys in `sa.pub` verify.
 
-They are replaced in the steps of `rotation`. A key that no longer signs goes on verifying until its last token has
-ended; the line `Until: TIME` before it in `sa.pub` says when that is.
+They are replaced in the steps of `rotation`. A key that no longer signs still verifies until its last token has
+expired; the line `Until: TIME` before it in `sa.pub` says when that is.
 """
 
 import re

@@ -46,7 +46,7 @@ GONE_S = 15.0
 COLLECT_S = 3600.0
 """The interval for deleting expired leases."""
 LEAVE_S = 3.0
-"""The limit for taking leave; a store that does not answer must not hold up the end."""
+"""The timeout for deregistration; an unresponsive store must not delay the shutdown."""
 AGAIN = Backoff(initial_s=0.2, max_s=5.0)
 
 log = logging.getLogger(__name__)
@@ -117,7 +117,7 @@ class ServerRegistration:
         return f"{self._name}_{self._run}"
 
     async def leave(self) -> None:
-        """Take this server's address away, unless it is the only one: that one may be the first to come back."""
+        """Remove this server's address, unless it is the only one: that one may be the first to restart."""
         try:
             await within(self._clock, LEAVE_S, self._leave())
         except (StatusError, StorageError, TimeoutError) as error:

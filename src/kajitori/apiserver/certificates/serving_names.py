@@ -1,6 +1,6 @@
 """Decides whether a node may have a serving certificate for some names without a person's approval.
 
-A certificate makes clients believe that its holder owns the addresses in it. A node with one for the API server's
+Clients trust the holder of a certificate for the addresses in it. A node with one for the API server's
 address could read everybody's tokens. So a node gets its name, and addresses that nobody else in the cluster has. Any
 node may list any address in its status; that does not keep the address from a node that the API server has seen there.
 Upstream leaves this decision to people, as its signer knows only the request.

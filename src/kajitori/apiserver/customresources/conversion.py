@@ -70,7 +70,7 @@ class WebhookConversion:
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def shown(self, bodies: Sequence[bytes], api_version: str) -> list[bytes]:
-        """The documents in `api_version`. A caller that asks for a conversion under way shares its response, which
+        """The documents in `api_version`. A caller that requests a conversion in progress shares its response, which
         arrives even if the first caller is cancelled."""
         head = _head(self._kind, api_version)
         as_stored = not self._changed and not self._defaulted.get(api_version)

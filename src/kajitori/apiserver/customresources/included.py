@@ -1,6 +1,6 @@
 """Installs the CRDs that come with the cluster, in the background.
 
-One that a user changed, or brought himself, stays as it is: an annotation tells which content was written here.
+One that a user changed or installed is not overwritten: an annotation records the content that was written here.
 """
 
 import asyncio

@@ -240,7 +240,7 @@ _PLAIN_PATH = re.compile(r"(?:\.[\w-]+)+")
 
 def _readable(definition: Object) -> bool:
     """Whether the column's path is valid. Plain paths are recognized without compiling them: a definition may have
-    thousands of columns that nobody looks at."""
+    thousands of columns that are never printed."""
     path = definition["jsonPath"]
     if _PLAIN_PATH.fullmatch(path):
         return True

@@ -15,8 +15,8 @@ class Limits:
     body_bytes_max: int = 3 * 1024 * 1024
     """Upstream's limit for a decoded request."""
     handshake_timeout_s: float = 32.0
-    """The same time as for a header: when many clients reconnect to a busy machine, those that time out would only come
-    again."""
+    """The same time as for a header: when many clients reconnect to a busy machine, those that time out would only
+    retry."""
     header_timeout_s: float = 32.0
     """From the first byte of a request to the end of its header."""
     body_timeout_s: float = 60.0

@@ -1,6 +1,6 @@
 """A connection over the Unix socket, whose client may present a certificate without TLS (decision 17).
 
-The greeting replaces only the handshake: authentication judges the certificate and its chain as it does after TLS.
+The greeting replaces only the handshake: authentication verifies the certificate and its chain as it does after TLS.
 """
 
 import sys

@@ -1,5 +1,4 @@
-"""Finds what to serve for the server name that a client asks for: by the name itself, or by a wildcard for its first
-label."""
+"""Selects the certificate for an SNI name: by exact match, or by a wildcard for its first label."""
 
 from typing import Generic, TypeVar
 

@@ -22,7 +22,7 @@ def keep_alive(raw: Any) -> None:
 
 
 class TakenOver(asyncio.StreamReaderProtocol):
-    """A transport that a handler has taken over. `on_lost` tells the earlier owner when the connection is lost.
+    """A transport that a handler has taken over. `on_lost` notifies the earlier owner when the connection is lost.
     That owner calls `set_writable` when the state of `out` changes."""
 
     def __init__(

@@ -1,4 +1,4 @@
-"""Chooses what a full journal gives up, so that a busy namespace, kind or object displaces only its own past. Pure."""
+"""Chooses what a full journal evicts, so that a busy namespace, kind or object displaces only its own entries. Pure."""
 
 import heapq
 from collections import defaultdict

@@ -21,7 +21,7 @@ from kajitori.apiserver.rest.backend import Backend
 from kajitori.apiserver.store.documents import ROOT
 
 QUERIES_MAX, QUERIES_OF_A_USER_MAX = 32, 8
-"""Queries under way. They share one thread with the recorder."""
+"""Queries in progress. They share one thread with the recorder."""
 _RESOURCE = re.compile(r"[a-z0-9][a-z0-9.-]{0,316}")
 _DETAILS: tuple[Detail, ...] = ("changes", "none", "states")
 

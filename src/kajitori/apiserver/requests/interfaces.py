@@ -38,7 +38,7 @@ class Credentials:
 
 class Authenticator(Protocol):
     def known(self, credentials: Credentials) -> User | None:
-        """The user, if memory alone can tell and everything that this rests on still holds; else None. May raise
+        """The user, if it is cached and the cache entry is still valid; else None. May raise
         Unauthorized."""
 
     async def authenticate(self, credentials: Credentials) -> User:
@@ -72,7 +72,7 @@ class Verdict(Enum):
     DENY = "deny"
     NO_OPINION = "no opinion"
     ASK = "ask"
-    """Memory has no response: whoever cares awaits `decided`. Counts as "not allowed" to whoever does not."""
+    """No decision is cached: the caller must await `decided`. A caller that does not must treat it as a denial."""
 
 
 class Authorizer(Protocol):
@@ -217,7 +217,7 @@ class Objects(Protocol):
         origin: Origin | None = None,
         copies: bool = False,
     ) -> None:
-        """`update` for those who do not look at the outcome, which costs decoding it. With `copies`, `change` leaves
+        """Like `update`, but does not decode and return the result. With `copies`, `change` leaves
         its argument as it is, and returns a new object with new metadata."""
 
     async def delete(

@@ -1,4 +1,4 @@
-"""Which form a body has, and which form the client wants to see."""
+"""Content negotiation: the media type of a request's body, and the one that the client accepts."""
 
 import json
 from enum import Enum

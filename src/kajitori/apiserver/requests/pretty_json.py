@@ -9,7 +9,7 @@ from kajitori.apiserver.requests.response import JSON, Response
 from kajitori.apiserver.requests.types import Request
 
 INDENTED_BYTES_MAX = 16 << 20
-"""Nobody reads more, and to lay it out would hold up everybody else."""
+"""Larger output is not read by people, and formatting it would delay other requests."""
 _PEOPLE_USE = ("curl", "Wget", "Mozilla/5.0")
 _TRUE = frozenset(("1", "t", "T", "TRUE", "true", "True"))
 

@@ -1,4 +1,4 @@
-"""The memory of a request's rounds of mutation: plugins that want to see later changes, and those that have one to see.
+"""Reinvocation of mutating admission: the plugins that ask for it, and those that are due because of a later change.
 
 Once something that is configured (a webhook, a policy) has changed the object, all mutating plugins run a second time,
 and those of the configured that ask for it (`reinvocationPolicy: IfNeeded`) are called again, but only where the object

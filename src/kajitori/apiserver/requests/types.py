@@ -33,7 +33,7 @@ class Sender(NamedTuple):
     credentials: Credentials
     impersonates: bool
     names_user: bool
-    """Whether there are headers in which an authenticating proxy names a user, be they believed or not."""
+    """Whether there are headers in which an authenticating proxy names a user, whether or not they are trusted."""
 
 
 class Connection(Protocol):

@@ -1,4 +1,4 @@
-"""authentication.k8s.io: who owns a token, and who the user of a request is."""
+"""authentication.k8s.io: TokenReview and SelfSubjectReview."""
 
 from collections.abc import Mapping
 

@@ -2,7 +2,7 @@
 
 A claim is an object named for its number: creating it succeeds once, whichever server tries. For an IP it is upstream's
 IPAddress (KEP-1880); for a port it is a `ServiceNodePort`, which only this server uses (upstream keeps a bitmap
-instead). A claim is made before its Service is written, and given back after the Service is deleted. If a server dies
+instead). A claim is made before its Service is written, and released after the Service is deleted. If a server dies
 in between, `run` finds the abandoned claim a minute later; it also finds Services without their claims.
 """
 

@@ -1,8 +1,8 @@
-"""Gives out random numbers from ranges: cluster IPs and node ports.
+"""Allocates random numbers from ranges: cluster IPs and node ports.
 
 The lower band of a range is for users who ask for a certain number; other requests get one from it only when the rest
-is taken (KEP-3070, KEP-3668). The taken numbers are those of the stored objects; a number for a write under way is held
-until that write is committed or rolled back.
+is taken (KEP-3070, KEP-3668). The taken numbers are those of the stored objects; a number for a write in progress is
+held until that write is committed or rolled back.
 """
 
 import random

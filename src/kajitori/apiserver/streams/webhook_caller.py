@@ -33,7 +33,7 @@ from kajitori.kit.clock import Clock, within
 ANSWER_BYTES_MAX = 3 << 20
 IDLE_MAX = 64
 ATTEMPTS_MAX = 10
-"""How often a request is repeated if the server says when to come again."""
+"""How often a request is repeated if the response has Retry-After."""
 _BUSY = 429
 _HEADERS = {
     "user-agent": "kube-apiserver-admission",

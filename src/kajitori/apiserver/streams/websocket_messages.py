@@ -98,7 +98,7 @@ async def tell(context: RequestContext, agreement: Agreement, response: Response
 
 async def tell_events(context: RequestContext, agreement: Agreement, response: Response) -> Response:
     """Begins to send each line of a watch to the client. Returns at once, so that the watch does not count as a request
-    under way."""
+    in flight."""
     source = response.source
     assert source is not None
     try:

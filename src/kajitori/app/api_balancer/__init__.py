@@ -1,1 +1,1 @@
-"""The API load balancer on a machine, which leads its connections to an API server that is ready."""
+"""The API load balancer on a machine, which routes its connections to an API server that is ready."""

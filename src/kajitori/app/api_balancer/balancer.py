@@ -1,10 +1,10 @@
-"""Leads a machine's connections to a living API server: the component `switch`, on 127.0.0.1:6444.
+"""Routes a machine's connections to a healthy API server: the component `switch`, on 127.0.0.1:6444.
 
 It runs on every machine of a cluster that can have several API servers: on joined ones, and on the first where the
 store is the embedded etcd.
 
 It is a process of its own, because the controllers of a server and `kubectl` on the machine need it while the node
-agent is down, and because a kubelet at work should not hold up their bytes.
+agent is down, and because a busy kubelet should not delay their traffic.
 
 Every server in use is asked about once a second whether it is ready. One that says no or falls silent loses its
 connections, so that their clients change over, but only when another server is ready; without any other, a late answer
@@ -45,7 +45,7 @@ START_S = 0.2
 AT_ONCE_S = 0.1
 """The pause before a check that a lost connection asks for."""
 LEARN_S, LEARN_FIRST_S = 60.0, 5.0
-"""The interval between two looks at all servers and their leases. The first look is soon, because the machine's own
+"""The interval between two checks of all servers and their leases. The first check is soon, because the machine's own
 server may just be starting."""
 
 logger = logging.getLogger(__name__)

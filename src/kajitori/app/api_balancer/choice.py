@@ -1,4 +1,4 @@
-"""Decides to which API server a machine's connections are led. Pure: checks and connections are in `balancer.py`.
+"""Chooses the API server for a machine's connections. Pure: checks and connections are in `balancer.py`.
 
 The machine's own server comes first. Otherwise a machine keeps its server as long as that responds, and changes over to
 the one that answers first. When a server comes (back), each machine gives it its new connections with a chance of one

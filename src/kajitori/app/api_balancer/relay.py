@@ -26,8 +26,8 @@ logger = logging.getLogger(__name__)
 
 
 class Relay:
-    """`choose` returns the server for a new connection as `HOST:PORT`, and may wait for one. `lost` is told of a server
-    that rejected a connection or ended one.
+    """`choose` returns the server for a new connection as `HOST:PORT`, and may wait for one. `lost` is called with a
+    server that rejected a connection or ended one.
 
     Only clients on the loopback or in `node_ranges` are served: API servers take the relay's address for theirs."""
 
@@ -66,7 +66,7 @@ class Relay:
         return Counter(near.server for near in self._near if near.server)
 
     def leave(self, server: str) -> None:
-        """Close all connections to a server, so that their clients connect anew and reach another one."""
+        """Close all connections to a server, so that their clients reconnect to another one."""
         for near in tuple(self._near):
             if near.server == server:
                 near.close()

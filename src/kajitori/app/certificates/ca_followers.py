@@ -1,4 +1,4 @@
-"""Other machines follow a change of the cluster's CAs.
+"""Tracks which other machines have adopted the cluster's new CAs.
 
 A server writes the fingerprint of the CAs into the annotation WANTED of their Nodes. A machine that sees
 another one than its own renews its certificates, and notes in FOLLOWED which CAs it uses.
@@ -116,8 +116,8 @@ class Followers:
             await self._clock.sleep(POLL_S)
 
     async def _waiting(self, servers: Mapping[str, str], common: str) -> list[str]:
-        """The nodes that have not followed; each is told what is wanted. Servers are told one after the other, because
-        their members of etcd start again."""
+        """The nodes that do not have the new CAs yet; each is notified. Servers are notified one at a time, because
+        their etcd members restart."""
         found, server_told = [], False
         for node in (await self._client.list(NODE)).items:
             name, followed = name_of(node), annotations_of(node).get(FOLLOWED)

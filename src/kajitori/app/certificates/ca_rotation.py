@@ -136,7 +136,7 @@ async def _patiently(ask: Callable[[], Awaitable[None]], clock: Clock) -> None:
 
 
 async def _own_parts(layout: Layout, clock: Clock) -> None:
-    """Let the supervisor issue certificates of this machine anew, and wait for that."""
+    """Make the supervisor reissue this machine's certificates, and wait for that."""
     if (supervisor := supervisor_of(layout)) is None:
         raise CommandError("the cluster was stopped: start it with `kajitori up`, then run this again")
     os.kill(supervisor, RENEW_NOW)

@@ -116,8 +116,8 @@ async def withdraw(client: Client) -> None:
 
 
 def follow(layout: Layout, record: ClusterRecord, renew: Callable[[], None]) -> bool:
-    """Take another server's CAs if it wants that, renew this machine's certificates, and tell the other one
-    afterwards that this machine uses them. Returns whether that is all: while the API server does not respond, only the
+    """Take another server's CAs if it requests that, renew this machine's certificates, and then report to that server
+    that this machine uses them. Returns whether that is all: while the API server does not respond, only the
     certificates are renewed. Raises CommandError."""
     wanted = _asked(layout, lambda client: _take_over(client, layout, record))
     renew()

@@ -1,4 +1,4 @@
-"""The certificates that a cluster uses on this machine: whose each is, who signed it, when it ends, what renews it."""
+"""Lists the certificates on this machine with subject, issuer, expiry and renewal."""
 
 import re
 from collections.abc import Iterator
@@ -14,7 +14,7 @@ from kajitori.app.state.layout import Layout
 from kajitori.app.state.record import ClusterRecord
 
 SOON_S = 30 * 86400.0
-"""People are told of a certificate that nothing renews this long before its end."""
+"""A certificate that nothing renews is reported this long before it expires."""
 OVERDUE = 0.95
 """The share of a certificate's life after which a renewal must have failed."""
 _FILE_BYTES_MAX = 1 << 20

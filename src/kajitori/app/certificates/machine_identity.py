@@ -1,4 +1,5 @@
-"""The files by which a joined machine and its cluster know each other. All parts of the machine act as its node."""
+"""The credentials and CA files with which a joined machine and its cluster authenticate each other. All parts of the
+machine act as its node."""
 
 import contextlib
 from dataclasses import dataclass, replace

@@ -32,7 +32,7 @@ CHECK_INTERVAL_S = 86400.0
 class Renewal:
     """The outcome: components that have to start again, and when the next renewal is due, in seconds since the epoch.
     While other servers cannot be asked, or after a failure that left new files, that is at the supervisor's next
-    look."""
+    check."""
 
     restart: tuple[str, ...]
     due_s: float

@@ -19,7 +19,8 @@ from kajitori.client.blocking import ApiFailure, BlockingClient, Kind
 from kajitori.client.kubeconfig import KubeconfigError, read_user_kubeconfig
 
 _NOISY = frozenset({"leases", "events", "componentstatuses"})
-"""Kinds that are left out unless they are named: they change without anybody's doing, or tell of other changes."""
+"""Kinds that are left out unless they are named: they change without a user's action, or only describe other
+changes."""
 _FORBIDDEN, _NOT_FOUND, _GONE = 403, 404, 410
 
 Objects = Mapping[tuple[str, str], Mapping[str, Any]]

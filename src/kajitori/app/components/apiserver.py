@@ -56,7 +56,7 @@ LEASES_S = 3.0
 
 
 async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> None:
-    """Serve until `stopping` is set, then finish the requests that are under way."""
+    """Serve until `stopping` is set, then finish the requests in flight."""
     layout = Layout(options.data_dir)
     record = require_record(layout)
     arguments = options_of(layout, record.apiserver, options.apiserver)
@@ -122,8 +122,8 @@ async def _answering(storage: Storage, clock: Clock) -> None:
 
 
 async def _leases_given_back(layout: Layout) -> None:
-    """All components are told to stop at once. The controllers still give their leases back, so that those of another
-    machine take over at once."""
+    """All components get the stop signal at the same time. The controllers still give their leases back, so that those
+    of another machine take over at once."""
     state = read_state(layout, "controllers")
     if state is not None and is_part(state, layout):
         await process_end(state.pid, LEASES_S)

@@ -67,7 +67,7 @@ def _acts(options: ComponentOptions) -> bool:
 
 
 def _needs_managers(options: ComponentOptions) -> bool:
-    """No part of ours reads managedFields, but the plugins and extenders of a scheduler's configuration may."""
+    """No built-in component reads managedFields, but the plugins and extenders of a scheduler's configuration may."""
     return bool(options.scheduler_config)
 
 

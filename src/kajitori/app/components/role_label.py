@@ -1,4 +1,4 @@
-"""Labels the node of a joined server at once: the controllers that lead are perhaps another server's."""
+"""Labels the node of a joined server immediately, because the leading controllers may run on another server."""
 
 import asyncio
 import logging

@@ -1,4 +1,4 @@
-"""Asks the members of the embedded etcd about one another, and keeps a copied one from taking part."""
+"""Queries the membership of the embedded etcd, and keeps a cloned member from joining."""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence

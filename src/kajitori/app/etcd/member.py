@@ -17,7 +17,7 @@ from kajitori.network.family import family_of
 CLIENT_PORT, PEER_PORT, METRICS_PORT = 2379, 2380, 2381
 LOOPBACK = "127.0.0.1"
 KEEPALIVE_S = 2
-"""How soon a client looks whether a silent member still lives."""
+"""How soon a client checks whether an unresponsive member is alive."""
 
 
 def program() -> str:

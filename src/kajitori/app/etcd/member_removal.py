@@ -12,8 +12,8 @@ from kajitori.kit.clock import SystemClock
 
 
 def leave(layout: Layout, record: ClusterRecord, *, force: bool) -> None:
-    """Remove this server's own member, unless it is the only one. Raises CommandError when the others could not go
-    on."""
+    """Remove this server's own member, unless it is the only one. Raises CommandError when the others would lose the
+    quorum."""
     own_url = peer_url(member_address(record))
     if len(known_members(layout)) > 1 and forget(layout, record, member_name(record), own_url, force=force):
         for name in () if record.role.has_joined else record.node_names:

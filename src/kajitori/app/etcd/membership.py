@@ -1,4 +1,4 @@
-"""Servers come and go: their etcd members join as learners, leave in order, are replaced, or continue alone."""
+"""Changes to etcd's membership: a server's member joins as a learner, leaves, is replaced, or forces a new cluster."""
 
 import asyncio
 import shutil

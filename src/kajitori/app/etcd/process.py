@@ -1,4 +1,4 @@
-"""Runs this server's etcd member as a part of the cluster, and takes its records into our log."""
+"""Runs this server's etcd member as a supervised process, and forwards its log records."""
 
 import asyncio
 import json
@@ -40,7 +40,7 @@ _LEVELS = {"debug": logging.DEBUG, "info": logging.INFO, "warn": logging.WARNING
 _REMOVED = "permanently removed"
 _OUTDATED = "Was the raft log corrupted, truncated, or lost?"
 _DECISIVE = (_REMOVED, "panic: ")
-"""Parts of messages that explain an end. Later ones only tell of closed connections, or belong to a stack."""
+"""Parts of messages that explain an end. Later ones only report closed connections, or belong to a stack."""
 _TRACE = "trace["
 """etcd describes each slow request twice, in a warning and step by step."""
 
@@ -142,7 +142,7 @@ async def _other_address(record: ClusterRecord, address: str) -> str:
 
 
 async def _last_request(layout: Layout, record: ClusterRecord) -> None:
-    """All components are told to stop at once, but the API server still finishes requests."""
+    """All components get the stop signal at the same time, but the API server still finishes requests."""
     state = read_state(layout, "apiserver")
     if state is not None and is_part(state, layout):
         await process_end(state.pid, stop_limit_s(record) - OWN_STOP_S)

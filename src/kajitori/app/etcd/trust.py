@@ -1,7 +1,7 @@
 """Which CAs this server's etcd member trusts.
 
-A member reads them only when it starts. A new CA needs no start, because the one before vouches for it; a member
-restarts when a CA was given up, which it would continue trusting.
+A member reads them only when it starts. A new CA needs no restart, because the previous one cross-signs it; a member
+restarts when a CA was removed, which it would otherwise still trust.
 """
 
 import re
@@ -26,7 +26,7 @@ def note_trusted(layout: Layout) -> None:
 
 
 def _trusts_former(layout: Layout) -> bool:
-    """Whether the member trusts a CA that was given up."""
+    """Whether the member trusts a CA that was removed."""
     files = layout.etcd.trusted, layout.pki / "etcd" / "ca.crt"
     trusted, present = (set(_CERTIFICATE.findall(path.read_bytes())) for path in files)
     return not trusted <= present

@@ -1,5 +1,5 @@
-"""Looks after this server's etcd member, from its API server: who the others are, whether it may vote by now, and how
-much of its file is free."""
+"""Maintenance of this server's etcd member, run by its API server: membership, promotion of a learner, and
+defragmentation."""
 
 import logging
 
@@ -18,7 +18,7 @@ LOOK_S, LEARNER_LOOK_S = 15.0, 1.0
 FREE_BYTES_MIN = 100 << 20
 """A file is only made smaller when more than this, and more than half of it, is free."""
 TURN_S = 600.0
-"""A member does not respond while its file is made anew, so each has its turn."""
+"""A member does not respond during defragmentation, so the members take turns."""
 UNBORN_MAX_S = 600.0
 """The time that a machine which joins has for the first start of its member."""
 KEPT_WHEN_FULL = 1_000
@@ -81,7 +81,7 @@ class Maintenance:
         return True
 
     async def _correct_address(self, own: Member) -> None:
-        """A member tells its own address to clients when it starts; that for its peers is changed by others."""
+        """A member publishes its client URL when it starts; its peer URL must be updated through the cluster."""
         host = own.client_addresses[0].rpartition(":")[0] if own.client_addresses else ""
         wanted = f"https://{host}:{PEER_PORT}"
         if host and own.peer_urls != (wanted,):
@@ -89,7 +89,7 @@ class Maintenance:
             await self._cluster.move(own, wanted)
 
     async def _forget_unborn(self, members: tuple[Member, ...]) -> None:
-        """Remove members whose machines failed for good while they joined."""
+        """Remove members whose machines failed permanently while they joined."""
         now_s = self._clock.monotonic()
         self._unborn_since_s = {
             member.id: self._unborn_since_s.get(member.id, now_s) for member in members if member.is_unborn

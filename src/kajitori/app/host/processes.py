@@ -22,9 +22,9 @@ from kajitori.kit.process_identity import identify
 NOTIFY = "KAJITORI_NOTIFY_FD"
 """The variable that names the descriptor on which a process reports to the one that started it."""
 READ_AGAIN = signal.SIGUSR1
-"""Tells the supervisor that the record has changed."""
+"""Notifies the supervisor that the record has changed."""
 RENEW_NOW = signal.SIGUSR2
-"""Tells the supervisor to renew certificates now."""
+"""Signals the supervisor to renew certificates now."""
 STOP_LIMIT_S = 15.0
 """The limit for a stop, in addition to the time that the API server was configured to continue serving."""
 

@@ -29,8 +29,8 @@ def host_sources(suite: str) -> list[str]:
 
 
 def sources_from(targets: Iterable[str], suite: str) -> list[str]:
-    """`targets` are lines `SUITE URI`. Debian's mirror is the one with the updates of a Debian release, which tells it
-    from the repositories of third parties."""
+    """`targets` are lines `SUITE URI`. Debian's mirror is the one with the updates of a Debian release, which
+    distinguishes it from the repositories of third parties."""
     mirrors: dict[str, str] = {}
     for name, _, uri in (line.partition(" ") for line in targets):
         release, _, pocket = name.partition("-")

@@ -1,1 +1,1 @@
-"""Nodes come and go while a cluster runs: on this machine, and with whole machines."""
+"""Adds and removes nodes while a cluster runs, on this machine and as whole machines."""

@@ -64,7 +64,7 @@ async def let_go(client: Client, name: str) -> None:
 
 async def forget_server(client: Client, node: Object) -> None:
     """Delete the identity leases of the API server on a node's machine, so that nobody looks for it there. One that
-    still runs makes its lease anew."""
+    still runs recreates its lease."""
     machine = machine_addresses(node)
     for lease in (await client.list(LEASE, NAMESPACE, label_selector=SELECTOR)).items:
         address = annotations_of(lease).get(SERVER, "")

@@ -1,4 +1,4 @@
-"""Drains a node as people do, with the bundled kubectl."""
+"""Drains a node with the bundled kubectl."""
 
 import subprocess
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""Tells this machine's Node from that of another machine with the same name.
+"""Distinguishes this machine's Node from that of another machine with the same name.
 
 A machine may be removed while it is away, and its name given to another one. When it comes back, it leaves that alone.
 """

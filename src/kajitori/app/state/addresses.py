@@ -1,4 +1,4 @@
-"""Addresses of this machine and of API servers: by which others reach this machine, and by which it reaches them."""
+"""The addresses at which other machines reach this one, and at which it reaches the API servers."""
 
 import json
 import socket

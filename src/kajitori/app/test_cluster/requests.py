@@ -1,4 +1,4 @@
-"""The agreement between a test's cluster and the test's own client; it imports nothing, so that tests start quickly."""
+"""The protocol between a test cluster and the test's own client. It imports nothing, so that tests start quickly."""
 
 UNDISTURBED = "x-kajitori-undisturbed"
 """Requests with this header meet no faults."""

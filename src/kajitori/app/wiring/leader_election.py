@@ -1,4 +1,4 @@
-"""Leader election with upstream's names, so that upstream's components and ours can take turns.
+"""Leader election with upstream's names, so that upstream's components can share the Leases.
 
 A data directory has one supervisor, which runs each component once. But with a shared store or a user's kubeconfig,
 other processes may do the same work.

@@ -1,4 +1,5 @@
-"""Creates the certificates and kubeconfigs by which a cluster's processes know each other, before they start."""
+"""Creates the certificates and kubeconfigs with which a cluster's processes authenticate each other, before they
+start."""
 
 import socket
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Runs services in parallel until told to stop, or until one of them fails."""
+"""Runs services in parallel until they are stopped, or until one of them fails."""
 
 import asyncio
 from collections.abc import Coroutine

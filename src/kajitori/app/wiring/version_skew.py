@@ -1,4 +1,4 @@
-"""A node may be older than its API servers, but not newer: it would use what they do not know. The servers of a cluster
+"""The version skew policy: a node may be older than its API servers, but not newer. The servers of a cluster
 may be one release apart.
 
 Upstream has the same rules ("Version Skew Policy"). Patch releases do not count.
@@ -30,7 +30,7 @@ Check = Callable[[Client, str], Awaitable[None]]
 
 
 async def _version_of(client: Client) -> str:
-    """The server's version; "" if it does not tell, which is no reason to reject."""
+    """The server's version; "" if it does not report one, which is no reason to reject."""
     try:
         code, _, body = await client.raw("GET", "/version")
         return str(orjson.loads(body)["gitVersion"]) if code == 200 else ""

@@ -181,7 +181,7 @@ class TaintEvictionController(Controller):
         return None
 
     def _cancel(self, key: ObjectKey) -> None:
-        """Forget a pod, and tell it if the pod was to be evicted later. The pod itself may be gone."""
+        """Forget a pod, and record an event if its eviction was pending. The pod itself may be gone."""
         met = self._met.pop(key, None)
         if met is not None and met.pod_toleration_s is not None:
             pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": key.namespace, "name": key.name}}

@@ -1,4 +1,4 @@
-"""Derives a node's conditions and taints from its reports and its silence. Pure.
+"""Derives a node's conditions and taints from its status and its missed heartbeats. Pure.
 
 Taints follow conditions (KEP-382): NoSchedule keeps new pods away, NoExecute evicts pods that do not tolerate it.
 """
@@ -60,7 +60,7 @@ def silent_status(node: Object, now_s: float) -> Object:
 def taints_for(node: Object, *, evicting: bool, now_s: float) -> list[Object]:
     """The node's taints according to its conditions; taints that others added stay.
 
-    `evicting` tells whether the pods of a node that is not ready are to leave; see `zones`.
+    `evicting` is whether the pods of a node that is not ready are to be evicted; see `zones`.
     """
     wanted = [(key, "NoSchedule") for key in _keys(node)]
     if evicting:

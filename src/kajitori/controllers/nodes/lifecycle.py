@@ -1,4 +1,5 @@
-"""Watches nodes: silence becomes Ready=Unknown, conditions become taints, and pods of lost nodes become unready."""
+"""Watches nodes: missed heartbeats become Ready=Unknown, conditions become taints, and pods of lost nodes become
+unready."""
 
 import asyncio
 import math

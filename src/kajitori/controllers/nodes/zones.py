@@ -1,4 +1,5 @@
-"""Limits the speed at which pods leave nodes that are not ready: by zone, and slower if much of the zone is down. Pure.
+"""Rate-limits the eviction of pods from nodes that are not ready: by zone, and slower if much of the zone is down.
+Pure.
 
 If many nodes fall silent together, the cause is more likely one broken network than as many broken machines, and
 evicting all their pods would only do harm. Rules and numbers are upstream's (the "Rate limits on eviction" part of its

@@ -30,7 +30,7 @@ NO_PROVISIONER = "kubernetes.io/no-provisioner"
 CLASSES = "//classes"
 UNSCHEDULED_S = 15.0
 REMINDED_S = 1800.0
-"""How often the event is told anew that says why a claim is pending: the API server keeps events for an hour."""
+"""How often the event that explains a pending claim is repeated: the API server keeps events for an hour."""
 BY_CLASS, BY_VOLUME = "class of a claim without a volume", "volume that a claim names"
 
 
@@ -80,7 +80,7 @@ class ClaimBinder(Controller):
         super().attach()
 
     def _used(self, kind: WatchEventType, pod: Object, _old: Object | None) -> None:
-        """Look at a new pod's claims after a while: if the pod still waits for a node, the claim's event names it."""
+        """Requeue a new pod's claims after a while: if the pod still waits for a node, the claim's event names it."""
         if kind is WatchEventType.ADDED and not node_name(pod):
             for key in claims_of(pod):
                 self.queue.add_after(key, UNSCHEDULED_S)

@@ -60,7 +60,7 @@ def _rejected(place: str, fields: Object, table: Mapping[str, str]) -> str:
 
 
 def ignored(claim: Object) -> Iterator[tuple[str, str]]:
-    """The reason and message of an event for each wish of a claim that has no effect."""
+    """The reason and message of an event for each setting of a claim that has no effect."""
     if (claim["spec"].get("resources") or {}).get("limits"):
         yield (
             "LimitIgnored",

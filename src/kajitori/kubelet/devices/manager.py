@@ -114,7 +114,7 @@ class DeviceManager:
         return replace(resources, cpuset=self.cpus.cpuset(uid_of(pod), container), cpu_quota=quota)
 
     async def release(self, pod_uid: str) -> None:
-        """Called when all containers of the pod have ended for good. Raises DeviceProblem."""
+        """Called when all containers of the pod have terminated permanently. Raises DeviceProblem."""
         self.allocations.release(pod_uid)
         if self.cpus:
             await self.cpus.release(pod_uid)

@@ -1,4 +1,4 @@
-"""Decides when an image is pulled: a few at once, one image never twice, and no slow registry holds up others for
+"""Decides when an image is pulled: a few at once, one image never twice, and no slow registry blocks others for
 long."""
 
 import asyncio

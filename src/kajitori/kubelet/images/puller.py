@@ -296,7 +296,7 @@ class Images:
         return ImageProblem("ImagePullBackOff", f"{message}: {failed.reason}: {failed.why}", left_s)
 
     def _failed(self, key: tuple[str, str], image: str, why: str, record_event: RecordEvent) -> ImageProblem:
-        """The next look comes soon, because it only changes the shown reason to ImagePullBackOff; the next pull waits
+        """The next sync comes soon, because it only changes the shown reason to ImagePullBackOff; the next pull waits
         for the back-off."""
         known = self._failures.get(key)
         count = known.count + 1 if known else 1

@@ -1,4 +1,5 @@
-"""The node's duties at every heartbeat: its headroom, its images, its logs. Cheap when all is well.
+"""The node's periodic checks at every heartbeat: resource pressure, image garbage collection and log rotation. Cheap
+when all is well.
 
 The duties are independent: one that fails is tried again at the next beat, and the others are done all the same.
 """

@@ -1,4 +1,4 @@
-"""Keeps container logs small: the file is moved aside, and the runtime is told to begin a new one.
+"""Rotates container logs: the file is renamed, and the runtime reopens the log.
 
 Older files are compressed, except for the newest of them, which somebody may still be reading.
 """
@@ -45,7 +45,7 @@ def _move(path: Path, to: Path) -> None:
 
 
 def pack_old(path: Path, files_max: int) -> None:
-    """Make room for one more file, and compress those that stay."""
+    """Delete the oldest files to allow one more, and compress the remaining ones."""
     for draft in path.parent.glob(f"{path.name}.*{DRAFT}"):
         draft.unlink(missing_ok=True)
     old = rotated_files(path)

@@ -28,7 +28,7 @@ class Resizes:
         *,
         static_cpus: bool = False,
     ) -> None:
-        """`push_out` stops pods that make room for a critical one."""
+        """`push_out` preempts pods for a critical one."""
         self._workers = workers
         self._allocatable = allocatable
         self._clock = clock
@@ -94,8 +94,8 @@ class Resizes:
             state.resize_waits_since_s = self._clock.monotonic()
 
     def retry(self) -> None:
-        """Judge the waiting ones again, because a pod has gone or shrunk. The more important pod comes first, then the
-        guaranteed one, then the one that has waited longest."""
+        """Re-evaluate the deferred resizes, because a pod was removed or has shrunk. The more important pod comes
+        first, then the guaranteed one, then the one that has waited longest."""
         waiting = [worker for worker in self._workers.values() if worker.state.wanted is not None]
         for worker in sorted(waiting, key=_turn):
             if worker.state.wanted is not None:

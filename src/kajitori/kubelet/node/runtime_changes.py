@@ -75,7 +75,7 @@ class RuntimeChanges:
             await self._clock.sleep(RECONNECT_S)
 
     async def compare(self) -> None:
-        """Look for what events did not tell until cancelled."""
+        """Poll for changes that no event reported, until cancelled."""
         unknown: set[str] = set()
         orphans_at_s = self._clock.monotonic() + ORPHANS_EVERY_S
         while True:
@@ -135,7 +135,7 @@ class RuntimeChanges:
             del self._pod_of[runtime_id]
 
     def check_all(self) -> None:
-        """Let the node and every worker look at the runtime."""
+        """Make the node and every worker observe the runtime."""
         self._check_node()
         for worker in self._workers.values():
             worker.runtime_changed()

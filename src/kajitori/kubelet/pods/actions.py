@@ -105,7 +105,7 @@ class TearDown:
 
 @dataclass(frozen=True, slots=True)
 class Finish:
-    """Tell the API that the pod is gone."""
+    """Delete the pod in the API."""
 
     key = "finish"
 

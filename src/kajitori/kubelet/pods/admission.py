@@ -21,7 +21,7 @@ STRICT_GROUPS_REFUSED = "SupplementalGroupsPolicy=Strict is not supported in thi
 
 @dataclass(frozen=True, slots=True)
 class HostFeatures:
-    """The wishes of a pod that this machine can fulfil, or its operator allows."""
+    """The optional pod features that this machine supports, or its operator allows."""
 
     apparmor: bool = False
     unsafe_sysctls: tuple[str, ...] = ()

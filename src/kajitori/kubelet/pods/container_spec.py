@@ -47,7 +47,7 @@ def pod_labels(pod: Object) -> dict[str, str]:
 
 
 def container_hash(container: Object) -> str:
-    """A hash that changes when the container must be made anew: it covers name and image."""
+    """A hash that changes when the container must be recreated: it covers name and image."""
     essence = json.dumps({"name": container["name"], "image": container["image"]}, sort_keys=True)
     return hashlib.sha256(essence.encode()).hexdigest()[:8]
 

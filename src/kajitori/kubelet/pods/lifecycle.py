@@ -1,7 +1,7 @@
 """The life of a pod, without I/O: from its known state to the next actions.
 
 `decide` is level-based: it may be called at any moment, after any event or a restart of the agent, and decides by the
-current state alone. Actions that are already under way (`state.busy`) are not planned again.
+current state alone. Actions that are already running (`state.busy`) are not planned again.
 """
 
 from kajitori.api.meta import Object
@@ -68,7 +68,7 @@ def _check_deadline(state: PodState, now_s: float, plan: Plan) -> None:
 
 
 def is_over(state: PodState) -> bool:
-    """Whether every container has ended for good (or the API already says that the pod has)."""
+    """Whether every container has terminated permanently (or the API already says that the pod has)."""
     if is_terminal(state.pod):
         return True
     if is_restarting_all(state):
@@ -124,7 +124,7 @@ def _live(state: PodState, now_s: float, plan: Plan) -> None:
 
 def _start_mains(state: PodState, now_s: float, plan: Plan) -> None:
     """Start the main containers one after the other, each after the postStart hook of the one before, because proxies
-    rely on that. A container that cannot start, or waits after a crash, does not hold up the next."""
+    rely on that. A container that cannot start, or waits after a crash, does not block the next."""
     for container in state.spec["containers"]:
         record = state.latest(container["name"])
         is_starting = state.is_starting(container["name"])

@@ -1,8 +1,7 @@
-"""The action `RestartAllContainers` of restart rules (KEP-5532): all containers are started anew in the existing
-sandbox.
+"""The action `RestartAllContainers` of restart rules (KEP-5532): all containers are restarted in the existing sandbox.
 
-The containers whose end asked for it are removed last, so that an agent that starts in between still knows what was
-under way.
+The containers whose end asked for it are removed last, so that an agent that starts in between still knows that a
+restart was in progress.
 """
 
 from collections.abc import Iterator
@@ -17,7 +16,7 @@ from kajitori.kubelet.pods.termination import kill
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
 
 CONDITION = "AllContainersRestarting"
-"""The pod's condition while this goes on."""
+"""The pod's condition during such a restart."""
 
 
 def is_restarting_all(state: PodState) -> bool:

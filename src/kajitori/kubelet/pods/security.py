@@ -37,8 +37,8 @@ SECCOMP_DIR = Path("/var/lib/kubelet/seccomp")
 
 @cache
 def masked_paths(sys: Path = Path("/sys")) -> tuple[str, ...]:
-    """The paths of the node that containers must not see. The temperature of its processors, for one, tells what others
-    compute."""
+    """The paths of the node that containers must not see. For example, the temperature of its processors leaks what
+    others compute."""
     return (*MASKED_PATHS, *sorted(str(path) for path in sys.glob(THERMAL)))
 
 

@@ -97,7 +97,7 @@ class PodState:
     replacing: set[str] = field(default_factory=set)
     """Names of containers that were ended because their definition changed: they run again whatever the policy is."""
     busy: set[str] = field(default_factory=set)
-    """Keys of the actions that are under way."""
+    """Keys of the actions in progress."""
     retry_at_s: dict[str, float] = field(default_factory=dict)
     """When a failed action may be tried again, by its key."""
     waiting: dict[str, Waiting] = field(default_factory=dict)
@@ -191,7 +191,7 @@ class PodState:
 
     def _latest_runs(self) -> Iterator[ContainerRecord]:
         """The runs that must be remembered when their records are gone; none during a restart of all containers, which
-        removes records in order to begin anew."""
+        removes records in order to start over."""
         for records in self.containers.values():
             if records[0].state is not ContainerState.CREATED and not self.restarting_all:
                 yield records[0]

@@ -1,10 +1,10 @@
-"""Static pods, which a node runs of its own accord, from files in a directory ("Create static Pods" in the
+"""Static pods, which a node runs without the API server, from files in a directory ("Create static Pods" in the
 documentation).
 
 They need no API server: kubeadm starts the API server itself as one. The content of a file is hashed into the pod's
-uid, so that an agent that starts anew finds its pod again, and a changed file makes another pod, which waits for the
-old one to end. The API gets a mirror of each pod, for everybody to see; a mirror that is deleted is made again, and
-nothing else happens.
+uid, so that a restarted agent finds its pod again, and a changed file makes another pod, which waits for the old one to
+end. The API gets a mirror of each pod, for everybody to see; a mirror that is deleted is made again, and nothing else
+happens.
 """
 
 import asyncio

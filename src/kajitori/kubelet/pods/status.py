@@ -77,7 +77,8 @@ def status_of(state: PodState, node: NodeAddress, now_s: float) -> Object:
 
 
 def _status_of(state: PodState, container: Object, field: str, old: Object, ending: bool) -> Object:
-    """A container that was reported as ended for good keeps that status, though it may run again in a new sandbox."""
+    """A container that was reported as permanently terminated keeps that status, though it may run again in a new
+    sandbox."""
     status = container_status(state, container, ending=ending)
     told = next((s for s in old.get(field) or () if s["name"] == container["name"]), None)
     ended = ((told or {}).get("state") or {}).get("terminated")
@@ -237,7 +238,7 @@ def _conditions(
 
 
 def _resize_conditions(state: PodState) -> list[Object]:
-    """The conditions about resizes, which exist only while one waits, or an earlier one is under way."""
+    """The conditions about resizes, which exist only while one waits, or an earlier one is in progress."""
     found: list[Object] = []
     if state.resize_refused:
         reason, message = state.resize_refused

@@ -29,7 +29,7 @@ class StatusWriter:
         """The resource version of the object after the last write."""
 
     def is_overwritten(self, pod: Object) -> bool:
-        """Whether somebody else has since changed the fields that are this agent's: when a node is given up for lost,
+        """Whether somebody else has since changed the fields that are this agent's: when a node becomes unreachable,
         its pods are marked as unready.
 
         An object older than the last write says nothing about that.
@@ -83,8 +83,8 @@ class StatusWriter:
                 self._wanted = None
 
     async def _is_gone(self, pod: Object) -> bool:
-        """Whether the API no longer has the pod, or another one has taken its name. A refusal alone does not say so: a
-        server may give up a write for which others leave no room."""
+        """Whether the API no longer has the pod, or another one has taken its name. A rejection alone does not prove
+        that: a server may abort a write after repeated conflicts."""
         try:
             return uid_of(await self._client.get(POD, name_of(pod), namespace_of(pod))) != uid_of(pod)
         except NotFound:

@@ -59,7 +59,7 @@ class Thresholds:
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """The container that is probed. `ip` is called anew for every probe."""
+    """The container that is probed. `ip` is called again for every probe."""
 
     container_id: str
     container: Object

@@ -1,13 +1,13 @@
 """Slows down actions that are repeated again and again without effect.
 
 Failures have a back-off of their own. This is for actions that succeed and yet change nothing: a runtime that claims to
-have stopped a container which goes on running, a sandbox that dies whenever it is made.
+have stopped a container which keeps running, a sandbox that dies whenever it is made.
 """
 
 from kajitori.kit.backoff import Backoff
 
 FREE = 3
-"""This many repetitions in a row are normal: a sandbox is stopped, removed and made anew."""
+"""This many repetitions in a row are normal: a sandbox is stopped, removed and recreated."""
 REPEAT = Backoff(initial_s=1.0, max_s=60.0)
 FORGOTTEN_S = 120.0
 

@@ -1,4 +1,4 @@
-"""Chooses who makes the cgroups of pods: this agent (`cgroupfs`) or systemd.
+"""Chooses the cgroup driver: `cgroupfs` or `systemd`.
 
 Where systemd runs the machine, it also owns the tree of cgroups. Upstream's agent asks the runtime for its choice. Here
 each node writes the configuration of its containerd, so the host's own containerd is asked.

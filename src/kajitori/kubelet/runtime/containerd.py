@@ -54,7 +54,7 @@ class Containerd:
         return read_running(self._config.pid_file)
 
     async def run(self) -> None:
-        """Keep a containerd running until cancelled; after that it goes on running."""
+        """Keep a containerd running until cancelled; after that it keeps running."""
         failures = 0
         while True:
             self._protect_state()
@@ -170,7 +170,7 @@ class Containerd:
             await self._clock.sleep(READY_TRY_S)
 
     async def stop(self) -> None:
-        """Stop containerd; containers go on under their shims."""
+        """Stop containerd; containers keep running under their shims."""
         if (identity := self.running) is None:
             return
         os.kill(identity.pid, signal.SIGTERM)

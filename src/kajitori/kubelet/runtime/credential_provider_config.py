@@ -14,7 +14,7 @@ PER_TOKEN, PER_ACCOUNT = "Token", "ServiceAccount"
 
 @dataclass(frozen=True, slots=True)
 class AccountToken:
-    """The wishes of a program that wants a token of the pod's service account, with some of the account's
+    """The settings of a provider that needs a token of the pod's service account, with some of the account's
     annotations."""
 
     audience: str

@@ -1,4 +1,4 @@
-"""Asks programs for the credentials of registries (KEP-2133): clouds give passwords that last for hours only.
+"""Asks programs for the credentials of registries (KEP-2133): cloud registries use short-lived passwords.
 
 A program gets the name of one image on its standard input, and answers with places and credentials as in a pull secret.
 It also says for how long, and for which images, the answer holds. If a program fails, the pod only lacks these
@@ -31,7 +31,7 @@ logger = logging.getLogger(__name__)
 LIMIT_S = 60.0
 TOKEN_S = 3600
 ANSWERS_MAX = 1000
-"""Answers that are kept; the oldest make room, and are asked for again."""
+"""The number of cached responses; the oldest are evicted."""
 EVERYTHING = "<global>"
 
 

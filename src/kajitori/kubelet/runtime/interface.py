@@ -390,7 +390,7 @@ class Runtime(Protocol):
     async def reopen_log(self, container_id: str) -> None: ...
 
     async def checkpoint(self, container_id: str, archive: Path, timeout_s: int) -> None:
-        """Write the memory and files of a running container, which goes on, into a new archive."""
+        """Write the memory and files of a running container, which keeps running, into a new archive."""
 
     async def update_resources(self, container_id: str, resources: Resources) -> None: ...
 

@@ -8,7 +8,7 @@ class LogEntry:
     timestamp: bytes
     stream: bytes
     content: bytes
-    """The content with its newline, unless the line goes on."""
+    """The content with its newline, unless the line continues."""
 
 
 def parse_line(line: bytes) -> LogEntry | None:

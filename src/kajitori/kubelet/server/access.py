@@ -1,4 +1,4 @@
-"""Decides who may use the node's API: callers that the API server knows and allows, by client certificate or bearer
+"""Authenticates and authorizes callers of the kubelet API through the API server, by client certificate or bearer
 token.
 
 The API server itself and administrators of the cluster are recognised by their certificates alone. For all others the

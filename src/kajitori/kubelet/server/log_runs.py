@@ -1,4 +1,4 @@
-"""Choice of the run of a container whose log is wanted."""
+"""Selects the current or previous run of a container for a log request."""
 
 from http import HTTPStatus
 

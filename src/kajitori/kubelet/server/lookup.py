@@ -85,7 +85,7 @@ class Lookup:
 
 
 async def _seen(worker: PodWorker) -> None:
-    """Wait for the agent's first look at a pod of which an earlier agent has told that it runs."""
+    """Wait for the agent's first observation of a pod that an earlier agent reported as running."""
     if worker.state.observed or not any(True for _ in reported_runs(worker.state.pod)):
         return
     looked = asyncio.Event()

@@ -1,5 +1,4 @@
-"""The client and containerd speak SPDY/3.1 or WebSocket with each other; nothing in between interprets or changes
-it."""
+"""Relays an upgraded connection (SPDY/3.1 or WebSocket) between the client and containerd, without interpreting it."""
 
 import asyncio
 import contextlib

@@ -1,5 +1,4 @@
-"""A reader that opens files through `..data` always sees one whole version, because replacing that link is one
-rename."""
+"""Writes a volume's files atomically: readers open them through the link `..data`, which one rename replaces."""
 
 import contextlib
 import os

@@ -1,6 +1,6 @@
 """Mounts volumes by the host's own `mount`: NFS, block devices with a file system, directories with mount options.
 
-NFS needs the host's mount.nfs (package nfs-common). A server that does not answer holds up only this volume, because no
+NFS needs the host's mount.nfs (package nfs-common). A server that does not respond blocks only this volume, because no
 thread waits for it.
 """
 
@@ -84,8 +84,8 @@ async def mount_device(device: Path, target: Path, kind: str, options: Iterable[
 
 
 def _prepare(target: Path) -> bool:
-    """Returns whether the target must still be mounted. The kernel's table is read for that, because a look at the
-    directory itself would ask the server."""
+    """Returns whether the target must still be mounted. The kernel's table is read for that, because a stat of the
+    directory would contact the server."""
     if any(point == str(target) for point, _ in mount_points(MOUNTINFO.read_bytes())):
         return False
     target.mkdir(parents=True, exist_ok=True, mode=0o750)

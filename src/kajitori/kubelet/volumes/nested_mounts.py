@@ -1,4 +1,4 @@
-"""Places inside a volume where containers mount other volumes.
+"""Creates the mount points inside a volume at which containers mount other volumes.
 
 A runtime cannot make them in a volume that is mounted read-only, so they are made beforehand.
 """

@@ -34,7 +34,7 @@ class CopySpace:
 
     @asynccontextmanager
     async def reserved(self, source: Path, target: Path) -> AsyncIterator[None]:
-        """Raises unless `target` has space for a copy of `source`, beside the copies that are under way."""
+        """Raises unless `target` has space for a copy of `source`, beside the copies in progress."""
         size_bytes = await _size_of(source)
         require_space(target, size_bytes, "a copy", self._promised_bytes)
         self._promised_bytes += size_bytes

@@ -40,7 +40,7 @@ class Ready:
 
 
 class ReadyAnswers:
-    """Keeps a bounded number; the oldest make room."""
+    """Keeps a bounded number; the oldest are evicted."""
 
     def __init__(self, limit: int) -> None:
         self._limit = limit

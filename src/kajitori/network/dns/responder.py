@@ -27,7 +27,7 @@ logger = logging.getLogger(__name__)
 @dataclass(frozen=True, slots=True)
 class ResponderConfig:
     ready_answers: int = 4096
-    """Answers cached as bytes; the oldest make room."""
+    """Responses cached as bytes; the oldest are evicted."""
 
 
 class Responder:

@@ -1,5 +1,4 @@
-"""Lets pods find the DNS server: Service kube-system/kube-dns, and an EndpointSlice a family that each node writes for
-itself."""
+"""The Service kube-system/kube-dns, for which each node writes one EndpointSlice per IP family."""
 
 import asyncio
 import logging

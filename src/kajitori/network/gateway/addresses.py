@@ -55,7 +55,7 @@ def give(
 
 
 def given_elsewhere(gateways: Iterable[Object]) -> Mapping[ObjectKey, Allocation]:
-    """The own address of each Gateway, as the machine tells that gave it: it comes first in the status."""
+    """The own address of each Gateway, as reported by the machine that allocated it: it comes first in the status."""
     found = {}
     for gateway in gateways:
         present = (gateway.get("status") or {}).get("addresses") or ()

@@ -1,4 +1,4 @@
-"""Certificates of clients: those that a Gateway asks of them, and the one that it shows to pods itself."""
+"""Client certificates of a Gateway: those that it requires from clients, and the one that it presents to backends."""
 
 from kajitori.api.gateway import kinds
 from kajitori.api.meta import Object, ObjectKey, key_of

@@ -1,4 +1,5 @@
-"""Objects of the Gateway API in, Envoy's resources and the state of each object out. Equal input gives equal output.
+"""Compiles the objects of the Gateway API into Envoy's resources and the status of each object. Equal input gives equal
+output.
 
 A change of one route costs the work on that route: the others are remembered.
 """

@@ -52,8 +52,8 @@ _TIMEOUT_S = 10.0
 @dataclass(frozen=True, slots=True)
 class GatewayConfig:
     pools: tuple[Pool, ...]
-    """One for each address family, the primary one first. Without any, another machine gives the addresses and tells
-    the owners, and this one serves Gateways at the ports of the Ingresses alone."""
+    """One for each address family, the primary one first. Without any, another machine allocates the addresses and
+    writes the statuses, and this one serves Gateways at the ports of the Ingresses alone."""
     device: str
     """The link that gets the addresses of Gateways."""
     listen: ListenConfig = field(default_factory=ListenConfig)
@@ -124,7 +124,7 @@ class Gateways:
         self._followed = True
 
     async def run(self) -> None:
-        """Runs until cancelled. The kinds may be missing for a while, or for good if somebody deletes them."""
+        """Runs until cancelled. The kinds may be missing for a while, or permanently if somebody deletes them."""
         if self._others is not None:
             await self._make_class()
         await self._synced()

@@ -60,7 +60,7 @@ class Lookups:
 
 @dataclass(slots=True)
 class Listener:
-    """A listener of a Gateway or of a ListenerSet. `conditions` tells what is wrong with it."""
+    """A listener of a Gateway or of a ListenerSet. `conditions` has its errors."""
 
     owner: Named
     document: Object

@@ -1,4 +1,4 @@
-"""BackendTLSPolicies: how Envoy speaks TLS with the pods of a Service, and whom it trusts."""
+"""BackendTLSPolicies: the TLS settings and CAs for Envoy's connections to the pods of a Service."""
 
 from collections import defaultdict
 from collections.abc import Iterable

@@ -1,4 +1,4 @@
-"""Ingresses, Services, EndpointSlices and Secrets in, Envoy's resources out. Equal input gives equal output.
+"""Compiles Ingresses, Services, EndpointSlices and Secrets into Envoy's resources. Equal input gives equal output.
 
 Each Ingress, backend and certificate is compiled by itself: one that cannot be served is left out with a notice to its
 owner, whatever is wrong with it. The results are remembered per Ingress and per host, so a change costs the work on the

@@ -1,4 +1,4 @@
-"""Keeps Envoy's resources equal to the cluster's Ingresses, until cancelled; Envoy goes on serving after that."""
+"""Keeps Envoy's resources equal to the cluster's Ingresses, until cancelled; Envoy keeps serving after that."""
 
 import asyncio
 import logging
@@ -187,7 +187,7 @@ class IngressController:
 
     async def _know_references(self) -> None:
         """Wait for the objects that are watched one by one, and for the addresses of external names. Without them,
-        Envoy, which goes on serving, would lose certificates and backends for a moment."""
+        Envoy, which keeps serving, would lose certificates and backends for a moment."""
         self._changed.clear()
         streams = self._compile_streams()
         self._want(streams.added_to(self._compiler.compile(self._own.ours, self._lookup())))

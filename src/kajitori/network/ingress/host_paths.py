@@ -75,7 +75,7 @@ class HostPaths:
         return Host(tuple(self._rules))
 
     def forget(self, lookup: Lookup) -> None:
-        """Gives up the needs of all paths, until the next `plan`."""
+        """Releases the needs of all paths, until the next `plan`."""
         for path, planned in self._planned.items():
             self._needs.replace(HostPath(self._host, path), planned.needs, Needs(), lookup)
         self._due = (self._due | self._planned.keys()) & self._offers.keys()

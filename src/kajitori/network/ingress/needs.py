@@ -1,4 +1,4 @@
-"""What Ingresses and hosts need beside their routes, and the sum of that for all of them."""
+"""The resources that Ingresses and hosts need in addition to their routes, and their union."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""The reading of each Ingress, kept until the Ingress or an object that it names changes, and found by host."""
+"""Caches the parsed form of each Ingress until it or an object that it references changes, with an index by host."""
 
 import logging
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
@@ -162,7 +162,7 @@ def _with_targets(ingress: Object, references: References) -> Reading:
 
 
 def alone(compute: Callable[[Any], T], subject: Any, instead: Callable[[Any], T]) -> T:
-    """A bug of ours affects only the object that shows it."""
+    """An internal error affects only the object that causes it."""
     try:
         return compute(subject)
     except Exception:

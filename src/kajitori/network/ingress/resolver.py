@@ -16,7 +16,7 @@ REFRESH_S = 10.0
 _THREADS = 16
 _ADDRESSES_MAX = 64
 _threads = ThreadPoolExecutor(_THREADS, "resolver")
-"""Slow names must not hold up the agent's other threads."""
+"""Slow names must not block the agent's other threads."""
 
 
 async def system_lookup(name: str) -> list[str]:

@@ -1,4 +1,4 @@
-"""The wishes of the owners of Ingresses can be compared: after a change a rejected Ingress is tried again."""
+"""Comparable hashes of the inputs of Ingresses: after a change a rejected Ingress is tried again."""
 
 import hashlib
 import json

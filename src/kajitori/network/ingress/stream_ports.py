@@ -34,7 +34,7 @@ class StreamPorts:
         self.opened: frozenset[str] = frozenset()
         """The names of the listeners that Envoy has, or is being given."""
         self._refused: dict[str, tuple[str, float]] = {}
-        """Why a port cannot be opened, and until when that is believed, by the name of the listener."""
+        """Why a port cannot be opened, and until when that result is cached, by the name of the listener."""
 
     def config_map(self, key: ObjectKey) -> Object | None:
         return next((found for informer in self.informers.values() if (found := informer.get(key))), None)

@@ -34,8 +34,8 @@ Resource = dict[str, Any]
 TCP, UDP = "TCP", "UDP"
 CONFIG_MAPS = STREAM_PORTS
 PORTS_MAX = 1024
-"""Ports in one ConfigMap. Each costs Envoy a socket for every worker; further ones are ignored, and the owner is
-told."""
+"""Ports in one ConfigMap. Each costs Envoy a socket for every worker; further ones are ignored, and reported in an
+event."""
 _IDLE_TIMEOUT = "600s"
 _CONNECT_ATTEMPTS = 3
 

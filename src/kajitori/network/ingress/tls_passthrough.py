@@ -1,4 +1,4 @@
-"""Hosts whose TLS connections go to the application unopened (`ssl-passthrough`).
+"""Hosts whose TLS connections are passed to the application without termination (`ssl-passthrough`).
 
 The oldest Ingress with rules for a host decides, so that no other one can take its connections. Such a connection shows
 only the server's name, so the backend of the shortest path gets all of them.

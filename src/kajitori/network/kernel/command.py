@@ -1,4 +1,4 @@
-"""Running `ip`, `nft` and their like: the kernel's own tools, one transaction a call.
+"""Runs `ip`, `nft` and similar tools, with one transaction per call.
 
 A batch through `ip -batch -` or `nft -f -` takes two to four milliseconds and no memory in this process, where a
 netlink library would stay resident for good (measured: pyroute2 11 MB).

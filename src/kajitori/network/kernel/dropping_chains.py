@@ -1,6 +1,6 @@
 """Finds the chains of other programs that drop every packet which no rule accepts.
 
-They drop by their policy or by a rule without any condition, perhaps in a chain that every packet goes on to.
+They drop by their policy or by a rule without any condition, perhaps in a chain that every packet jumps to.
 `iptables-legacy` has tables of its own in the kernel, which `nft` does not show.
 """
 
@@ -67,7 +67,7 @@ async def dropping_chains() -> list[tuple[str, DroppingChain]]:
 
 
 async def _read(place: Place) -> list[Mapping[str, Any]]:
-    """A chain with its rules, and the chains that every packet goes on to."""
+    """A chain with its rules, and the chains that every packet jumps to."""
     found: list[Mapping[str, Any]] = []
     places = [place]
     for each in places:
@@ -117,7 +117,7 @@ def legacy_families() -> list[IPFamily]:
 
 
 def _with_leading(refusing: set[T], leads: Iterable[tuple[T, T]]) -> set[T]:
-    """These chains, and those from which every packet goes on to one of them."""
+    """These chains, and those from which every packet jumps to one of them."""
     while more := {chain for chain, target in leads if target in refusing} - refusing:
         refusing |= more
     return refusing

@@ -23,7 +23,8 @@ INTERVAL_S = 2.0
 """The least time between two calls: pods that come and go change the kernel's state all the time."""
 EVERY_S = 60.0
 SETTLE_S = 0.1
-"""How long after an event its author is judged: a program may have changed the kernel before we know its process id."""
+"""How long after an event its author is determined: a program may have changed the kernel before we know its process
+id."""
 READ_BYTES = 1 << 16
 # linux/netlink.h, linux/rtnetlink.h, linux/netfilter/nfnetlink.h: a bit for each group of messages
 _NETFILTER = 12

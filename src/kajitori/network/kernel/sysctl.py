@@ -88,8 +88,8 @@ def plan_sysctls(
 ) -> dict[str, str]:
     """The settings to write, in order; `read` returns the current value, None for a setting that does not exist.
 
-    `links` are those by which routers tell this machine its way out. They go on doing so, which the kernel ends on a
-    machine that forwards unless it is told.
+    `links` are those on which this machine learns its default route from router advertisements. They keep accepting
+    these, which the kernel otherwise stops once forwarding is enabled.
     """
     changes = {name: value for name, value in WANTED.items() if read(name) != value}
     if 6 in families:

@@ -124,7 +124,7 @@ class PodNetwork:
     def __init__(
         self, config: PodNetworkConfig, cache: Cache, clock: Clock, kernel: KernelChanges | None = None
     ) -> None:
-        """Without `kernel`, settings that others remove come back only at the next start."""
+        """Without `kernel`, settings that others remove are restored only at the next start."""
         self._config = config
         self._nodes = cache.informer(NODE)
         self._changes = Changes(clock, 0.0)

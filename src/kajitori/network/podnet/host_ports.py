@@ -47,7 +47,7 @@ class HostPorts:
         self._missed_since_s: dict[str, float] = {}
 
     async def keep(self, pods: Iterable[PodResult]) -> bool:
-        """Returns whether to look again after SETTLE_S."""
+        """Returns whether to check again after SETTLE_S."""
         mapped = [pod for pod in pods if pod.port_mappings]
         missed = await self._missed(mapped) if mapped else []
         now_s, before = self._clock.monotonic(), self._missed_since_s

@@ -1,4 +1,4 @@
-"""The largest packet that pods may send: one that fits through the tunnel, on machines that use it.
+"""The MTU of pods: a packet must fit through the tunnel, on machines that use it.
 
 A bridge drops packets that are too large for a port without a word. So all pods of a node change together, also those
 that run already.

@@ -1,7 +1,8 @@
-"""Keeps pods of a cluster without IPv6 from using it among themselves: each link has an address of it all the same.
+"""Blocks IPv6 between the pods of a cluster without IPv6, because every interface still has a link-local address.
 
 By these addresses a pod would reach its neighbours past all NetworkPolicies, which know pods by their other addresses.
-And one that said it was a router would get the connections of its neighbours and of the machine (CVE-2020-10749).
+And one that advertised itself as a router would get the connections of its neighbours and of the machine
+(CVE-2020-10749).
 """
 
 import logging

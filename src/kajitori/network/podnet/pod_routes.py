@@ -70,8 +70,8 @@ def local_routes(nodes: Iterable[Object], own_name: str, network: ClusterNetwork
 
 
 def chosen_ways(ways: Mapping[str, NextHop], tunnel: Tunnel) -> dict[str, NextHop]:
-    """The ways to other machines that get routes of ours. Without a tunnel, machines behind a router get none: the
-    routers themselves must know where pods are."""
+    """The next hops to the other machines for which this controller adds routes. Without a tunnel, machines behind a
+    router get none: the routers themselves must know where pods are."""
     if tunnel == "always":
         return {machine: replace(way, is_direct=False) for machine, way in ways.items()}
     return {machine: way for machine, way in ways.items() if tunnel == "auto" or way.is_direct}

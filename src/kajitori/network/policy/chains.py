@@ -1,4 +1,5 @@
-"""Writes what a pod may do as nftables chains. A chain is named after its content, so pods with equal rules share it.
+"""Compiles a pod's allowed traffic into nftables chains. A chain is named after its content, so pods with equal rules
+share it.
 
 A chain returns for a connection that is allowed, and goes to `refuse` with any other.
 """

@@ -1,4 +1,4 @@
-"""Reads NetworkPolicies: which pods one selects, and which other ends of their connections it allows.
+"""Reads NetworkPolicies: which pods one selects, and which peers it allows.
 
 The rules are those of the NetworkPolicy API (networking.k8s.io/v1).
 """

@@ -34,7 +34,7 @@ INTERVAL_S = 0.05
 BATCH = 500
 """The number of pods that are worked on before the node's other work gets a turn."""
 POLICIES_AT_ONCE = 200
-"""The number of new policies that are taken up together: when some are rejected, the search for them holds up other
+"""The number of new policies that are applied together: when some are rejected, the search for them delays other
 changes."""
 UNSEEN_S = 60.0
 """A pod that was admitted this long ago and is not in the API has been deleted."""

@@ -38,7 +38,7 @@ def trim(document: Object) -> Object:
 
 
 def pod_of(document: Object, ips: Sequence[str] = (), family: IPFamily = IPV4) -> Pod | None:
-    """None for a pod without an address of its own in this family. `ips` are its addresses if the status does not tell
+    """None for a pod without an address of its own in this family. `ips` are its addresses if the status does not have
     them yet."""
     spec = document["spec"]
     ips = ips or [entry["ip"] for entry in (document.get("status") or {}).get("podIPs") or ()]

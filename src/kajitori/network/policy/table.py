@@ -5,7 +5,7 @@ a chain     allowed addresses, then the port -> the addresses that are allowed t
 
 Every packet is judged, in both directions and by the ends of its connection, so that a change of the policies holds for
 open connections too. The ends are the real ones: the client before masquerading, and the pod behind a Service. Traffic
-between a pod and its own node does not pass `forward`, and is never judged. Multicast and broadcast are dropped: they
+between a pod and its own node does not pass `forward`, and is never filtered. Multicast and broadcast are dropped: they
 lead past the rules of the pods that get them.
 """
 

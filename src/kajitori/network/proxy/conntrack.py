@@ -1,4 +1,4 @@
-"""Deletes UDP flows whose endpoint is gone. A flow keeps the endpoint it began with, so a client that goes on sending
+"""Deletes UDP flows whose endpoint is gone. A flow keeps the endpoint it began with, so a client that keeps sending
 from one port, as DNS resolvers do, would talk to a dead pod until the flow times out.
 
 Speaks ctnetlink (linux/netfilter/nfnetlink_conntrack.h) on a plain socket.

@@ -35,8 +35,8 @@ class NodeView:
 
 @dataclass(frozen=True, slots=True)
 class Backends:
-    """The endpoints of a port: `everywhere` for a traffic policy of Cluster, `local` for Local. Those in `serving` may
-    go on answering the flows that they have. `machine` is `local` for load balancers, which know only machines."""
+    """The endpoints of a port: `everywhere` for a traffic policy of Cluster, `local` for Local. Those in `serving` keep
+    their existing flows. `machine` is `local` for load balancers, which know only machines."""
 
     everywhere: tuple[Endpoint, ...]
     local: tuple[Endpoint, ...]

@@ -1,4 +1,4 @@
-"""Reports whether this node forwards Services as they are now: kube-proxy's /healthz and /livez (port 10256), with its
+"""Reports whether this node has up-to-date rules for Services: kube-proxy's /healthz and /livez (port 10256), with its
 JSON."""
 
 import json

@@ -34,7 +34,7 @@ class Checked:
 
 
 class CompiledServices:
-    """Compiles each Service by itself, so that a bug of ours in dealing with one leaves the others as they are."""
+    """Compiles each Service by itself, so that an internal error with one does not affect the others."""
 
     def __init__(self, cache: Cache, config: RuleConfig) -> None:
         self.services = cache.informer(SERVICE)

@@ -1,8 +1,8 @@
-"""Connections to ports that only have addresses inside the cluster: most ports of most clusters.
+"""The shared rules for Service ports that have only cluster IPs, which are most ports of most clusters.
 
 They share a map for each protocol, endpoints by destination and number, and a chain for each count of endpoints. So a
-changed endpoint changes elements of a map. After a change of rules the kernel would look at the chains of all Services,
-and `nft` would read them first.
+changed endpoint changes elements of a map. After a change of rules the kernel would validate the chains of all
+Services, and `nft` would read them first.
 """
 
 from collections.abc import Collection, Sequence

@@ -164,12 +164,13 @@ def _endpoints(family: IPFamily) -> str:
 
 
 def _intruders(family: IPFamily) -> str:
-    """Drops packets that the kernel would believe. The cheapest condition comes first, since every packet passes it."""
+    """Drops packets that the kernel would wrongly trust. The cheapest condition comes first, since every packet passes
+    it."""
     if family is IPV4:
         return 'ip daddr 127.0.0.0/8 iifname != "lo" drop'
     return f'icmpv6 type nd-router-advert iifname "{POD_BRIDGE}" drop'
 
 
 def _reset(family: IPFamily) -> str:
-    """Linux looks at an ICMPv6 message only after it has sent its first packet again, a second later."""
+    """Linux handles an ICMPv6 message only after it has sent its first packet again, a second later."""
     return "" if family is IPV4 else "    meta l4proto tcp reject with tcp reset\n"

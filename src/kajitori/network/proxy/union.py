@@ -1,4 +1,5 @@
-"""The rules of all Services as one ruleset, updated by parts: a change costs what it touches, not what there is.
+"""The rules of all Services as one ruleset, updated incrementally: the cost of a change does not depend on the number
+of Services.
 
 If two Services claim the same key of a map, the first by name gets it, as in `ruleset.merge`.
 """
@@ -47,7 +48,8 @@ class _Claims(Generic[Value]):
 
 
 class _Queue(Generic[Value]):
-    """Claims of which the first owner's can be taken. All Services may share a key, so nothing looks at each claim."""
+    """Claims of which the first owner's can be taken. All Services may share a key, so nothing iterates over the
+    claims."""
 
     def __init__(self) -> None:
         self.claims: dict[Any, Value] = {}

@@ -54,7 +54,7 @@ class Changes:
         """Call `sync` at once and after every change, until cancelled. After a failure call `failed`, and try again as
         `retry` allows.
 
-        Every exception of `sync` counts as a failure, so that neither a full disk nor a bug of ours ends the loop.
+        Every exception of `sync` counts as a failure, so that neither a full disk nor an internal error ends the loop.
         """
         failures = 0
         self.mark()

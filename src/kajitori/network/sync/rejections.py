@@ -12,7 +12,7 @@ RETRY = Backoff(initial_s=30.0, max_s=3600.0)
 
 Spec = TypeVar("Spec")
 FindRefused = Callable[[Collection[ObjectKey]], Awaitable[Mapping[ObjectKey, str]]]
-"""Returns those of these objects whose wishes are rejected, with the reasons."""
+"""Returns those of these objects whose specs are rejected, with the reasons."""
 
 
 @dataclass(slots=True)
@@ -24,18 +24,18 @@ class _Refusal(Generic[Spec]):
 
 
 class Refusals(Generic[Spec]):
-    """A wish is the content that an object asks for, in any form that can be compared. Bounded by the objects that
+    """A spec is the desired content of an object, in any form that can be compared. Bounded by the objects that
     exist."""
 
     def __init__(self) -> None:
         self._found: dict[ObjectKey, _Refusal[Spec]] = {}
 
     def left_out(self, wishes: Mapping[ObjectKey, Spec]) -> set[ObjectKey]:
-        """The wishes that are not to be granted now. Rejections of objects that have changed or gone are forgotten."""
+        """The specs that must not be applied now. Rejections of objects that have changed or gone are forgotten."""
         return {key for key in tuple(self._found) if self.holds(key, wishes.get(key))}
 
     def holds(self, key: ObjectKey, wish: Spec | None) -> bool:
-        """Whether this wish is not to be granted now. The rejection of one that has changed or gone is forgotten."""
+        """Whether this spec must not be applied now. The rejection of one that has changed or gone is forgotten."""
         found = self._found.get(key)
         if found is not None and found.wish != wish:
             del self._found[key]

@@ -1,4 +1,4 @@
-"""Topology spread constraints: matching pods even between the domains of a label (KEP-895)."""
+"""Topology spread constraints: spreads matching pods evenly over the domains of a label (KEP-895)."""
 
 from collections import Counter
 from collections.abc import Sequence

@@ -1,5 +1,4 @@
-"""`kajitori token` makes the join command by which another machine joins, and lists or deletes the tokens in such
-lines.
+"""`kajitori token` creates the join command for another machine, and lists or deletes bootstrap tokens.
 
 The Secrets have kubeadm's form, so `kubeadm join` and `kubeadm token` work with them too.
 """

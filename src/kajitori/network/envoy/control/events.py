@@ -27,7 +27,8 @@ class NoticeEvents:
         self._notices = Notices()
 
     def report(self, notices: Iterable[Notice]) -> float | None:
-        """Tell what has lasted. Returns the seconds after which to call this again."""
+        """Report the problems that have outlasted the grace period. Returns the seconds after which to call this
+        again."""
         due, ask_again_s = self._notices.update(notices, self._clock.monotonic())
         for notice in due:
             logger.warning("%s %s: %s", notice.kind, notice.owner, notice.message)

@@ -1,4 +1,4 @@
-"""Where the cluster's other machines serve Ingresses: each says so in the annotation SERVES_INGRESS of its Node."""
+"""The addresses at which other machines serve Ingresses, from the annotation SERVES_INGRESS of their Nodes."""
 
 from collections.abc import Callable, Iterable
 from ipaddress import ip_address

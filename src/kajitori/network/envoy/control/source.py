@@ -1,4 +1,4 @@
-"""Another source of resources for the Envoy that serves Ingresses: the Gateway API."""
+"""The interface through which the Gateway API adds resources to the Envoy that serves Ingresses."""
 
 from collections.abc import Callable, Collection, Mapping, Set
 from typing import Protocol

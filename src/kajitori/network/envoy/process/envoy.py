@@ -36,7 +36,7 @@ _READY_TIMEOUT_S = 120.0
 """Envoy needs a second for each thousand Services."""
 _STOP_TIMEOUT_S = 5.0
 _FINISH_S = 5.0
-"""How long an Envoy that is replaced goes on with requests. WebSockets would last for ever."""
+"""How long a replaced Envoy drains its requests. WebSockets would last for ever."""
 _POLL_S = 0.02
 _CONNECTIONS_MAX = 50_000
 _WORKERS_MAX = 4

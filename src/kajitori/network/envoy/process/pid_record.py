@@ -1,4 +1,4 @@
-"""The Envoy processes of a directory, on record so that a later agent finds them."""
+"""Records the Envoy processes of a directory, so that a later agent can adopt them."""
 
 import contextlib
 import json

@@ -1,4 +1,4 @@
-"""The access log: a file in the combined format, which Envoy writes and we keep small."""
+"""The access log: a file in the combined format, which Envoy writes and the agent rotates."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Canaries: Ingresses that take a part of another one's requests, as ingress-nginx has it.
+"""Canary Ingresses, which get a share of another Ingress's requests, as in ingress-nginx.
 
 The other Ingress has a rule for the same host and path. A header decides first, then a cookie, then the weight.
 """

@@ -1,4 +1,4 @@
-"""CORS as ingress-nginx has it.
+"""CORS, with the semantics of ingress-nginx.
 
 The origin `*` is sent as it is, which makes browsers reject responses to requests with credentials. Only an origin that
 the Ingress names is echoed.

@@ -167,7 +167,8 @@ def _access(settings: Settings) -> Resource:
 
 
 def _gate(settings: Settings) -> Resource:
-    """Envoy goes on with a request whose script fails, so access depends on the mark that the script sets last."""
+    """Envoy continues to process a request whose script fails, so access depends on the mark that the script sets
+    last."""
     conditions: list[Resource] = [{"sourced_metadata": {"metadata_matcher": _ADMITTED}}]
     if settings.client_auth and (pattern := settings.client_auth.subject_pattern):
         subject = {"name": "ssl-client-subject-dn", "string_match": {"safe_regex": {"regex": f".*(?:{pattern}).*"}}}

@@ -47,7 +47,7 @@ class Lookup:
     slices: Callable[[ObjectKey], Iterable[Object]]
     secret: Callable[[ObjectKey], Object | None]
     why_missing: Callable[[ObjectKey], str] = lambda _: MISSING
-    """Tells why `secret` finds nothing."""
+    """Explains why `secret` finds nothing."""
     certificates: dict[ObjectKey, tuple[str, Certificate | str]] = field(default_factory=dict)
     """Certificates read before, with the resource version of the Secret: reading one takes half a millisecond."""
     config_map: Callable[[ObjectKey], Object | None] = lambda _: None

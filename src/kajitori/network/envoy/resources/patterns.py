@@ -1,8 +1,8 @@
 """Turns paths of an Ingress into patterns for Envoy, which uses RE2's syntax.
 
 As in ingress-nginx, a path becomes a pattern when the Ingress asks for `use-regex` or a `rewrite-target`. It is
-compared without regard to case, and a request's path may go on after its end. The target replaces the whole path, and
-may refer to the pattern's groups ($1).
+compared without regard to case, and a request's path may continue after its end. The target replaces the whole path,
+and may refer to the pattern's groups ($1).
 """
 
 import re
@@ -48,8 +48,8 @@ def fault_in(expression: str) -> str:
 
 @lru_cache(maxsize=1 << 14)
 def _check(expression: str) -> tuple[str, int]:
-    """The fault of a pattern, and the number of its groups. They are remembered, because compiling a pattern takes
-    longer than all other work on a path, and a change of one Ingress looks at all of them."""
+    """The fault of a pattern, and the number of its groups. They are cached, because compiling a pattern takes longer
+    than all other work on a path, and a change of one Ingress checks all of them."""
     import re2
 
     options = re2.Options()

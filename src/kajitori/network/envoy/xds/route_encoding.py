@@ -34,7 +34,7 @@ class RouteEncoder:
         self._spare: dict[str, _Host] = {}
 
     def keep(self, names: Collection[str]) -> None:
-        """Forget other configurations. Their hosts stay until the next call: most go on in a part with another name."""
+        """Forget other configurations. Their hosts stay until the next call: most move to a part with another name."""
         gone = [self._hosts.pop(name) for name in list(self._hosts) if name not in names]
         self._spare = {name: host for hosts in gone for name, host in hosts.items()}
 

@@ -27,7 +27,7 @@ def is_for_a_controller(name: str) -> bool:
 
 
 def may_restrict_access(name: str, value: str) -> bool:
-    """Judges by the words in the name, because controllers keep adding annotations."""
+    """Decides by the words in the name, because controllers keep adding annotations."""
     name = name.lower()
     return bool(_ACCESS_CONTROL.search(name)) and not _NOT_ACCESS_CONTROL.search(name) and not values.is_off(value)
 
