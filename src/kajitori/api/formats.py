@@ -15,6 +15,7 @@ SUBDOMAIN = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z
 _DNS_1035 = re.compile(r"[a-z]([-a-z0-9]*[a-z0-9])?", re.ASCII)
 _WILDCARD = re.compile(r"\*\." + SUBDOMAIN.pattern, re.ASCII)
 _PORT_CHARACTERS = re.compile(r"[-a-z0-9]+", re.ASCII)
+_LETTER = re.compile("[a-z]")
 _CONFIG_KEY = re.compile(r"[-._a-zA-Z0-9]+", re.ASCII)
 _HEADER = re.compile(r"[-A-Za-z0-9]+", re.ASCII)
 _ENV_NAME = re.compile(r"[ -<>-~]+")
@@ -80,6 +81,8 @@ header_errors = by_pattern(_HEADER, _HEADER_RULE, 1 << 30)
 
 def label_errors(text: str) -> list[str]:
     """A label of DNS. If only dots are wrong with a name, the error says so."""
+    if len(text) <= 63 and LABEL.fullmatch(text):
+        return []
     errors = list(_label_errors(text))
     if errors and errors[-1] is LABEL_RULE and SUBDOMAIN.fullmatch(text):
         errors[-1] = "must not contain dots"
@@ -98,7 +101,7 @@ def port_name_errors(text: str) -> list[str]:
     errors = ["must be no more than 15 characters"] if len(text) > 15 else []
     if not _PORT_CHARACTERS.fullmatch(text):
         errors.append("must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)")
-    if not re.search("[a-z]", text):
+    if not _LETTER.search(text):
         errors.append("must contain at least one letter (a-z)")
     if "--" in text:
         errors.append("must not contain consecutive hyphens")

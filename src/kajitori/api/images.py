@@ -13,6 +13,7 @@ _REFERENCE = re.compile(
     re.ASCII,
 )
 
+_REGISTRY_MARKS = frozenset(".:[")
 _IDENTIFIER = re.compile("[a-f0-9]{64}")
 """The form of an image's id, which cannot be a name."""
 
@@ -37,7 +38,7 @@ def full_repository(name: str) -> str:
     """`notes` -> `docker.io/library/notes`: a repository with the registry and the folder that a short name leaves out.
     Only a registry may have capital letters, so a first part with some is one."""
     first, slash, rest = name.partition("/")
-    is_registry = slash and (first == "localhost" or any(mark in first for mark in ".:[") or first != first.lower())
+    is_registry = slash and (first == "localhost" or not _REGISTRY_MARKS.isdisjoint(first) or first != first.lower())
     registry, path = (first, rest) if is_registry else ("docker.io", name)
     if registry not in ("docker.io", "index.docker.io"):
         return f"{registry}/{path}"

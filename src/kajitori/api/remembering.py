@@ -64,29 +64,3 @@ def remembering_valid(
         return found_in
 
     return decorate
-
-
-def remembering_outcome(
-    entries_max: int, bytes_max: int
-) -> Callable[[Callable[[Object], None]], Callable[[Object], Object]]:
-    """Remember the outcome of a function that changes its document in place and depends on nothing else. The new
-    function returns the outcome, which belongs to the caller and may be another document than the given one."""
-
-    def decorate(change: Callable[[Object], None]) -> Callable[[Object], Object]:
-        outcomes: dict[bytes, bytes] = {}
-
-        @wraps(change)
-        def outcome_of(document: Object) -> Object:
-            encoded = orjson.dumps(document)
-            known = outcomes.get(encoded)
-            if known is not None:
-                outcome: Object = orjson.loads(known)
-                return outcome
-            change(document)
-            if len(encoded) <= bytes_max:
-                keep(outcomes, encoded, orjson.dumps(document), entries_max)
-            return document
-
-        return outcome_of
-
-    return decorate

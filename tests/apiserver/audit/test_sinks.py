@@ -3,7 +3,6 @@
 import asyncio
 import gzip
 from contextlib import nullcontext
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -120,8 +119,8 @@ def test_file_sink_truncates_a_large_event(tmp_path: Path, blocking: bool) -> No
         if blocking:
             sink = BlockingFile(file, json_line, clock, strict=True, limits=limits)
         assert sink.put(entry(1, orjson.dumps({"x": "y" * 700})))
-        facts = replace(entry(2).facts, uri="/" + "u" * 700)
-        assert sink.put(replace(entry(2), facts=facts))
+        facts = entry(2).facts._replace(uri="/" + "u" * 700)
+        assert sink.put(entry(2)._replace(facts=facts))
         await sink.close()
         assert sink.losses.count == 1
 

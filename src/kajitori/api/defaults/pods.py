@@ -8,7 +8,6 @@ from kajitori.api.defaults.volumes import default_field_reference, default_volum
 from kajitori.api.images import default_pull_policy
 from kajitori.api.meta import Object
 from kajitori.api.pods import containers_of, needed_together, qos_class
-from kajitori.api.remembering import remembering_outcome
 
 _CONTAINER_LISTS = ("initContainers", "containers")
 _POD_LEVEL, _HUGE_PAGES = ("cpu", "memory"), "hugepages-"
@@ -31,25 +30,12 @@ def default_pod_spec(spec: Object) -> None:
 
 def default_pod_template(template: Object) -> None:
     part(template, "metadata")
-    template["spec"] = _of_template(part(template, "spec"))
-
-
-@remembering_outcome(entries_max=512, bytes_max=8192)
-def _of_template(spec: Object) -> None:
-    default_pod_spec(spec)
+    default_pod_spec(part(template, "spec"))
 
 
 def default_pod(pod: Object) -> None:
     """Sets the defaults of a pod, which gets more than a template: requests from limits, host ports, service links."""
     spec = part(pod, "spec")
-    if node := spec.get("nodeName"):  # pods that differ only in their node share one cached result
-        pod["spec"] = {**_of_pod({**spec, "nodeName": "node"}), "nodeName": node}
-    else:
-        pod["spec"] = _of_pod(spec)
-
-
-@remembering_outcome(entries_max=512, bytes_max=8192)
-def _of_pod(spec: Object) -> None:
     default_pod_spec(spec)
     if spec["terminationGracePeriodSeconds"] < 0:
         spec["terminationGracePeriodSeconds"] = 1
@@ -96,24 +82,21 @@ def _drop_empty_overhead(pod: Object) -> None:
 def _default_container(container: Object) -> None:
     if lifecycle := container.get("lifecycle"):
         lifecycle.pop("stopSignal", None)  # disabled in v1.36
-    fill_zero(
-        container,
-        imagePullPolicy=default_pull_policy(container.get("image") or ""),
-        terminationMessagePath="/dev/termination-log",
-        terminationMessagePolicy="File",
-    )
+        for hook in ("postStart", "preStop"):
+            _default_http_action((lifecycle.get(hook) or {}).get("httpGet"))
+    if not container.get("imagePullPolicy"):
+        container["imagePullPolicy"] = default_pull_policy(container.get("image") or "")
+    fill_zero(container, terminationMessagePath="/dev/termination-log", terminationMessagePolicy="File")
     fill(container, resources={})
     round_amounts(container["resources"], "limits", "requests")
     for port in each(container, "ports"):
         fill_zero(port, protocol="TCP")
     for variable in each(container, "env"):
-        _default_env_source(variable.get("valueFrom") or {})
+        if source := variable.get("valueFrom"):
+            _default_env_source(source)
     for name in ("livenessProbe", "readinessProbe", "startupProbe"):
         if (probe := container.get(name)) is not None:
             _default_probe(probe)
-    lifecycle = container.get("lifecycle") or {}
-    for hook in ("postStart", "preStop"):
-        _default_http_action((lifecycle.get(hook) or {}).get("httpGet"))
 
 
 def _default_env_source(source: Object) -> None:

@@ -10,8 +10,6 @@ from dataclasses import dataclass, field
 from operator import itemgetter
 from typing import Any, Final
 
-import orjson
-
 from kajitori.api.meta import Object
 from kajitori.api.patch.field_sets import LEAF, FieldSet, Path, from_fields_v1, key_of, united, value_of
 from kajitori.api.patch.field_sets import field as field_element
@@ -68,8 +66,9 @@ def element_of(node: Node, item: Any, path: Path = ()) -> str:
     if not isinstance(item, dict):
         what = "a null element" if item is None else "non-map elements"
         raise InvalidList(f"associative list with keys may not have {what}")
-    if len(node.list_keys) == 1 and type(text := item.get(name := node.list_keys[0])) is str:
-        return "k:" + orjson.dumps({name: text}).decode()  # the usual key needs no normalization
+    text = item.get(node.list_keys[0]) if node.key_prefix else None
+    if type(text) is str and text.isprintable() and '"' not in text and "\\" not in text:  # JSON escapes nothing
+        return f'{node.key_prefix}{text}"}}'
     keys: Object = {}
     defaults = _element(node).key_defaults
     for name in node.list_keys:
@@ -163,14 +162,13 @@ def _compare(node: Node, old: Any, new: Any, path: Path, found: Comparison) -> N
     if old == new and type(old) is type(new):
         return
     one = new if old is None else old
-    both_empty = not _has_items(old) and not _has_items(new)
-    if _is_map(node, one) and not node.atomic and not both_empty:
+    if not _has_items(old) and not _has_items(new):
+        found.modified.add(path)
+    elif _is_map(node, one) and not node.atomic:
         for name, before, after in _pairs(node, old, new):
             _compare(child_of(node, name), before, after, (*path, field_element(name)), found)
-    elif _is_list(node, one) and not _atomic_list(node) and not both_empty:
-        before_items, after_items = _items(node, old), _items(node, new)
-        for name in before_items | after_items:
-            before, after = before_items.get(name, MISSING), after_items.get(name, MISSING)
+    elif _is_list(node, one) and not _atomic_list(node):
+        for name, before, after in _differing(_items(node, old), _items(node, new)):
             _compare(_element(node), before, after, (*path, name), found)
     else:
         found.modified.add(path)
@@ -181,9 +179,12 @@ def _has_items(value: Any) -> bool:
 
 
 def _pairs(node: Node, old: Any, new: Any) -> list[tuple[str, Any, Any]]:
-    """The children of two maps, without those that are plainly equal. In an existing map, an absent field counts as
-    null if Go always writes it."""
-    before, after = _children(node, old), _children(node, new)
+    """The differing children of two maps. In an existing map, an absent field counts as null if Go always writes it."""
+    return _differing(_children(node, old), _children(node, new))
+
+
+def _differing(before: Object, after: Object) -> list[tuple[str, Any, Any]]:
+    """Each name with its two values, unless they are plainly equal."""
     pairs = [
         (name, was, value)
         for name, value in after.items()
@@ -218,8 +219,7 @@ def changed_fields(node: Node, old: Any, new: Any, removed: list[str] | None = N
     if is_map:
         pairs = _pairs(node, old, new)
     elif _is_list(node, one) and not _atomic_list(node):
-        olds, news = _items(node, old), _items(node, new)
-        pairs = [(name, olds.get(name, MISSING), news.get(name, MISSING)) for name in olds | news]
+        pairs = _differing(_items(node, old), _items(node, new))
     else:
         return {}
     found: Object = {}
@@ -290,8 +290,10 @@ def _merge_lists(node: Node, live: list[Any], config: list[Any]) -> list[Any]:
     old places."""
     ours, theirs = _items(node, live), _items(node, config)
     left, right = list(ours), list(theirs)
-    shared = deque(name for name in right if name in ours)
     element = _element(node)
+    if left == right:
+        return [merge(element, ours[name], theirs[name]) for name in left]
+    shared = deque(name for name in right if name in ours)
     result: list[Any] = []
     done: set[str] = set()
     at_left = at_right = 0

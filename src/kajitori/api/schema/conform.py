@@ -9,7 +9,10 @@ import re
 from base64 import b64encode
 from collections.abc import Sequence
 from copy import deepcopy
+from functools import cache
 from typing import Any
+
+import orjson
 
 from kajitori.api.meta import Object
 from kajitori.api.remembering import identical
@@ -138,23 +141,27 @@ def _conform_custom(resource: Resource, schema: Object, obj: Object, stored: Obj
             raise decode_errors.refuse(resource.kind, resource.version, error.why, error.conversion) from None
     unknown.sort()  # upstream sorts the unknown fields of metadata, of the rest and of embedded objects separately
     inside: list[Object] = []
-    unknown += sorted(structural.prune(schema, obj, inside))
+    same = [name for name, value in obj.items() if value and identical(value, stored.get(name))]
+    unknown += sorted(structural.prune(schema, obj, inside, same))
     if inside:
         try:
             unknown += coerce(schema, obj, conform_definition)
         except ValueError as error:
             raise decode_errors.refuse(resource.kind, resource.version, str(error)) from None
     if not keep_nulls:
-        structural.drop_nulls(schema, obj)
+        structural.drop_nulls(schema, obj, same)
     return unknown
 
 
 def empty_object(resource: Resource) -> Object:
     """The document that Go writes for an empty object of the kind. A create starts from it."""
     made: Object = {"apiVersion": resource.api_version, "kind": resource.kind}
-    if resource.schema is None:
-        _struct(node_of(resource.definition), made, None, [])
-    return made
+    return made | orjson.loads(_empty_json(resource.definition)) if resource.schema is None else made
+
+
+@cache
+def _empty_json(definition: str) -> bytes:
+    return orjson.dumps(_empty(node_of(definition)))
 
 
 def fill(definition: str, obj: Object) -> None:
@@ -228,9 +235,10 @@ def _list(node: Node, value: Any, at: Place, unknown: list[str], stored: Sequenc
         old = stored[index] if index < len(stored) else None
         if type(item) is element.plain or (old and identical(item, old)):
             continue
-        new = _absent(element) if item is None else _value(element, item, (at, index, ""), unknown, old)
-        if new is not item:
-            value[index] = new
+        if type(item) is dict and element.kind == STRUCT:
+            _struct(element, item, (at, index, ""), unknown, old)
+        else:
+            value[index] = _absent(element) if item is None else _value(element, item, (at, index, ""), unknown, old)
     return value
 
 

@@ -7,6 +7,8 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Any
 
+import orjson
+
 from kajitori.api.meta import Object
 from kajitori.api.schema.definitions import definitions, go_shapes, reference, type_of
 
@@ -84,8 +86,11 @@ class Node:
     preserve_unknown: bool = False
     plain: type | None = field(init=False)
     """The Python type of which every value is valid here, if there is one. Walks skip such values without a call."""
+    key_prefix: str = field(init=False)
+    """For a list with one key, the fieldsV1 element of an item up to the key's text: `k:{"name":"`."""
 
     def __post_init__(self) -> None:
+        self.key_prefix = f'k:{{{orjson.dumps(self.list_keys[0]).decode()}:"' if len(self.list_keys) == 1 else ""
         self.plain = _PLAIN.get(self.kind)
 
     def child(self, name: str) -> "Node | None":

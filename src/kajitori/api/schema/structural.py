@@ -5,6 +5,7 @@ extensions: preserve-unknown-fields, embedded-resource, int-or-string, list-type
 """
 
 from collections import OrderedDict
+from collections.abc import Collection
 from typing import Any
 
 from kajitori.api.meta import Object
@@ -17,15 +18,16 @@ OBJECT_META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
 _PRESERVE, EMBEDDED = "x-kubernetes-preserve-unknown-fields", "x-kubernetes-embedded-resource"
 _SCALARS = {"boolean": nodes.BOOL, "integer": nodes.INT64, "number": nodes.FLOAT}
 _CONTAINERS = frozenset((dict, list))
+_NOT_NULL = frozenset((str, int, float, bool))
 _OF_OBJECTS = frozenset(("apiVersion", "kind", "metadata"))
 _TEXTS = {"byte": nodes.BYTES, "date-time": nodes.TIME}
 
 
-def prune(schema: Object, obj: Object, inside: list[Object] | None = None) -> list[str]:
+def prune(schema: Object, obj: Object, inside: list[Object] | None = None, skipped: Collection[str] = ()) -> list[str]:
     """Removes fields that the schema does not specify, in place, and returns their paths. It does not check metadata.
-    Embedded objects are appended to `inside`."""
+    Embedded objects are appended to `inside`. The top-level fields in `skipped` stay as they are."""
     unknown: list[str] = []
-    _prune_object(schema, obj, None, unknown, [] if inside is None else inside, resource=True)
+    _prune_object(schema, obj, None, unknown, [] if inside is None else inside, _OF_OBJECTS.union(skipped))
     return unknown
 
 
@@ -36,47 +38,46 @@ def prune_value(schema: Object, value: Any) -> list[str]:
     return unknown
 
 
-def _prune(schema: Object | None, value: Any, at: Place, unknown: list[str], inside: list[Object]) -> None:
-    if schema is None:
-        return
+def _prune(schema: Object, value: Any, at: Place, unknown: list[str], inside: list[Object]) -> None:
     if isinstance(value, dict):
-        embedded = schema.get(EMBEDDED, False)
-        if embedded:
+        if embedded := schema.get(EMBEDDED):
             inside.append(value)
-        _prune_object(schema, value, at, unknown, inside, resource=embedded)
+        _prune_object(schema, value, at, unknown, inside, _OF_OBJECTS if embedded else ())
     elif isinstance(value, list):
         items = schema.get("items")
-        if not isinstance(items, dict):
-            items = None if schema.get(_PRESERVE) else {}
-        for index, item in enumerate(value):
-            if type(item) in _CONTAINERS:
-                _prune(items, item, (at, index, ""), unknown, inside)
+        if isinstance(items, dict) or not schema.get(_PRESERVE):
+            for index, item in enumerate(value):
+                if type(item) in _CONTAINERS:
+                    _prune(items if isinstance(items, dict) else {}, item, (at, index, ""), unknown, inside)
 
 
 def _prune_object(
-    schema: Object, obj: Object, at: Place | None, unknown: list[str], inside: list[Object], *, resource: bool
+    schema: Object, obj: Object, at: Place | None, unknown: list[str], inside: list[Object], skipped: Collection[str]
 ) -> None:
     properties: Object = schema.get("properties") or {}
     values = schema.get("additionalProperties")
-    for key, value in list(obj.items()):
-        child = properties.get(key, values)
-        if resource and key in _OF_OBJECTS:
+    undeclared = []
+    for key, value in obj.items():
+        if key in skipped:
             continue
-        if child is None:
+        if values is None and key not in properties:
             if not schema.get(_PRESERVE):
                 add_path(unknown, (at, key, ""))
-                del obj[key]
+                undeclared.append(key)
         elif type(value) in _CONTAINERS:
+            child = properties.get(key, values)
             # `true` allows any key but specifies no fields for objects in it, so upstream empties them.
             _prune(child if isinstance(child, dict) else {}, value, (at, key, ""), unknown, inside)
+    for key in undeclared:
+        del obj[key]
 
 
-def drop_nulls(schema: Object, obj: Any) -> None:
+def drop_nulls(schema: Object, obj: Any, skipped: Collection[str] = ()) -> None:
     """Removes nulls that the schema does not allow, in place: they count as absent. Those with a default are left to
     `Defaults`."""
     if isinstance(obj, dict):
         for key, value in list(obj.items()):
-            if value is not None and type(value) not in _CONTAINERS:
+            if type(value) in _NOT_NULL or key in skipped:
                 continue
             child = (schema.get("properties") or {}).get(key, schema.get("additionalProperties"))
             if not isinstance(child, dict):

@@ -1,7 +1,7 @@
 """Small checks that all families of kinds share. Each error has a path such as `spec.ports[0]`."""
 
-import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 from kajitori.api.field_errors import FieldError, duplicate, forbidden, invalid, required, too_long, too_many
@@ -9,31 +9,36 @@ from kajitori.api.formats import HTTP_PATH, PORT_RANGE, Format, percent_errors, 
 from kajitori.api.meta import Object
 from kajitori.api.selectors import label_key_errors, label_value_errors
 
-Errors = Iterator[FieldError]
+Errors = Iterable[FieldError]
+"""Most checks are generators, so that a validation can stop when the response is full. The small ones that run for
+every field return their result instead, because a generator costs more than such a check."""
 
 IMMUTABLE = "field is immutable"
 INT32_MAX = 2**31 - 1
 _DRIVER_NAME_BYTES_MAX = 63
 
 
-def each(obj: Object, key: str, path: str) -> Iterator[tuple[Object, str]]:
+def each(obj: Object, key: str, path: str) -> Iterable[tuple[Object, str]]:
     """The objects of a list that may be absent, each with its path."""
-    name = key.rpartition(".")[2]
-    for index, item in enumerate(obj.get(name) or ()):
-        yield item, f"{path}.{key}[{index}]"
+    items = obj.get(key.rpartition(".")[2] if "." in key else key)
+    return _with_paths(items, f"{path}.{key}") if items else ()
+
+
+def _with_paths(items: Iterable[Object], path: str) -> Iterator[tuple[Object, str]]:
+    for index, item in enumerate(items):
+        yield item, f"{path}[{index}]"
 
 
 def must(path: str, value: Any, problems: Iterable[str]) -> Errors:
     """An `invalid` error for each problem of a value."""
-    return (invalid(path, value, problem) for problem in problems)
+    return map(partial(invalid, path, value), problems) if problems else ()
 
 
 def must_be_given(path: str, value: Any, form: Format | None = None, detail: str = "") -> Errors:
     """Requires a non-empty text, which must have the given format, if any."""
     if not value:
-        yield required(path, detail)
-    elif form is not None:
-        yield from must(path, value, form(value))
+        return [required(path, detail)]
+    return must(path, value, form(value)) if form is not None else ()
 
 
 def domain_prefixed_path(path: str, text: str) -> Errors:
@@ -51,14 +56,12 @@ def domain_prefixed_path(path: str, text: str) -> Errors:
 
 def when_given(path: str, value: Any, form: Format) -> Errors:
     """For a field where an empty text means the same as none."""
-    if value:
-        yield from must(path, value, form(value))
+    return must(path, value, form(value)) if value else ()
 
 
 def when_present(path: str, value: Any, form: Format) -> Errors:
     """For a field where an empty text is a value, and mostly a wrong one."""
-    if value is not None:
-        yield from must(path, value, form(value))
+    return must(path, value, form(value)) if value is not None else ()
 
 
 def unsupported(path: str, value: Any, supported: Iterable[str]) -> FieldError:
@@ -68,40 +71,33 @@ def unsupported(path: str, value: Any, supported: Iterable[str]) -> FieldError:
 
 
 def one_of(path: str, value: Any, supported: Sequence[str]) -> Errors:
-    if value not in supported:
-        yield unsupported(path, value if value is not None else "", supported)
+    return () if value in supported else [unsupported(path, value if value is not None else "", supported)]
 
 
 def optional_one_of(path: str, value: Any, supported: Sequence[str]) -> Errors:
-    if value is not None:
-        yield from one_of(path, value, supported)
+    return () if value is None else one_of(path, value, supported)
 
 
 def not_negative(path: str, value: int | None) -> Errors:
-    if value is not None and value < 0:
-        yield invalid(path, value, "must be greater than or equal to 0")
+    return () if value is None or value >= 0 else [invalid(path, value, "must be greater than or equal to 0")]
 
 
 def positive(path: str, value: int | None, detail: str = "must be greater than zero") -> Errors:
-    if value is not None and value <= 0:
-        yield invalid(path, value, detail)
+    return () if value is None or value > 0 else [invalid(path, value, detail)]
 
 
 def within(path: str, value: int | None, least: int, most: int) -> Errors:
-    if value is not None and not least <= value <= most:
-        yield invalid(path, value, f"must be between {least} and {most}, inclusive")
+    if value is None or least <= value <= most:
+        return ()
+    return [invalid(path, value, f"must be between {least} and {most}, inclusive")]
 
 
 def port_number(path: str, value: int) -> Errors:
-    if not 1 <= value <= 65535:
-        yield invalid(path, value, PORT_RANGE)
+    return () if 1 <= value <= 65535 else [invalid(path, value, PORT_RANGE)]
 
 
 def port_number_or_name(path: str, value: int | str) -> Errors:
-    if isinstance(value, int):
-        yield from port_number(path, value)
-    else:
-        yield from must(path, value, port_name_errors(value))
+    return port_number(path, value) if isinstance(value, int) else must(path, value, port_name_errors(value))
 
 
 def amount_or_percent(path: str, value: int | str | None) -> Errors:
@@ -199,8 +195,7 @@ def relative_path(path: str, value: str) -> Errors:
 
 
 def no_backsteps(path: str, value: str) -> Errors:
-    if ".." in re.split("/", value):
-        yield invalid(path, value, "must not contain '..'")
+    return [invalid(path, value, "must not contain '..'")] if ".." in value.split("/") else ()
 
 
 def keeps_spec(new: Object, old: Object) -> bool:

@@ -62,9 +62,11 @@ def main_containers(path: str, containers: Sequence[Object], context: PodContext
         at = f"{path}[{index}]"
         yield from _common(at, container, context)
         yield from _unique_name(at, container, context)
-        yield from _lifecycle(f"{at}.lifecycle", container.get("lifecycle"), context)
+        if "lifecycle" in container:
+            yield from _lifecycle(f"{at}.lifecycle", container["lifecycle"], context)
         yield from _probes(at, container, context)
-        yield from _restart_rules(at, container)
+        if "restartPolicy" in container or "restartPolicyRules" in container:
+            yield from _restart_rules(at, container)
     yield from _host_port_conflicts(path, containers)
 
 
@@ -137,10 +139,12 @@ def _common(path: str, container: Object, context: PodContext) -> Errors:
     yield from _ports(path, container)
     yield from _environment(path, container)
     yield from _mounts(path, container, context)
-    yield from _devices(path, container, context)
+    if "volumeDevices" in container:
+        yield from _devices(path, container, context)
     yield from one_of(f"{path}.imagePullPolicy", container.get("imagePullPolicy"), _PULL_POLICIES)
     yield from requirements(f"{path}.resources", container.get("resources"), context.claims)
-    yield from _resize_policy(path, container)
+    if "resizePolicy" in container:
+        yield from _resize_policy(path, container)
     yield from container_security(f"{path}.securityContext", container.get("securityContext"))
 
 
@@ -165,19 +169,20 @@ def _ports(path: str, container: Object) -> Errors:
 def _host_port_conflicts(path: str, containers: Sequence[Object], first: int = 0) -> Errors:
     def taken() -> Iterator[tuple[str, str]]:
         for index, container in enumerate(containers, first):
-            for port, at in each(container, "ports", f"{path}[{index}]"):
+            for number, port in enumerate(container.get("ports") or ()):
                 if port.get("hostPort"):
                     address = f"{port.get('protocol')}/{port.get('hostIP') or ''}/{port['hostPort']}"
-                    yield f"{at}.hostPort", address
+                    yield f"{path}[{index}].ports[{number}].hostPort", address
 
     yield from distinct(taken())
 
 
 def _environment(path: str, container: Object) -> Errors:
-    for variable, at in each(container, "env", path):
-        yield from must_be_given(f"{at}.name", variable.get("name"), env_name_errors)
+    for index, variable in enumerate(container.get("env") or ()):
+        if not (name := variable.get("name")) or env_name_errors(name):
+            yield from must_be_given(f"{path}.env[{index}].name", name, env_name_errors)
         if (source := variable.get("valueFrom")) is not None:
-            yield from _env_source(f"{at}.valueFrom", source, bool(variable.get("value")))
+            yield from _env_source(f"{path}.env[{index}].valueFrom", source, bool(variable.get("value")))
     for source, at in each(container, "envFrom", path):
         yield from when_given(f"{at}.prefix", source.get("prefix"), env_name_errors)
         given = [name for name in ("configMapRef", "secretRef") if source.get(name) is not None]
@@ -232,9 +237,9 @@ def _mounts(path: str, container: Object, context: PodContext) -> Errors:
         if mount_path in mounted:
             yield invalid(f"{at}.mountPath", mount_path, "must be unique")
         mounted.add(mount_path)
-        if any(device.get("name") == name for device in devices):
+        if devices and any(device.get("name") == name for device in devices):
             yield invalid(f"{at}.name", name, "must not already exist in volumeDevices")
-        if any(device.get("devicePath") == mount_path for device in devices):
+        if devices and any(device.get("devicePath") == mount_path for device in devices):
             yield invalid(f"{at}.mountPath", mount_path, "must not already exist as a path in volumeDevices")
         every = f"{path}.volumeMounts"  # upstream's paths lack the index
         if mount.get("subPath"):
@@ -245,7 +250,8 @@ def _mounts(path: str, container: Object, context: PodContext) -> Errors:
                     f"{at}.subPathExpr", mount["subPathExpr"], "subPathExpr and subPath are mutually exclusive"
                 )
             yield from relative_path(f"{every}.subPathExpr", mount["subPathExpr"])
-        yield from _propagation(every, mount, container)
+        if "mountPropagation" in mount or "recursiveReadOnly" in mount:
+            yield from _propagation(every, mount, container)
 
 
 def _propagation(every: str, mount: Object, container: Object) -> Errors:

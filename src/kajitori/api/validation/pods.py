@@ -121,7 +121,8 @@ def pod_spec(path: str, spec: Object, pod_name: str = "") -> Errors:
         grace_period_s=spec.get("terminationGracePeriodSeconds") or 0,
     )
     yield from volume_errors
-    yield from _claims(path, spec)
+    if "resourceClaims" in spec:
+        yield from _claims(path, spec)
     yield from main_containers(f"{path}.containers", spec.get("containers") or (), context)
     yield from init_containers(f"{path}.initContainers", spec.get("initContainers") or (), context)
     yield from ephemeral_containers(f"{path}.ephemeralContainers", spec.get("ephemeralContainers") or (), context)
@@ -130,8 +131,10 @@ def pod_spec(path: str, spec: Object, pod_name: str = "") -> Errors:
         yield from host_network_ports(path, spec)
     yield from one_of(f"{path}.restartPolicy", spec.get("restartPolicy"), RESTART_POLICIES)
     yield from one_of(f"{path}.dnsPolicy", spec.get("dnsPolicy"), _DNS_POLICIES)
-    yield from labels(f"{path}.nodeSelector", spec.get("nodeSelector"))
-    yield from _security_context(path, spec)
+    if "nodeSelector" in spec:
+        yield from labels(f"{path}.nodeSelector", spec["nodeSelector"])
+    if spec.get("securityContext") or spec.get("shareProcessNamespace"):
+        yield from _security_context(path, spec)
     yield from affinity(f"{path}.affinity", spec.get("affinity"))
     yield from _dns_config(path, spec)
     for gate, at in each(spec, "readinessGates", path):
@@ -172,11 +175,10 @@ def _env_files(path: str, spec: Object) -> Errors:
     volumes = {volume.get("name"): volume for volume in spec.get("volumes") or ()}
     for kind in ("initContainers", "containers", "ephemeralContainers"):
         for container, at in each(spec, kind, path):
-            for variable, place in each(container, "env", at):
-                reference = (variable.get("valueFrom") or {}).get("fileKeyRef")
-                if reference is None:
+            for index, variable in enumerate(container.get("env") or ()):
+                if not (source := variable.get("valueFrom")) or (reference := source.get("fileKeyRef")) is None:
                     continue
-                name, place = reference.get("volumeName") or "", f"{place}.valueFrom.fileKeyRef.volumeName"
+                name, place = reference.get("volumeName") or "", f"{at}.env[{index}].valueFrom.fileKeyRef.volumeName"
                 if name not in volumes:
                     yield not_found(place, name)
                 elif volumes[name].get("emptyDir") is None:

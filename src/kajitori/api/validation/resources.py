@@ -93,8 +93,7 @@ def resource_amount(path: str, name: str, quantity: str) -> Errors:
 
 
 def amount_not_negative(path: str, quantity: str) -> Errors:
-    if parse(quantity).nanos < 0:
-        yield invalid(path, quantity, "must be greater than or equal to 0")
+    return [invalid(path, quantity, "must be greater than or equal to 0")] if parse(quantity).nanos < 0 else ()
 
 
 def amount_positive(path: str, quantity: str) -> Errors:
@@ -108,16 +107,12 @@ def requirements(path: str, resources: Object | None, claims: frozenset[str] = f
     limits: Mapping[str, str] = resources.get("limits") or {}
     requests: Mapping[str, str] = resources.get("requests") or {}
     for name, quantity in limits.items():
-        at = f"{path}.limits[{name}]"
-        yield from container_resource_name(at, name)
-        yield from resource_amount(at, name, quantity)
+        yield from _container_resource(f"{path}.limits[{name}]", name, quantity)
     for name, quantity in requests.items():
-        at = f"{path}.requests[{name}]"
-        yield from container_resource_name(at, name)
-        yield from resource_amount(at, name, quantity)
+        yield from _container_resource(f"{path}.requests[{name}]", name, quantity)
         yield from _request_within_limit(path, name, quantity, limits)
     names = {*limits, *requests}
-    if any(n.startswith(_HUGE_PAGES) for n in names) and not names & {"cpu", "memory"}:
+    if names.isdisjoint(("cpu", "memory")) and any(n.startswith(_HUGE_PAGES) for n in names):
         yield forbidden(path, "HugePages require cpu or memory")
     seen: set[str] = set()
     for claim, at in each(resources, "claims", path):
@@ -136,6 +131,12 @@ def requirements(path: str, resources: Object | None, claims: frozenset[str] = f
             known = f": {', '.join(sorted(claims))}" if claims else " which is empty"
             detail = f"must be one of the names in pod.spec.resourceClaims{known}"
             yield FieldError("FieldValueNotFound", at, name, detail)
+
+
+def _container_resource(path: str, name: str, quantity: str) -> Errors:
+    if name in _CONTAINER_RESOURCES:
+        return amount_not_negative(path, quantity)
+    return [*container_resource_name(path, name), *resource_amount(path, name, quantity)]
 
 
 def is_pod_level(name: str) -> bool:

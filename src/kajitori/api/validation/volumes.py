@@ -58,8 +58,7 @@ _TOKEN_SECONDS_MIN, _TOKEN_SECONDS_MAX = 10 * 60, 1 << 32
 
 
 def _mode(path: str, mode: int | None) -> Errors:
-    if mode is not None and not 0 <= mode <= 0o777:
-        yield invalid(path, mode, _MODE_RULE)
+    return () if mode is None or 0 <= mode <= 0o777 else [invalid(path, mode, _MODE_RULE)]
 
 
 def _file_path(path: str, value: str) -> Errors:
@@ -246,7 +245,9 @@ _SHOWN_AS_SECOND = {"cephfs": "cephFS", "downwardAPI": "downwarAPI"}
 
 
 def _source(path: str, holder: Object, sources: Mapping[str, SourceCheck]) -> Errors:
-    given = [name for name in sources if holder.get(name) is not None]
+    given = [name for name, source in holder.items() if name in sources and source is not None]
+    if len(given) > 1:
+        given.sort(key=list(sources).index)
     for index, name in enumerate(given):
         # Upstream checks a cluster's flexVolume as if it were the only source.
         if index and (name != "flexVolume" or sources is _POD_SOURCES):

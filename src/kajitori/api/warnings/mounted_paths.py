@@ -65,12 +65,12 @@ def _files_of(source: Object) -> list[_File]:
 
 
 def _overlaps(files: Iterable[_File]) -> Iterator[str]:
-    seen: list[_File] = []
-    for file in files:
-        path = file.path.rstrip("/")
-        here = _File(path, file.source)
-        for other in seen:
-            inside = f"{path}/".startswith(f"{other.path}/") or f"{other.path}/".startswith(f"{path}/")
-            if path and other.path and inside:
-                yield f"{here} with {other}"
-        seen.append(here)
+    seen: list[tuple[str, str]] = []
+    for path, source in files:
+        if not (name := path.rstrip("/")):
+            continue
+        folder = f"{name}/"
+        for other, other_source in seen:
+            if folder.startswith(other) or other.startswith(folder):
+                yield f"{_File(name, source)} with {_File(other[:-1], other_source)}"
+        seen.append((folder, source))

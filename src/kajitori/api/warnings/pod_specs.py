@@ -5,7 +5,6 @@ from typing import Any
 
 from kajitori.api.formats import label_errors
 from kajitori.api.meta import Object
-from kajitori.api.remembering import remembering_valid
 from kajitori.api.warnings.addresses import address_warnings
 from kajitori.api.warnings.mounted_paths import overlapping_paths
 from kajitori.api.warnings.placement import deprecated_label, term_warnings
@@ -38,15 +37,7 @@ def pod_warnings(new: Object, old: Object | None) -> list[str]:
             "metadata.name: this is used in the Pod's hostname, which can result in surprising behavior; a DNS label "
             f"is recommended: [{' '.join(problems)}]"
         )
-    if new["metadata"].get("annotations"):
-        return [*found, *template_warnings("", new)]
-    return found + _of_spec(new["spec"])
-
-
-@remembering_valid(entries_max=4096, bytes_max=64 * 1024)
-def _of_spec(spec: Object) -> list[str]:
-    """Warnings about the spec of a pod without annotations. Cached."""
-    return list(template_warnings("", {"spec": spec}))
+    return [*found, *template_warnings("", new)]
 
 
 def template_warnings(path: str, template: Object) -> Iterator[str]:
@@ -54,16 +45,19 @@ def template_warnings(path: str, template: Object) -> Iterator[str]:
     prefix = f"{path}." if path else ""
     at, spec = f"{prefix}spec", template.get("spec") or {}
     annotations = (template.get("metadata") or {}).get("annotations") or {}
-    yield from _placement(at, spec)
+    if not spec.keys().isdisjoint(("nodeSelector", "affinity", "topologySpreadConstraints")):
+        yield from _placement(at, spec)
     for key, why in _ANNOTATIONS.items():
         if key in annotations:
             yield f"{prefix}metadata.annotations[{key}]: {why}"
     for index, volume in enumerate(spec.get("volumes") or ()):
         yield from _volume(f"{at}.volumes[{index}]", volume)
     yield from overlapping_paths(spec.get("volumes") or ())
-    yield from _repeated(at, spec)
-    for name in _BYTES:
-        yield from fraction_warning(f"{at}.overhead", spec.get("overhead"), name)
+    if "hostAliases" in spec or "imagePullSecrets" in spec:
+        yield from _repeated(at, spec)
+    if overhead := spec.get("overhead"):
+        for name in _BYTES:
+            yield from fraction_warning(f"{at}.overhead", overhead, name)
     yield from _profiles(prefix, spec, annotations)
     containers = [
         (f"{at}.{group}[{index}]", container)
@@ -78,7 +72,8 @@ def template_warnings(path: str, template: Object) -> Iterator[str]:
         yield (
             f"{at}.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will be treated as 1"
         )
-    yield from _affinity(f"{at}.affinity", spec.get("affinity") or {})
+    if affinity := spec.get("affinity"):
+        yield from _affinity(f"{at}.affinity", affinity)
     for index, server in enumerate((spec.get("dnsConfig") or {}).get("nameservers") or ()):
         yield from address_warnings(f"{at}.dnsConfig.nameservers[{index}]", server)
     for index, alias in enumerate(spec.get("hostAliases") or ()):
@@ -149,7 +144,8 @@ def _container(
     if resources := container.get("resources"):
         for name in _BYTES:
             for group in ("limits", "requests"):
-                yield from fraction_warning(f"{at}.resources.{group}", resources.get(group), name)
+                if name in (amounts := resources.get(group) or {}):
+                    yield from fraction_warning(f"{at}.resources.{group}", amounts, name)
     yield from _hidden_variables(at, container.get("env") or ())
 
 
@@ -164,11 +160,12 @@ def _apparmor_profile(annotation: str) -> Object | None:
 def _hidden_variables(at: str, variables: Any) -> Iterator[str]:
     seen: set[str] = set()
     for index, variable in enumerate(variables):
-        name, value = variable.get("name", ""), variable.get("value") or ""
-        reference = f"$({name})"
-        if name in seen and (variable.get("valueFrom") or value == reference or reference not in value):
+        if (name := variable.get("name", "")) not in seen:
+            seen.add(name)
+            continue
+        value, reference = variable.get("value") or "", f"$({name})"
+        if variable.get("valueFrom") or value == reference or reference not in value:
             yield f'{at}.env[{index}]: hides previous definition of "{name}", which may be dropped when using apply'
-        seen.add(name)
 
 
 def _ports(containers: list[tuple[str, Object]]) -> Iterator[str]:

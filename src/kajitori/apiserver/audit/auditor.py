@@ -115,7 +115,7 @@ class RequestTrail:
 
     def impersonated(self, user: User, constraint: str) -> None:
         if self._facts is not None:  # queued events keep the facts of their time
-            self._facts = replace(self._facts, impersonated=user, constraint=constraint)
+            self._facts = self._facts._replace(impersonated=user, constraint=constraint)
 
     def understood(self, document: Object) -> None:
         """Records the request's body, with its defaults, for the log. Only the first call counts: admission changes the
@@ -125,7 +125,7 @@ class RequestTrail:
             return
         self._understood = True
         shown = document if self.shows_bodies else {"metadata": document.get("metadata")}
-        self._facts = replace(facts, request_body=orjson.dumps(shown), content_type="")
+        self._facts = facts._replace(request_body=orjson.dumps(shown), content_type="")
 
     def authorized(self, verdict: Verdict, reason: str) -> None:
         self.annotations["authorization.k8s.io/decision"] = "allow" if verdict is Verdict.ALLOW else "forbid"
@@ -185,12 +185,12 @@ class RequestTrail:
         if facts is None or facts.decision.level is Level.NONE or stage.name in facts.decision.omitted:
             return True
         if facts.decision.level is not Level.REQUEST_RESPONSE and not tells(stage):
-            stage = replace(stage, body=b"")  # no event shows it
+            stage = stage._replace(body=b"")  # no event shows it
         return self._auditor.put(Entry(facts, stage, dict(self.annotations)))
 
     def _gathered(self, asked: Attributes, decision: Decision) -> EventData:
         request = self._request
-        kept = decision.level >= Level.METADATA and asked.is_resource and asked.verb == "patch"
+        kept = decision.level >= Level.REQUEST and asked.is_resource and asked.verb == "patch"
         uri = request.raw_path or request.path
         return EventData(
             self.audit_id,
@@ -207,9 +207,11 @@ class RequestTrail:
 
 def _source_ips(request: Request) -> tuple[str, ...]:
     """The addresses that proxies report, then the connection's own, each once."""
-    told = [part.strip() for part in request.headers.get("x-forwarded-for", "").split(",")]
-    told.append(request.headers.get("x-real-ip", "").strip())
     peer = request.connection.peer if request.connection is not None else ""
+    forwarded, real = request.headers.get("x-forwarded-for", ""), request.headers.get("x-real-ip", "")
+    if peer and not forwarded and not real:
+        return (peer,)
+    told = [address.strip() for address in (*forwarded.split(","), real)]
     return tuple(dict.fromkeys((*(text for text in told if text and _is_address(text)), *([peer] if peer else ()))))
 
 

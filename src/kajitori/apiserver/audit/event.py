@@ -1,8 +1,7 @@
 """One audit event as JSON (audit.k8s.io/v1 Event), or as the legacy line of text. Pure: facts go in, bytes come out."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 import orjson
 
@@ -20,8 +19,7 @@ _OF_CONTENT = "patch.webhook.admission.k8s.io/"
 """Prefix of annotations that show content of the request, and so are left out below the level Request."""
 
 
-@dataclass(frozen=True, slots=True)
-class EventData:
+class EventData(NamedTuple):
     """Everything known of a request when one of its stages is written. Bodies are the bytes as sent, parsed only
     here."""
 
@@ -39,8 +37,7 @@ class EventData:
     content_type: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class Stage:
+class Stage(NamedTuple):
     """A stage of a request; `status` 0 means that it has not been answered."""
 
     name: str

@@ -10,7 +10,7 @@ import threading
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from kajitori.api.meta import Object
 from kajitori.apiserver.audit.event import EventData, Stage, event
@@ -31,8 +31,7 @@ GATHERED_S = 0.1
 _COMPLAIN_EVERY_S = 60.0
 
 
-@dataclass(frozen=True, slots=True)
-class Entry:
+class Entry(NamedTuple):
     """A stage of a request, not yet converted to JSON."""
 
     facts: EventData

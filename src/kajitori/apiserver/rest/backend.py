@@ -67,6 +67,9 @@ class Current:
 
     def decode(self, resource: Resource) -> Object:
         """A private copy in the given version."""
+        if self.shown is None and resource.shown is not None:  # the last write's response has cached the conversion
+            converted: Object = orjson.loads(resource.shown(self.body))
+            return converted
         return in_version(resource, orjson.loads(self.shown or self.body))
 
 

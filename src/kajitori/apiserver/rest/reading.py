@@ -299,10 +299,13 @@ async def _from_cache(
     found: list[bytes] = []
     start = f"{namespace}/{position.start}" if position.start and namespace else position.start
     plain = not selection.has_selector
+    label, values = selection.required_label()
     while True:
         snapshot = Snapshot(kind, revision, namespace, start)
         entries = iter(snapshot)
         for number, entry in enumerate(islice(entries, LISTED_A_TURN), 1):
+            if label and entry.labels.get(label) not in values:
+                continue  # one lookup excludes most objects, at a tenth of the cost of the whole selector
             if plain or selection.matches(entry):
                 found.append(entry.body)
                 if limit and len(found) >= limit:

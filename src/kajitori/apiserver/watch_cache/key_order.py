@@ -2,6 +2,7 @@
 
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterator
+from itertools import chain
 
 CHUNK_MAX = 1024
 
@@ -45,8 +46,7 @@ class KeyOrder:
 
     def between(self, start: str = "", end: str | None = None) -> Iterator[str]:
         """Keys from `start` on and before `end`. Do not change the set while iterating."""
-        for chunk, low, high in self._spans(start, end):
-            yield from chunk[low:high]
+        return chain.from_iterable(chunk[low:high] for chunk, low, high in self._spans(start, end))
 
     def count(self, start: str = "", end: str | None = None) -> int:
         """The number of keys from `start` on and before `end`."""

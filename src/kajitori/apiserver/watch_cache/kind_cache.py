@@ -115,7 +115,7 @@ class KindCache:
 
     def range(self, namespace: str = "", start: str = "") -> Iterator[Entry]:
         """Entries in key order, of one namespace or all, from a key on. Do not change the cache while iterating."""
-        return (self._entries[key] for key in self._order.between(*_bounds(namespace, start)))
+        return map(self._entries.__getitem__, self._order.between(*_bounds(namespace, start)))
 
     def count(self, namespace: str = "", start: str = "") -> int:
         """The number of entries in `range`."""

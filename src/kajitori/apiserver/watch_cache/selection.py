@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 
 from kajitori.api.selectors import EVERYTHING, FieldSelector, LabelSelector
+from kajitori.api.selectors.requirements import IN
 from kajitori.apiserver.watch_cache.entry import ADDED, DELETED, MODIFIED, CachedEvent, Entry
 
 Trigger = tuple[str, str]
@@ -42,6 +43,13 @@ class Selection:
         if len(terms := self.fields.requirements) == 1:
             return (entry.field(terms[0].field) == terms[0].value) is terms[0].equal
         return not terms or self.fields.matches(entry.fields)
+
+    def required_label(self) -> tuple[str, frozenset[str]]:
+        """A label and the values of which every selected object has one. The key is empty if there is no such label."""
+        for requirement in self.labels.requirements:
+            if requirement.operator == IN:
+                return requirement.key, frozenset(requirement.values)
+        return "", frozenset()
 
     def classify(self, event: CachedEvent) -> str | None:
         """The event's type for this selection: ADDED if the object enters it, DELETED if it leaves; None if the event
