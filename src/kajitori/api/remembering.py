@@ -5,19 +5,16 @@ remembered, because anybody can send them.
 """
 
 from collections.abc import Callable
-from contextlib import suppress
 from functools import wraps
 from hashlib import blake2b
-from itertools import islice
 from typing import TypeVar
 
 import orjson
 
 from kajitori.api.meta import Object
+from kajitori.kit.cache import BoundedCache
 
 Found = TypeVar("Found")
-K = TypeVar("K")
-V = TypeVar("V")
 
 
 def same_json(one: object, other: object) -> bool:
@@ -30,15 +27,6 @@ def identical(one: object, other: object) -> bool:
     return one is other or (one == other and orjson.dumps(one) == orjson.dumps(other))
 
 
-def keep(kept: dict[K, V], key: K, value: V, entries_max: int) -> None:
-    """Put an entry into a dictionary. A full one drops its oldest, several at a time: finding them is slow."""
-    if len(kept) >= entries_max:
-        with suppress(RuntimeError, KeyError):  # another thread made room in the same moment
-            for oldest in list(islice(kept, 1 + entries_max // 32)):
-                del kept[oldest]
-    kept[key] = value
-
-
 def remembering_valid(
     entries_max: int, bytes_max: int
 ) -> Callable[[Callable[[Object], list[Found]]], Callable[[Object], list[Found]]]:
@@ -46,7 +34,7 @@ def remembering_valid(
     document alone. The key is a digest that nobody can forge."""
 
     def decorate(check: Callable[[Object], list[Found]]) -> Callable[[Object], list[Found]]:
-        valid: dict[bytes, None] = {}
+        valid: BoundedCache[bytes, None] = BoundedCache(entries_max)
 
         @wraps(check)
         def found_in(document: Object) -> list[Found]:
@@ -58,7 +46,7 @@ def remembering_valid(
                 return []
             found = check(document)
             if not found:
-                keep(valid, digest, None, entries_max)
+                valid[digest] = None
             return found
 
         return found_in

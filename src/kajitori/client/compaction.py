@@ -8,6 +8,7 @@ from functools import lru_cache
 from typing import Any
 
 from kajitori.api.meta import Object
+from kajitori.kit.cache import BoundedCache
 
 MODELS_MAX = 512
 """Objects that are kept for comparison. Beyond that the least recently used is dropped, and less is shared."""
@@ -31,7 +32,7 @@ class Compactor:
 
     def __init__(self, *, keeps_managers: bool = False) -> None:
         self._keeps_managers = keeps_managers
-        self._models: dict[tuple[str, str, str], Object] = {}
+        self._models: BoundedCache[tuple[str, str, str], Object] = BoundedCache(MODELS_MAX)
         """The latest object by kind, phase and owner's uid. The latest of any owner has the uid ""."""
 
     def __call__(self, obj: Object, earlier: Object | None = None) -> Object:
@@ -51,8 +52,6 @@ class Compactor:
         if phase and kind == "Pod" and obj["status"] is not model.get("status"):
             _share_addresses(obj["status"])
         models[family] = models[anyone] = obj
-        while len(models) > MODELS_MAX:
-            del models[next(iter(models))]
         return obj
 
 

@@ -9,7 +9,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from kajitori.api.meta import Object
-from kajitori.client.event_series import Occurrence, Remembered, Series
+from kajitori.client.event_series import Occurrence, Series
+from kajitori.kit.cache import BoundedCache
 
 ENDED_AFTER_S = 360.0
 """A series ends after this long without another occurrence. The next one begins a new series."""
@@ -31,7 +32,7 @@ class Actions:
     forgotten, with the part of its count that was not written yet."""
 
     def __init__(self, series_max: int) -> None:
-        self._known: Remembered[_Repeated] = Remembered(series_max)
+        self._known: BoundedCache[tuple[str, ...], _Repeated] = BoundedCache(series_max)
 
     def __len__(self) -> int:
         return len(self._known)
@@ -39,17 +40,17 @@ class Actions:
     def take(self, event: Occurrence) -> Series | None:
         """The series to write now because of an occurrence; None when the occurrence is only counted."""
         series = Series(event.message, event.at_s, event.at_s, namespace=event.namespace)
-        known = self._known.get(_key(event), lambda: _Repeated(event, series, 0, event.at_s))
+        known = self._known.use_or_make(_key(event), lambda: _Repeated(event, series, 0, event.at_s))
         known.series.count += 1
         known.series.last_s = event.at_s
         return self._updated_series(known, event.at_s) if known.series.count <= 2 else None
 
     def due(self, now_s: float) -> Iterator[tuple[Occurrence, Series]]:
         """The series whose counts are to be written now. Series that have ended are forgotten."""
-        for key, known in self._known.items():
+        for key, known in list(self._known.items()):
             ended = known.series.last_s <= now_s - ENDED_AFTER_S
             if ended:
-                self._known.forget(key)
+                del self._known[key]
             if known.series.count > known.told and (ended or known.told_s <= now_s - REFRESHED_AFTER_S):
                 yield known.event, self._updated_series(known, now_s)
 

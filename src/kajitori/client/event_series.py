@@ -7,16 +7,13 @@ Events that name an action have rules of their own, in `event_actions`.
 """
 
 import platform
-from collections import OrderedDict
-from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from kajitori.api.meta import Object
 from kajitori.api.times import micro_timestamp, timestamp
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.token_bucket import TokenBucket
-
-V = TypeVar("V")
 
 SERIES_MAX = 4096
 """Beyond this number the series not seen for longest is forgotten; its next event starts again with a count of 1."""
@@ -65,52 +62,28 @@ class _Similar:
     messages: set[str] = field(default_factory=set)
 
 
-class Remembered(Generic[V]):
-    """A dictionary of at most `entries_max` entries; the least recently used is evicted."""
-
-    def __init__(self, entries_max: int) -> None:
-        self._entries_max = entries_max
-        self._entries: OrderedDict[tuple[str, ...], V] = OrderedDict()
-
-    def get(self, key: tuple[str, ...], make: Callable[[], V]) -> V:
-        if key in self._entries:
-            self._entries.move_to_end(key)
-            return self._entries[key]
-        if len(self._entries) >= self._entries_max:
-            self._entries.popitem(last=False)
-        entry = self._entries[key] = make()
-        return entry
-
-    def __len__(self) -> int:
-        return len(self._entries)
-
-    def items(self) -> list[tuple[tuple[str, ...], V]]:
-        return list(self._entries.items())
-
-    def forget(self, key: tuple[str, ...]) -> None:
-        self._entries.pop(key, None)
-
-
 class Correlator:
     """The state of one source of events (a component on a host). All containers of a pod share its limits."""
 
     def __init__(self, series_max: int = SERIES_MAX) -> None:
-        self._similar: Remembered[_Similar] = Remembered(series_max)
-        self._series: Remembered[Series] = Remembered(series_max)
-        self._buckets: Remembered[TokenBucket] = Remembered(series_max)
+        self._similar: BoundedCache[tuple[str, ...], _Similar] = BoundedCache(series_max)
+        self._series: BoundedCache[tuple[str, ...], Series] = BoundedCache(series_max)
+        self._buckets: BoundedCache[tuple[str, ...], TokenBucket] = BoundedCache(series_max)
 
     def take(self, event: Occurrence) -> Series | None:
         """The series of this occurrence, counted up; None when the event is to be left out."""
         about = (*(event.involved.get(k, "") for k in ("kind", "namespace", "name", "uid", "apiVersion")), event.type)
         key, message = self._combine((*about, event.reason), event)
-        series = self._series.get(key, lambda: Series(message, event.at_s, event.at_s, namespace=event.namespace))
+        series = self._series.use_or_make(
+            key, lambda: Series(message, event.at_s, event.at_s, namespace=event.namespace)
+        )
         series.count += 1
         series.last_s = event.at_s
         series.message = message
         return series if self._take_token(about, event.at_s) else None
 
     def _combine(self, kind: tuple[str, ...], event: Occurrence) -> tuple[tuple[str, ...], str]:
-        similar = self._similar.get(kind, lambda: _Similar(event.at_s))
+        similar = self._similar.use_or_make(kind, lambda: _Similar(event.at_s))
         if event.at_s - similar.since_s > SIMILAR_WITHIN_S:
             similar.messages.clear()
         similar.since_s = event.at_s
@@ -121,7 +94,7 @@ class Correlator:
         return kind, f"(combined from similar events): {event.message}"
 
     def _take_token(self, about: tuple[str, ...], at_s: float) -> bool:
-        return self._buckets.get(about, lambda: TokenBucket(REFILL_PER_S, BURST, at_s)).take(at_s)
+        return self._buckets.use_or_make(about, lambda: TokenBucket(REFILL_PER_S, BURST, at_s)).take(at_s)
 
 
 def event_object(event: Occurrence, series: Series, name: str, component: str, host: str) -> Object:

@@ -23,12 +23,12 @@ from typing import cast
 
 from kajitori.api.errors import Expired, Gone, StatusError, Timeout
 from kajitori.api.meta import Object, ObjectKey, key_of
-from kajitori.api.remembering import keep
 from kajitori.api.resource import Resource
 from kajitori.client.compaction import Compactor
 from kajitori.client.interface import Client, Disconnected, ObjectList, WatchEvent, WatchEventType
 from kajitori.client.object_store import Condition, IndexFunction, Objects, ObjectStore
 from kajitori.kit.backoff import Backoff
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 
 Handler = Callable[[WatchEventType, Object, Object | None], None]
@@ -80,7 +80,9 @@ class Informer:
         self._store = ObjectStore()
         self._handlers: tuple[tuple[Handler, Trait | None], ...] = ()
         self._traits: tuple[Callable[[Object], Hashable], ...] = ()
-        self._handlers_by_traits: dict[tuple[Hashable, ...], list[Handler]] = {}
+        self._handlers_by_traits: BoundedCache[tuple[Hashable, ...], list[Handler]] = BoundedCache(
+            _TRAIT_COMBINATIONS_MAX
+        )
         """The handlers of a change, by the values of the traits after and before it."""
         self._resource_version = ""
         """Where the next watch resumes: the cache has every change up to it. Empty while a list is needed."""
@@ -138,7 +140,7 @@ class Informer:
     def _set_handlers(self, handlers: tuple[tuple[Handler, Trait | None], ...]) -> None:
         self._handlers = handlers
         self._traits = tuple(dict.fromkeys(trait[0] for _, trait in handlers if trait is not None))
-        self._handlers_by_traits = {}
+        self._handlers_by_traits.clear()
 
     async def run(self) -> None:
         """Keep the cache up to date until cancelled."""
@@ -274,7 +276,7 @@ class Informer:
         if found is None:
             traits = list(zip(self._traits * 2, values, strict=False))
             found = [handler for handler, only in self._handlers if only is None or only in traits]
-            keep(self._handlers_by_traits, values, found, _TRAIT_COMBINATIONS_MAX)
+            self._handlers_by_traits[values] = found
         return found
 
 

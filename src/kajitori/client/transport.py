@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from typing import TypeVar
 from urllib.parse import urlsplit
 
-from kajitori.api.remembering import keep
 from kajitori.client.connection import Address, Connection, encode_lines
 from kajitori.client.credentials import Authorization, impersonation_headers
 from kajitori.client.idle_connections import IdleConnections
@@ -15,6 +14,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.renewed_tls import RenewedAddress
 from kajitori.client.wire import Answer
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 from kajitori.kit.deadlines import Deadlines
 
@@ -56,7 +56,7 @@ class Transport:
         self._authorization = Authorization(access, clock)
         self._settings = settings
         self._deadlines = Deadlines(clock, settings.timeout_s)
-        self._lines: dict[tuple[object, ...], bytes] = {}
+        self._lines: BoundedCache[tuple[object, ...], bytes] = BoundedCache(_HEADS_MAX)
         """Encoded header lines by what differs between requests, but for the body's length."""
         self._idle = IdleConnections(clock, settings.connections)
         self._streams: set[Connection] = set()
@@ -144,7 +144,7 @@ class Transport:
         lines = self._lines.get(same)
         if lines is None:
             lines = encode_lines({**self._headers, **headers, **({"Authorization": shown} if shown else {})})
-            keep(self._lines, same, lines, _HEADS_MAX)
+            self._lines[same] = lines
         first = f"{method} {self._prefix}{target} HTTP/1.1\r\n".encode("latin-1")
         if body or method not in SAFE_METHODS:
             return b"%b%bContent-Length: %d\r\n\r\n" % (first, lines, len(body))

@@ -1,7 +1,7 @@
 """Keeps a short past of the CPU and memory usage that was looked at. `metrics.k8s.io` has only the present."""
 
 import asyncio
-from collections import OrderedDict, deque
+from collections import deque
 from contextlib import suppress
 
 from kajitori.api import quantity
@@ -9,6 +9,7 @@ from kajitori.api.errors import StatusError
 from kajitori.client.interface import Disconnected
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params, Target
+from kajitori.kit.cache import BoundedCache
 
 INTERVAL_S = 5.0
 SAMPLES_MAX = 360
@@ -24,18 +25,15 @@ class Usage:
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
-        self._series: OrderedDict[str, deque[Sample]] = OrderedDict()
+        self._series: BoundedCache[str, deque[Sample]] = BoundedCache(SERIES_MAX)
 
     async def series(self, params: Params) -> list[Sample]:
         """Raises StatusError and Disconnected if there is no sample yet and none can be taken."""
         namespace = params.segment("namespace")
         target = Target("metrics.k8s.io/v1beta1", "pods" if namespace else "nodes", namespace, params.segment("name"))
         path = target.path(labelSelector=params.text("labels"))
-        if not self._series.get(path):
+        if not self._series.use(path):
             self._series[path] = deque(await self._sample(path), SAMPLES_MAX)
-        self._series.move_to_end(path)
-        if len(self._series) > SERIES_MAX:
-            self._series.popitem(last=False)
         return list(self._series[path])
 
     async def run(self) -> None:

@@ -6,6 +6,7 @@ from kajitori.api import apps, core
 from kajitori.api.meta import Object, ObjectKey, controller_of, name_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector, from_label_selector, from_label_set
+from kajitori.kit.cache import BoundedCache
 from kajitori.scheduler.cluster import Cluster, Tracker
 from kajitori.scheduler.pod_view import PodView
 
@@ -22,15 +23,13 @@ class DefaultSelectors(Tracker):
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
         self._services: dict[str, dict[str, LabelSelector]] = {}
-        self._known: dict[tuple[Any, ...], LabelSelector | None] = {}
+        self._known: BoundedCache[tuple[Any, ...], LabelSelector | None] = BoundedCache(SELECTORS_MAX)
 
     def selector(self, pod: PodView) -> LabelSelector | None:
         """Selects the pods that share all of this pod's Services and its controller; None if it has neither."""
         owner = controller_of(pod.document) or {}
         key = (pod.namespace, owner.get("kind"), owner.get("name"), *sorted(pod.labels.items()))
         if key not in self._known:
-            if len(self._known) >= SELECTORS_MAX:
-                self._known.clear()
             self._known[key] = self._find(pod, owner)
         return self._known[key]
 

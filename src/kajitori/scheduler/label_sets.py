@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import chain
 
+from kajitori.kit.cache import BoundedCache
 from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.terms import Anchor, Term, anchors_of
 
@@ -26,7 +27,7 @@ class _Alike:
 class LabelSets:
     def __init__(self) -> None:
         self._sets: dict[_LabelSet, _Alike] = {}
-        self._by_label: dict[str, dict[Anchor, dict[_LabelSet, None]]] = {}
+        self._by_label: BoundedCache[str, dict[Anchor, dict[_LabelSet, None]]] = BoundedCache(LABELS_MAX)
 
     def count(self, row: int, pod: PodView, sign: int) -> None:
         """Count a pod that came to a row (+1) or left it (-1)."""
@@ -69,8 +70,6 @@ class LabelSets:
     def _having(self, label: str) -> dict[Anchor, dict[_LabelSet, None]]:
         found = self._by_label.get(label)
         if found is None:
-            if len(self._by_label) >= LABELS_MAX:
-                del self._by_label[next(iter(self._by_label))]
             found = self._by_label[label] = {}
             for labels, alike in self._sets.items():
                 if label in alike.one.labels:

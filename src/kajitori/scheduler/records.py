@@ -1,12 +1,12 @@
 """Decision records: what the scheduler saw and chose in one attempt. Their size does not depend on the cluster's."""
 
 from array import array
-from collections import OrderedDict
 from collections.abc import Callable, Mapping
 from typing import Literal, NamedTuple
 
 from kajitori.api.meta import Object
 from kajitori.api.times import micro_timestamp
+from kajitori.kit.cache import BoundedCache
 
 RECORDS_MAX = 20_000
 """Pods whose latest record is kept (about 700 bytes each). Beyond that, the oldest record is dropped."""
@@ -93,14 +93,10 @@ class DecisionRecords:
 
     def __init__(self, limit: int = RECORDS_MAX) -> None:
         self.listeners: list[Callable[[DecisionRecord], None]] = []
-        self._limit = limit
-        self._latest: OrderedDict[str, DecisionRecord] = OrderedDict()
+        self._latest: BoundedCache[str, DecisionRecord] = BoundedCache(limit)
 
     def add(self, record: DecisionRecord) -> None:
         self._latest[record.uid] = record
-        self._latest.move_to_end(record.uid)
-        if len(self._latest) > self._limit:
-            self._latest.popitem(last=False)
         for listener in self.listeners:
             listener(record)
 

@@ -7,6 +7,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from kajitori.kit.cache import BoundedCache
+
 Rows = slice | NDArray[np.intp]
 ALL = slice(None)
 Answer = NDArray[Any]
@@ -49,7 +51,7 @@ class Answers:
     """Answers by the question's key. An array handed out may change in place later: use it at once, never keep it."""
 
     def __init__(self) -> None:
-        self._known: dict[Hashable, _Remembered] = {}
+        self._known: BoundedCache[Hashable, _Remembered] = BoundedCache(ANSWERS_MAX)
 
     def by_row(
         self,
@@ -64,10 +66,10 @@ class Answers:
         `compute(rows)` answers for some rows; a row's answer may depend on nothing but that row. `at(row)` does the
         same for a single row, as after placing one pod: plain numbers take a tenth of the time that short arrays take.
         """
-        known = self._known.pop(key, None)
+        known = self._known.use(key)
         changed = None if known is None or len(known.answer) != rows else log.since(known.revision)
         if known is None or changed is None or len(changed) > rows // 4:
-            known = _Remembered(compute(ALL), log.revision)
+            known = self._known[key] = _Remembered(compute(ALL), log.revision)
         elif changed:
             distinct = set(changed)
             if at is not None and len(distinct) <= _SINGLY_MAX:
@@ -77,19 +79,11 @@ class Answers:
                 some: Rows = slice(changed[0], changed[0] + 1) if len(distinct) == 1 else np.array(changed)
                 known.answer[some] = compute(some)
             known.revision = log.revision
-        return self._keep(key, known)
+        return known.answer
 
     def whole(self, key: Hashable, log: ChangeLog, compute: Callable[[], Any]) -> Any:
         """One answer for the whole table, computed again after any change."""
-        known = self._known.pop(key, None)
-        if known is not None and known.revision == log.revision:
-            self._known[key] = known
-            return known.answer
-        known = _Remembered(compute(), log.revision)
-        return self._keep(key, known)
-
-    def _keep(self, key: Hashable, known: _Remembered) -> Any:
-        self._known[key] = known
-        if len(self._known) > ANSWERS_MAX:
-            del self._known[next(iter(self._known))]
+        known = self._known.use(key)
+        if known is None or known.revision != log.revision:
+            known = self._known[key] = _Remembered(compute(), log.revision)
         return known.answer

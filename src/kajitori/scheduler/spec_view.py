@@ -16,7 +16,7 @@ from kajitori.api.pods import (
     pod_requests,
     spec_in_force,
 )
-from kajitori.api.remembering import keep
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.once import once
 from kajitori.scheduler.disks import Disk, disks_of
 
@@ -73,7 +73,7 @@ class SpecView:
         return features
 
 
-_views: dict[bytes, SpecView] = {}
+_views: BoundedCache[bytes, SpecView] = BoundedCache(_SPECS_MAX)
 
 
 def spec_view(spec: Object) -> SpecView:
@@ -87,7 +87,7 @@ def spec_view(spec: Object) -> SpecView:
     if view is None:
         view = SpecView(spec)
         if len(text) <= _SPEC_BYTES_MAX:
-            keep(_views, text, view, _SPECS_MAX)
+            _views[text] = view
     return view
 
 

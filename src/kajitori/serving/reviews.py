@@ -15,6 +15,7 @@ from kajitori.api.authorization import SUBJECT_ACCESS_REVIEW
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.client.interface import Client
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.ciphers import STRONG
 from kajitori.kit.clock import Clock
 
@@ -111,14 +112,11 @@ class _Answers(Generic[T]):
     alone means that nothing is cached."""
 
     def __init__(self) -> None:
-        self._kept: dict[str, tuple[T, float]] = {}
+        self._kept: BoundedCache[str, tuple[T, float]] = BoundedCache(ANSWERS_MAX)
 
     def get(self, key: str, now_s: float) -> tuple[T] | None:
         found = self._kept.get(key)
         return (found[0],) if found is not None and now_s < found[1] else None
 
     def put(self, key: str, value: T, until_s: float) -> None:
-        self._kept.pop(key, None)
         self._kept[key] = (value, until_s)
-        if len(self._kept) > ANSWERS_MAX:
-            del self._kept[next(iter(self._kept))]

@@ -7,12 +7,12 @@ than for the disk. So a whole group is one multi-row INSERT into a view, whose t
 outside an explicit transaction the statement is a transaction by itself, with its fsync inside.
 """
 
-from collections import OrderedDict
 from collections.abc import Sequence
 from functools import lru_cache
 
 import apsw
 
+from kajitori.kit.cache import BoundedCache
 from kajitori.storage.interface import Event, Key, Record
 from kajitori.storage.sqlite_file import checksum
 from kajitori.storage.sqlite_reader import record_of
@@ -38,7 +38,7 @@ class GroupStatements:
 
     def __init__(self, connection: apsw.Connection) -> None:
         self._connection = connection
-        self._recent: OrderedDict[Key, Record] = OrderedDict()
+        self._recent: BoundedCache[Key, Record] = BoundedCache(RECENT_MAX)
         connection.pragma("temp_store", "MEMORY")
         connection.execute(_INCOMING)
 
@@ -70,8 +70,6 @@ class GroupStatements:
         for key, record in {event.key: event.record for event in events}.items():
             if record is not None and len(record.value) <= RECENT_BYTES_MAX:
                 self._recent[key] = record
-        while len(self._recent) > RECENT_MAX:
-            self._recent.popitem(last=False)
 
 
 def _rows(count: int) -> int:

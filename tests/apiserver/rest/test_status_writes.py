@@ -102,12 +102,13 @@ def test_the_defaults_after_a_policy_leave_the_stored_spec_alone(tmp_path):
 
 
 def test_only_the_newest_state_of_a_few_pending_pods_is_cached(tmp_path, monkeypatch):
+    monkeypatch.setattr(pending_pods, "PODS_MAX", 2)
+
     async def scenario(world):
         await world.make(f"{PODS}/p/binding", {"metadata": {"name": "p"}, "target": {"name": "node-2"}})
         assert await stored(world) == kept(world)
         await world.ask("root", "PATCH", STATUS, {"status": {"phase": "Running"}}, patch=True)
         assert (await stored(world))["spec"]["nodeName"] == "node-2" and kept(world) is None
-        monkeypatch.setattr(pending_pods, "PODS_MAX", 2)
         large = {"annotations": {"a": "x" * pending_pods.BYTES_MAX}}
         for name, more in (("a", {}), ("b", {}), ("c", {}), ("large", large)):
             await world.make(PODS, {"metadata": {"name": name, **more}, "spec": {"containers": CONTAINERS}})

@@ -5,7 +5,6 @@ A document is up to 2 MB. Only the newest few are cached, because clients fetch 
 
 import hashlib
 import pathlib
-from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cache, lru_cache
@@ -17,6 +16,7 @@ import orjson
 from kajitori.api.meta import Object
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
+from kajitori.kit.cache import BoundedCache
 
 if TYPE_CHECKING:
     from kajitori.api.openapi.operations import Path
@@ -67,7 +67,7 @@ class OpenApi:
     def __init__(self, registry: Registry, version: str) -> None:
         self._registry = registry
         self._version = version
-        self._kept: OrderedDict[str, Document] = OrderedDict()
+        self._kept: BoundedCache[str, Document] = BoundedCache(DOCUMENTS_MAX)
         self._tags: dict[str, tuple[list[Resource], str]] = {}
         """For each path: the fingerprint, and the kinds that it was computed from."""
         self._index: tuple[int, Object] | None = None
@@ -156,10 +156,7 @@ class OpenApi:
         return hashlib.sha512(seed).hexdigest().upper()
 
     def _document(self, key: str, etag: str, make: Callable[[], bytes]) -> Document:
-        kept = self._kept.get(key)
+        kept = self._kept.use(key)
         if kept is None or kept.etag != etag:
             kept = self._kept[key] = Document(make(), etag)
-        self._kept.move_to_end(key)
-        while len(self._kept) > DOCUMENTS_MAX:
-            self._kept.popitem(last=False)
         return kept

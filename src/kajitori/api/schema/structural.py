@@ -4,7 +4,6 @@ A structural schema is the `openAPIV3Schema` of one version of a CustomResourceD
 extensions: preserve-unknown-fields, embedded-resource, int-or-string, list-type, list-map-keys, map-type.
 """
 
-from collections import OrderedDict
 from collections.abc import Collection
 from typing import Any
 
@@ -13,6 +12,7 @@ from kajitori.api.resource import Resource
 from kajitori.api.schema import nodes
 from kajitori.api.schema.decode_errors import Place, add_path
 from kajitori.api.schema.nodes import ANY, LIST, MAP, STRUCT, Field, Node, node_of
+from kajitori.kit.cache import BoundedCache
 
 OBJECT_META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
 _PRESERVE, EMBEDDED = "x-kubernetes-preserve-unknown-fields", "x-kubernetes-embedded-resource"
@@ -148,7 +148,7 @@ def _of_objects() -> dict[str, Field]:
 
 
 _COMPILED_MAX = 512
-_compiled: OrderedDict[int, tuple[Object, Node]] = OrderedDict()
+_compiled: BoundedCache[int, tuple[Object, Node]] = BoundedCache(_COMPILED_MAX)
 
 
 def resource_node(resource: Resource) -> Node:
@@ -159,8 +159,6 @@ def resource_node(resource: Resource) -> Node:
     known = _compiled.get(id(schema))
     if known is None:
         known = _compiled[id(schema)] = (schema, compile_schema(schema))
-        if len(_compiled) > _COMPILED_MAX:
-            _compiled.popitem(last=False)
     return known[1]
 
 

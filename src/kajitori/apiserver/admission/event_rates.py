@@ -1,6 +1,5 @@
 """EventRateLimit: limits the rate of events per server, namespace, user, or source and object."""
 
-from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 from kajitori.api.errors import TooManyRequests
@@ -8,6 +7,7 @@ from kajitori.apiserver.admission.plugin import Plugin, subject
 from kajitori.apiserver.admission.plugin_settings import EventLimit
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 from kajitori.apiserver.worker_group import WorkerGroup
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 from kajitori.kit.token_bucket import TokenBucket
 
@@ -36,17 +36,14 @@ class _Limit:
     def __init__(self, limit: EventLimit) -> None:
         self._limit = limit
         self.key_of = _KEYS[limit.type]
-        self._buckets: OrderedDict[str, TokenBucket] = OrderedDict()
+        self._buckets: BoundedCache[str, TokenBucket] = BoundedCache(limit.buckets_max)
 
     def refusal(self, key: str, now_s: float) -> str:
         """The error for a request beyond the limit; "" if it is within."""
         limit = self._limit
-        bucket = self._buckets.get(key)
+        bucket = self._buckets.use(key)
         if bucket is None:
             bucket = self._buckets[key] = TokenBucket(limit.qps, limit.burst, now_s)
-            if len(self._buckets) > limit.buckets_max:
-                self._buckets.popitem(last=False)
-        self._buckets.move_to_end(key)
         return "" if bucket.take(now_s) else f"limit reached on type {limit.type} for key {key}"
 
 

@@ -7,13 +7,13 @@ from kajitori.api import core
 from kajitori.api.errors import Invalid
 from kajitori.api.field_errors import FieldError, invalid
 from kajitori.api.meta import Object, labels_of, name_of
-from kajitori.api.remembering import keep
 from kajitori.apiserver.admission.metrics import AdmissionFigures
 from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, kind_of, refusal, subject
 from kajitori.apiserver.admission.plugin_settings import PodSecuritySettings
 from kajitori.apiserver.admission.pod_security_standards import BASELINE, LATEST, PRIVILEGED, RESTRICTED, violations
 from kajitori.apiserver.admission.pod_templates import TEMPLATES
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
+from kajitori.kit.cache import BoundedCache
 
 Policy = Mapping[str, tuple[str, str]]
 """A level and a version by mode: enforce, audit, warn."""
@@ -39,7 +39,7 @@ class PodSecurity(Plugin):
         self._objects = objects
         self._figures = figures
         self._settings = settings or PodSecuritySettings()
-        self._policies: dict[str, tuple[Object, Policy]] = {}
+        self._policies: BoundedCache[str, tuple[Object, Policy]] = BoundedCache(_POLICIES_MAX)
         """The policies of namespaces with the objects that they were read from."""
 
     async def validate(self, request: AdmissionRequest) -> None:
@@ -117,7 +117,7 @@ class PodSecurity(Plugin):
         if found is None:
             return {}
         policy = policy_of({**self._settings.defaults, **labels_of(found)})
-        keep(self._policies, namespace, (found, policy), _POLICIES_MAX)
+        self._policies[namespace] = (found, policy)
         return policy
 
     def _namespace(self, request: AdmissionRequest) -> None:

@@ -21,6 +21,7 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import CONNECTION_TAKEN, Response, Source
 from kajitori.apiserver.requests.response import Sink as ChunkSink
 from kajitori.apiserver.requests.types import Request
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 from kajitori.kit.randomness import BlockRandom, new_uid
 
@@ -41,15 +42,13 @@ class Auditor:
         self.events = 0
         self.rejected = 0
         """Requests rejected because a strict log could not be written."""
-        self._concerns: dict[tuple[str, ...], bool] = {}
+        self._concerns: BoundedCache[tuple[str, ...], bool] = BoundedCache(_REMEMBERED_MAX)
 
     def concerns(self, info: RequestInfo) -> bool:
         """Whether the policy may log such a request. Most are not logged, and this check is all that they cost."""
         asked = (info.verb, info.group, info.resource, info.subresource) if info.resource else (info.verb, info.path)
         known = self._concerns.get(asked)
         if known is None:
-            if len(self._concerns) >= _REMEMBERED_MAX:
-                self._concerns.clear()
             known = self._concerns[asked] = self.policy.may_log(attributes_of(_NOBODY, info, _NO_QUERY))
         return known
 

@@ -4,7 +4,6 @@ The headers only count if the client certificate is signed by the proxies' CA an
 otherwise they are ignored. The pipeline removes them from every request before it continues.
 """
 
-from collections import OrderedDict
 from collections.abc import Mapping
 from dataclasses import dataclass
 from urllib.parse import unquote
@@ -12,6 +11,7 @@ from urllib.parse import unquote
 from kajitori.apiserver.authn.anchors import Anchors, Period
 from kajitori.apiserver.authn.x509 import REMEMBERED_MAX, client_name
 from kajitori.apiserver.requests.interfaces import Credentials, User
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 
 
@@ -71,7 +71,7 @@ class FrontProxies:
         self._allowed = frozenset(allowed)
         self._names = names.lowered()
         self._clock = clock
-        self._remembered: OrderedDict[bytes, Period] = OrderedDict()
+        self._remembered: BoundedCache[bytes, Period] = BoundedCache(REMEMBERED_MAX)
 
     def trust(self, anchors: Anchors) -> None:
         """Replaces the trusted CAs."""
@@ -96,6 +96,4 @@ class FrontProxies:
         if period is None or chain[0] != certificate or (self._allowed and name not in self._allowed):
             return None
         self._remembered[certificate] = period
-        if len(self._remembered) > REMEMBERED_MAX:
-            self._remembered.popitem(last=False)
         return period

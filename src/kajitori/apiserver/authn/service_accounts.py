@@ -7,7 +7,6 @@ that a token becomes invalid with its service account, pod, secret or node (KEP-
 import base64
 import hashlib
 import uuid
-from collections import OrderedDict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
@@ -22,6 +21,7 @@ from kajitori.api.times import parse_timestamp
 from kajitori.apiserver.authn.keyring import Keyring, SigningKey
 from kajitori.apiserver.authn.x509 import CREDENTIAL_ID
 from kajitori.apiserver.requests.interfaces import Objects, User
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 
 LEGACY_ISSUER = "kubernetes/serviceaccount"
@@ -166,8 +166,8 @@ class ServiceAccountAuthenticator:
         self.audiences = tuple(audiences)
         self._objects = objects
         self._clock = clock
-        self._verified: OrderedDict[bytes, Object] = OrderedDict()
-        self._accepted: OrderedDict[str, _Accepted] = OrderedDict()
+        self._verified: BoundedCache[bytes, Object] = BoundedCache(_CACHED_MAX)
+        self._accepted: BoundedCache[str, _Accepted] = BoundedCache(_CACHED_MAX)
 
     def remembered(self, token: str) -> User | None:
         """The user of a bound token that was accepted for this server before. None if the token must be checked again,
@@ -206,8 +206,6 @@ class ServiceAccountAuthenticator:
         if not audiences:
             begins_s, ends_s = claims.get("nbf", 0) - LEEWAY_S, claims.get("exp", 0) + LEEWAY_S
             self._accepted[token] = _Accepted(user, begins_s, ends_s, tuple(_bound_by(claims)))
-            if len(self._accepted) > _CACHED_MAX:
-                self._accepted.popitem(last=False)
         return user, shared
 
     def _is_ours(self, token: str) -> bool:
@@ -223,8 +221,6 @@ class ServiceAccountAuthenticator:
         if claims is None:
             claims = self._signed(token)
             self._verified[digest] = claims
-            if len(self._verified) > _CACHED_MAX:
-                self._verified.popitem(last=False)
         now = self._clock.now()
         # A legacy token has neither time; a bound one always has both.
         if claims["iss"] != LEGACY_ISSUER:

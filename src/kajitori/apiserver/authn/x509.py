@@ -4,7 +4,6 @@ The TLS layer has verified the chain. This module checks the CA, purpose, validi
 """
 
 import hashlib
-from collections import OrderedDict
 
 from cryptography import x509
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID, ObjectIdentifier
@@ -12,6 +11,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID, ObjectIdentifier
 from kajitori.api.errors import Unauthorized
 from kajitori.apiserver.authn.anchors import Anchors
 from kajitori.apiserver.requests.interfaces import User
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 
 # The attribute with the user's uid (KEP-4633).
@@ -31,7 +31,7 @@ class CertificateAuthenticator:
     def __init__(self, clock: Clock, anchors: Anchors) -> None:
         self._clock = clock
         self._anchors = anchors
-        self._cached: OrderedDict[bytes, tuple[User, float, float]] = OrderedDict()
+        self._cached: BoundedCache[bytes, tuple[User, float, float]] = BoundedCache(REMEMBERED_MAX)
 
     def trust(self, anchors: Anchors) -> None:
         """Replaces the trusted CAs."""
@@ -48,8 +48,6 @@ class CertificateAuthenticator:
             except Exception as error:  # the parser raises many kinds of errors for malformed fields
                 raise Unauthorized() from error
             self._cached[certificate] = found
-            if len(self._cached) > REMEMBERED_MAX:
-                self._cached.popitem(last=False)
         user, begins_s, ends_s = found
         if not begins_s <= self._clock.now() <= ends_s:
             raise Unauthorized()

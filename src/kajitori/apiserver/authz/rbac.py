@@ -11,6 +11,7 @@ from kajitori.api import rbac
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.apiserver.authz.rules import Rule, rules_of
 from kajitori.apiserver.requests.interfaces import Attributes, Objects, User, Verdict
+from kajitori.kit.cache import BoundedCache
 
 # The number of cached decisions. When the cache is full, it is cleared.
 _REMEMBERED_MAX = 65536
@@ -49,7 +50,7 @@ class RbacAuthorizer:
         self._roles: dict[_RoleKey, tuple[Rule, ...]] = {}
         self._granted: dict[str, dict[_Subject, list[Grant]]] = {}
         self._by_binding: dict[tuple[str, str], list[tuple[_Subject, Grant]]] = {}
-        self._remembered: dict[tuple[object, ...], _Answers] = {}
+        self._remembered: BoundedCache[tuple[object, ...], _Answers] = BoundedCache(_REMEMBERED_MAX)
         self._unsubscribe = [
             objects.subscribe(rbac.CLUSTER_ROLE, self._role_changed),
             objects.subscribe(rbac.ROLE, self._role_changed),
@@ -74,8 +75,6 @@ class RbacAuthorizer:
         )
         answers = self._remembered.get(question)
         if answers is None:
-            if len(self._remembered) >= _REMEMBERED_MAX:
-                self._remembered.clear()
             answers = self._remembered[question] = self._decide(attributes)
         for names, answer in answers[0]:
             if attributes.name in names:

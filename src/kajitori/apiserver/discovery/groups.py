@@ -15,6 +15,7 @@ from kajitori.apiserver.requests.negotiation import Accepted, Form, accepted_of_
 from kajitori.apiserver.requests.refusals import method_not_allowed
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import RequestContext
+from kajitori.kit.cache import BoundedCache
 
 Versions = Callable[[], Mapping[tuple[str, str], Object]]
 """APIVersionDiscovery documents of versions that other servers serve, by group and version. They replace our own."""
@@ -42,7 +43,9 @@ class _Known:
     services: int
     groups: dict[str, list[str]]
     resources: dict[tuple[str, str], list[Resource]]
-    answers: dict[tuple[str, Accepted], tuple[str, bytes]] = field(default_factory=dict)
+    answers: BoundedCache[tuple[str, Accepted], tuple[str, bytes]] = field(
+        default_factory=lambda: BoundedCache(_ANSWERS_MAX)
+    )
     """Kind and body of each response, by path and form."""
 
 
@@ -187,8 +190,6 @@ class Discovery:
             document = self._document(parts, accept)
             if document is None:
                 return None
-            if len(answers) >= _ANSWERS_MAX:
-                answers.clear()
             found = answers[path, accept] = (document["kind"], encode_document(document, accept))
         if context.method != "GET" and routed:
             raise method_not_allowed()

@@ -17,6 +17,7 @@ from kajitori.api.registry import Registry
 from kajitori.apiserver.requests.conditional import serve_content
 from kajitori.apiserver.requests.response import JSON, Response
 from kajitori.apiserver.requests.types import RequestContext
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 
 DOCUMENT_BYTES = 2 << 20
@@ -37,7 +38,7 @@ class OpenApi:
     def __init__(self, registry: Registry, version: str, clock: Clock) -> None:
         self._documents = Documents(registry, version)
         self._clock = clock
-        self._since: dict[str, tuple[str, float]] = {}
+        self._since: BoundedCache[str, tuple[str, float]] = BoundedCache(_TIMES_MAX)
         """The last ETag of each path, and since when it holds."""
         self._merged: tuple[str, Document] | None = None
         self.others: Callable[[], Sequence[tuple[str, Object]]] = list
@@ -95,8 +96,6 @@ class OpenApi:
         """Since when the document has this ETag. When there are too many entries, all are forgotten, and a client may
         be sent a document that it already has."""
         if (known := self._since.get(what)) is None or known[0] != tag:
-            if len(self._since) >= _TIMES_MAX:
-                self._since.clear()
             known = self._since[what] = (tag, self._clock.now())
         return known[1]
 

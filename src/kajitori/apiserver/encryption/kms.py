@@ -8,7 +8,6 @@ needs one call for each seed that is not in memory. All numbers are upstream's.
 
 import asyncio
 import logging
-from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
@@ -17,6 +16,7 @@ from kajitori.apiserver.encryption.envelope import EncryptedSeed, Seed, key_id_f
 from kajitori.apiserver.encryption.kms_service import Plugin, PluginFailed
 from kajitori.apiserver.encryption.metrics import EncryptionFigures
 from kajitori.apiserver.encryption.providers import EncryptionUnavailable, Locked, WrongKey
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 
 log = logging.getLogger(__name__)
@@ -55,7 +55,7 @@ class KmsProvider:
         self._trouble = "it has not responded yet"
         self._asked_s = -ASK_S
         self._asking = asyncio.Lock()
-        self._seeds: OrderedDict[EncryptedSeed, Seed] = OrderedDict()
+        self._seeds: BoundedCache[EncryptedSeed, Seed] = BoundedCache(_SEEDS_MAX)
         self._unlocking: dict[EncryptedSeed, asyncio.Task[None]] = {}
         self._task: asyncio.Task[None] | None = None
 
@@ -116,8 +116,6 @@ class KmsProvider:
 
     def _keep(self, wrap: EncryptedSeed, seed: Seed) -> None:
         self._seeds[wrap] = seed
-        if len(self._seeds) > _SEEDS_MAX:
-            self._seeds.popitem(last=False)
         self._figures.seeds(self.name, len(self._seeds))
 
     # The plugin's health

@@ -1,10 +1,10 @@
 """Metrics of encryption, under upstream's names. They stay at zero if nothing is encrypted."""
 
 import hashlib
-from collections import OrderedDict
 from collections.abc import Iterator
 
 from kajitori.apiserver.external.reload import server_id_hash
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Family, Labels
 from kajitori.kit.series import Counter, Histogram
@@ -51,9 +51,9 @@ class EncryptionFigures:
             "Invalid key ids in the status of KMS plugins.",
             "provider_name error",
         )
-        self._used: OrderedDict[tuple[str, str, str], tuple[int, float]] = OrderedDict()
+        self._used: BoundedCache[tuple[str, str, str], tuple[int, float]] = BoundedCache(_KEYS_MAX)
         """Number of uses and time of the last, by transformation, provider and key id."""
-        self._told: OrderedDict[tuple[str, str], float] = OrderedDict()
+        self._told: BoundedCache[tuple[str, str], float] = BoundedCache(_KEYS_MAX)
         self._seeds: dict[str, int] = {}
 
     def transformed(self, kind: str, resource: str, prefix: str, duration_s: float) -> None:
@@ -83,16 +83,11 @@ class EncryptionFigures:
 
     def key_used(self, kind: str, provider: str, key_id: str) -> None:
         key = (kind, provider, key_id)
-        count, _ = self._used.pop(key, (0, 0.0))
+        count, _ = self._used.get(key, (0, 0.0))
         self._used[key] = (count + 1, self._clock.now())
-        if len(self._used) > _KEYS_MAX:
-            self._used.popitem(last=False)
 
     def record_key_id(self, provider: str, key_id: str) -> None:
-        self._told.pop((provider, key_id), None)
         self._told[provider, key_id] = self._clock.now()
-        if len(self._told) > _KEYS_MAX:
-            self._told.popitem(last=False)
 
     def families(self) -> Iterator[Family]:
         for counted in (self._durations, self._operations, self._generation, self._calls):

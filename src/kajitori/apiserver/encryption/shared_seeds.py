@@ -4,11 +4,11 @@ Each worker encrypts with its own seed. If the others had to ask the plugin for 
 plugin would stop their watch caches, and with them all their requests.
 """
 
-from collections import OrderedDict
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from kajitori.apiserver.worker_group import WorkerGroup
+from kajitori.kit.cache import BoundedCache
 from kajitori.storage.interface import Unavailable
 
 if TYPE_CHECKING:  # these modules need gRPC
@@ -22,7 +22,7 @@ _Key = tuple[object, ...]
 
 class SharedSeeds:
     def __init__(self, worker_group: WorkerGroup) -> None:
-        self._known: OrderedDict[_Key, bytes] = OrderedDict()
+        self._known: BoundedCache[_Key, bytes] = BoundedCache(_SEEDS_MAX)
         self._ask = worker_group.in_all("kms seeds", self._find)
 
     async def _find(self, key: _Key) -> bytes | None:
@@ -30,8 +30,6 @@ class SharedSeeds:
 
     def keep(self, key: _Key, secret: bytes) -> None:
         self._known[key] = secret
-        if len(self._known) > _SEEDS_MAX:
-            self._known.popitem(last=False)
 
     async def find(self, key: _Key) -> bytes | None:
         with suppress(Unavailable):

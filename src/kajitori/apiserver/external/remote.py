@@ -6,7 +6,6 @@ dropped.
 """
 
 import asyncio
-from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Hashable
 from pathlib import Path
 from typing import Generic, TypeVar
@@ -19,6 +18,7 @@ from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.client.transport import Transport, TransportSettings
 from kajitori.configuration.section import BadConfiguration
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.clock import Clock
 
 T = TypeVar("T")
@@ -79,8 +79,7 @@ class Answers(Generic[T]):
 
     def __init__(self, clock: Clock, kept_max: int = ANSWERS_MAX) -> None:
         self._clock = clock
-        self._kept_max = kept_max
-        self._kept: OrderedDict[Hashable, tuple[float, T]] = OrderedDict()
+        self._kept: BoundedCache[Hashable, tuple[float, T]] = BoundedCache(kept_max)
         self._asking: dict[Hashable, asyncio.Task[T]] = {}
 
     def known(self, question: Hashable) -> T | None:
@@ -112,8 +111,6 @@ class Answers(Generic[T]):
             answer, holds_s = await ask()
             if holds_s > 0:
                 self._kept[question] = (self._clock.monotonic() + holds_s, answer)
-                if len(self._kept) > self._kept_max:
-                    self._kept.popitem(last=False)
             return answer
         finally:
             del self._asking[question]

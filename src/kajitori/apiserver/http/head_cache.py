@@ -8,9 +8,9 @@ only bytes that the parser has accepted before are accepted here.
 
 import re
 
-from kajitori.api.remembering import keep
 from kajitori.apiserver.http.partial_request import Incoming
 from kajitori.apiserver.requests.types import Headers
+from kajitori.kit.cache import BoundedCache
 
 _FIRST_LINE = re.compile(rb"(GET|POST|PUT|PATCH|DELETE) (/[!-~]{0,4095}) HTTP/1\.1\r\n")
 _EMPTY_LINE = b"\r\n\r\n"
@@ -34,11 +34,10 @@ class RepeatedHeads:
     sender. So connections may share this object only if they have no client certificate. Shared headers have no
     Content-Length."""
 
-    __slots__ = ("_entries_max", "_known")
+    __slots__ = ("_known",)
 
     def __init__(self, entries_max: int) -> None:
-        self._entries_max = entries_max
-        self._known: dict[_Key, Headers] = {}
+        self._known: BoundedCache[_Key, Headers] = BoundedCache(entries_max)
 
     def match(self, data: bytes, body_bytes_max: int) -> Incoming | None:
         """The request in `data`, if it is exactly one with a known head and its whole body; otherwise None."""
@@ -69,7 +68,7 @@ class RepeatedHeads:
             return
         headers = Headers(incoming.headers)
         headers.pop("content-length", None)
-        keep(self._known, _key(data[first.end() - 2 : end], incoming.body_bytes), headers, self._entries_max)
+        self._known[_key(data[first.end() - 2 : end], incoming.body_bytes)] = headers
 
     def forget(self) -> None:
         self._known.clear()

@@ -10,13 +10,13 @@ from operator import attrgetter
 from typing import NamedTuple, TypeGuard
 
 from kajitori.api.meta import Object
-from kajitori.api.remembering import keep
 from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.interfaces import AdmissionPlugin, AdmissionRequest, RepeatingPlugin, User
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.store.documents import encode
 from kajitori.apiserver.watch_cache.cache import WatchCache
 from kajitori.apiserver.watch_cache.kind_cache import KindCache
+from kajitori.kit.cache import BoundedCache
 
 _changed = attrgetter("revision")
 _ENTRIES_MAX, _BYTES_MAX = 512, 8192
@@ -66,7 +66,7 @@ class Copies:
     """The memory. Requests that are audited take the long way, because the audit log shows each step."""
 
     def __init__(self) -> None:
-        self._originals: dict[_Key, Original] = {}
+        self._originals: BoundedCache[_Key, Original] = BoundedCache(_ENTRIES_MAX)
 
     def __len__(self) -> int:
         return len(self._originals)
@@ -105,12 +105,7 @@ class Copies:
                 return
             kinds.update(found)
         rests_on = tuple([cache.kind(kind) for kind in kinds])
-        keep(
-            self._originals,
-            key,
-            Original(template, made, context.user, plugins, rests_on, since),
-            _ENTRIES_MAX,
-        )
+        self._originals[key] = Original(template, made, context.user, plugins, rests_on, since)
 
 
 def _can_repeat(plugin: AdmissionPlugin) -> TypeGuard[RepeatingPlugin]:

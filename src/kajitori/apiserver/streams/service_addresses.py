@@ -2,7 +2,6 @@
 
 import ssl
 from base64 import b64decode
-from collections import OrderedDict
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -13,10 +12,11 @@ from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.streams.service_endpoints import ServiceEndpoints
 from kajitori.client.authorities import trusting
 from kajitori.client.connection import Address
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.reread import Reread
 
 CONTEXTS_MAX = 64
-_Contexts = OrderedDict[tuple[str, bool], ssl.SSLContext]
+_Contexts = BoundedCache[tuple[str, bool], ssl.SSLContext]
 
 
 class ServiceAddresses:
@@ -34,7 +34,7 @@ class ServiceAddresses:
         self._objects = objects
         self._endpoints = endpoints
         self._show = show
-        self._contexts = Reread(files, _Contexts)
+        self._contexts = Reread(files, lambda: _Contexts(CONTEXTS_MAX))
 
     def of_service(self, reference: Object, bundle: str, *, insecure: bool = False) -> Address:
         """`bundle` is the caBundle. Raises ServiceUnavailable, and ValueError for a bad bundle."""
@@ -52,7 +52,7 @@ class ServiceAddresses:
     def context(self, bundle: str, *, insecure: bool = False) -> ssl.SSLContext:
         """The TLS context for a caBundle. If it is empty, the host's CAs are trusted. Raises ValueError."""
         key, contexts = (bundle, insecure), self._contexts.current()
-        found = contexts.get(key)
+        found = contexts.use(key)
         if found is None:
             found = trusting(b64decode(bundle))
             if insecure:
@@ -61,7 +61,4 @@ class ServiceAddresses:
             if self._show is not None:
                 self._show(found)
             contexts[key] = found
-            if len(contexts) > CONTEXTS_MAX:
-                contexts.popitem(last=False)
-        contexts.move_to_end(key)
         return found

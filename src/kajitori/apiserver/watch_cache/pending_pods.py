@@ -1,8 +1,8 @@
 """The decoded form of the newest pending pods. Their binding and first status follow soon, and need not decode them."""
 
 from kajitori.api.meta import Object
-from kajitori.api.remembering import keep
 from kajitori.apiserver.watch_cache.entry import CachedEvent, Entry
+from kajitori.kit.cache import BoundedCache
 
 PODS_MAX, BYTES_MAX = 2048, 8192
 
@@ -11,7 +11,7 @@ class PendingPods:
     """The pods are shared and must not be changed. Those of one template also share their spec."""
 
     def __init__(self) -> None:
-        self._pods: dict[Entry, Object] = {}
+        self._pods: BoundedCache[Entry, Object] = BoundedCache(PODS_MAX)
         self.get = self._pods.get
 
     def follow(self, event: CachedEvent, pod: Object | None) -> None:
@@ -21,4 +21,4 @@ class PendingPods:
         if pod is None or event.entry is None or len(event.entry.body) > BYTES_MAX:
             return
         if (pod.get("status") or {}).get("phase") == "Pending":
-            keep(self._pods, event.entry, pod, PODS_MAX)
+            self._pods[event.entry] = pod

@@ -1,6 +1,5 @@
 """Runs the garbage collector: watches every kind, and deletes the objects whose owners are gone."""
 
-from collections import OrderedDict
 from typing import Any
 
 from kajitori.api.errors import Conflict, NotFound
@@ -23,6 +22,7 @@ from kajitori.controllers.garbage.graph import (
     node_of,
     owner_refs,
 )
+from kajitori.kit.cache import BoundedCache
 
 # Owners known to be absent. A uid is never reused, so this only saves requests.
 ABSENT_MAX = 500
@@ -37,7 +37,7 @@ class GarbageCollector(Loop[Uid]):
         self.kinds = context.kinds
         self.graph = Graph()
         self.events = context.recorder(self.name)
-        self._absent: OrderedDict[tuple[str, Uid], None] = OrderedDict()
+        self._absent: BoundedCache[tuple[str, Uid], None] = BoundedCache(ABSENT_MAX)
         """Keys also contain the namespace where the owner was looked for."""
 
     def attach(self) -> None:
@@ -162,8 +162,6 @@ class GarbageCollector(Loop[Uid]):
         if found is not None and uid_of(found) == owner.uid:
             return False
         self._absent[sought] = None
-        if len(self._absent) > ABSENT_MAX:
-            self._absent.popitem(last=False)
         return True
 
     def _report_impossible_owner(self, node: Node, owner: OwnerRef) -> None:

@@ -14,6 +14,7 @@ from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped
 from kajitori.controllers.nodes.lifecycle import BY_NODE, pod_node
 from kajitori.kit.backoff import Backoff
+from kajitori.kit.cache import BoundedCache
 
 
 def pod_toleration_s(pod: Object, taints: Sequence[Object]) -> float | None:
@@ -74,7 +75,7 @@ class Replacements:
     """
 
     def __init__(self) -> None:
-        self._lost: dict[tuple[str, str], tuple[float, int]] = {}
+        self._lost: BoundedCache[tuple[str, str], tuple[float, int]] = BoundedCache(OWNERS_MAX)
         """Maps a node and an owner's uid to the time of the last eviction and the number of replacements in a row."""
 
     def pause_s(self, pod: Object, met: TaintedSince) -> float:
@@ -84,10 +85,7 @@ class Replacements:
     def note(self, pod: Object, met: TaintedSince, now_s: float) -> None:
         """Record the eviction of a pod."""
         lost_s, row = self._last(pod, now_s)
-        self._lost.pop(_place(pod), None)
         self._lost[_place(pod)] = (now_s, row + _replaces(pod, met, lost_s))
-        if len(self._lost) > OWNERS_MAX:
-            del self._lost[next(iter(self._lost))]
 
     def _last(self, pod: Object, now_s: float) -> tuple[float, int]:
         lost_s, row = self._lost.get(_place(pod), (math.inf, 0))

@@ -14,6 +14,7 @@ from kajitori.api.formats import label_errors
 from kajitori.api.gpus import GPU, GPU_MILLI, GPU_MODEL, GPUS_MAX, WHOLE
 from kajitori.api.meta import Object
 from kajitori.configuration.section import BadConfiguration, Section
+from kajitori.kit.cache import BoundedCache
 from kajitori.lab.demand import TENANT, TRACE_NAME, Request
 from kajitori.lab.inputs import traces, values
 from kajitori.lab.inputs.arrivals import PODS_MAX, Arrival, Handling, Workload, duration_text, generator, on_tick
@@ -86,7 +87,7 @@ class PodSource:
         resources = entry.section("resources")
         self._resources = {name: quantity(resources, name, given) for name, given in resources.fields.items()}
         self._extra = entry.section("spec").only(*SPEC_FIELDS).document()
-        self._specs: dict[tuple[Request, int, bool], Object] = {}
+        self._specs: BoundedCache[tuple[Request, int, bool], Object] = BoundedCache(10_000)
         self._check_template(entry)
         self._entry = entry
         self._columns(0, ("gpus", "gang"))
@@ -217,8 +218,6 @@ class PodSource:
         """Pods with equal requests share one spec."""
         key = request, task.priority, task.duration_s < math.inf
         if key not in self._specs:
-            if len(self._specs) > 10_000:
-                self._specs.clear()
             gpus = request.gpu_milli
             limits = {GPU: str(gpus // WHOLE)} if gpus >= WHOLE else {GPU_MILLI: str(gpus)} if gpus else {}
             limits |= self._resources

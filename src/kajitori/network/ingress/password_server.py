@@ -9,13 +9,13 @@ import binascii
 import contextlib
 import hashlib
 import logging
-from collections import OrderedDict
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from http import HTTPStatus
 from pathlib import Path
 
 from kajitori.api.meta import Object, ObjectKey
+from kajitori.kit.cache import BoundedCache
 from kajitori.kit.files import short_path
 from kajitori.kit.http_messages import Request, head_of, read_request
 from kajitori.kit.http_parser import BadMessage
@@ -60,7 +60,7 @@ class PasswordServer:
     def __init__(self, directory: Path, access_of: Callable[[ObjectKey], Access | None]) -> None:
         self._directory = directory
         self._access_of = access_of
-        self._known: OrderedDict[bytes, bool] = OrderedDict()
+        self._known: BoundedCache[bytes, bool] = BoundedCache(_KNOWN_MAX)
         """Whether a hash and a password belong together, by the digest of both. Cached, because hashing is slow on
         purpose."""
         self._turn = asyncio.Lock()
@@ -94,8 +94,7 @@ class PasswordServer:
 
     async def _fits(self, password: bytes, hashed: str) -> bool:
         digest = hashlib.sha256(hashed.encode() + b"\0" + password).digest()
-        if (known := self._known.get(digest)) is not None:
-            self._known.move_to_end(digest)
+        if (known := self._known.use(digest)) is not None:
             return known
         self._waiting += 1
         try:
@@ -104,8 +103,6 @@ class PasswordServer:
         finally:
             self._waiting -= 1
         self._known[digest] = found
-        while len(self._known) > _KNOWN_MAX:
-            self._known.popitem(last=False)
         return found
 
 

@@ -128,7 +128,7 @@ class PodClaims:
             if self._solutions:
                 return NOT_SEARCHED
             raise AllocationError("timed out trying to allocate devices; the next attempt continues") from None
-        site.remember(demand.key, result)
+        site.results[demand.key] = result
         return result
 
     @property

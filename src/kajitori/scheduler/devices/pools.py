@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from kajitori.api.meta import Object, name_of
 from kajitori.api.node_fit import matches_terms
 from kajitori.api.quantity import parse
+from kajitori.kit.cache import BoundedCache
 
 _SELECTORS_CACHED = 64
 
@@ -47,7 +48,7 @@ class Device:
         """The amounts (in billionths) that the device takes from its pool's counters (KEP-4815)."""
         for entry in document.get("consumesCounters") or ():
             self.counters.update(_counters(entry["counterSet"], entry))
-        self.selected: dict[str, bool] = {}
+        self.selected: BoundedCache[str, bool] = BoundedCache(_SELECTORS_CACHED)
         """Cached results of selectors, by expression."""
 
     def __str__(self) -> str:
@@ -65,8 +66,6 @@ class Device:
         from kajitori.api.expressions.devices import evaluate_selector
 
         result, cost = evaluate_selector(expression, self.variable)
-        if len(self.selected) >= _SELECTORS_CACHED:
-            self.selected.clear()
         self.selected[expression] = result
         return result, cost
 

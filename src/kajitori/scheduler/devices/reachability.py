@@ -5,6 +5,7 @@ from collections.abc import Hashable, Iterable
 from weakref import WeakSet, WeakValueDictionary
 
 from kajitori.api.meta import Object, name_of
+from kajitori.kit.cache import BoundedCache
 from kajitori.scheduler.devices.allocator import Solution
 from kajitori.scheduler.devices.pools import Pool, PoolId, Reach, pool_of, reach_of
 from kajitori.scheduler.node_table import NodeTable
@@ -18,14 +19,9 @@ class Site:
 
     def __init__(self, reach: Reach) -> None:
         self.reach = reach
-        self.results: dict[Hashable, Solution | str] = {}
+        self.results: BoundedCache[Hashable, Solution | str] = BoundedCache(RESULTS_MAX)
         self.tallies: dict[str, tuple[int, int]] = {}
         """Used and existing devices, by DeviceClass."""
-
-    def remember(self, key: Hashable, result: Solution | str) -> None:
-        if len(self.results) >= RESULTS_MAX:
-            self.results.clear()
-        self.results[key] = result
 
 
 class Reachability:

@@ -8,8 +8,8 @@ from math import log
 import numpy as np
 
 from kajitori.api.meta import Object, labels_of
-from kajitori.api.remembering import keep
 from kajitori.api.selectors import LabelSelector
+from kajitori.kit.cache import BoundedCache
 from kajitori.scheduler.framework import SCORE_MAX, Change, Cluster, Event, Filter, Score, Scores, first_reasons
 from kajitori.scheduler.match_counts import per_domain
 from kajitori.scheduler.node_table import ABSENT, Column, Mask, NodeTable
@@ -100,7 +100,9 @@ class PodTopologySpread(Filter, Score):
             for hard in (False, True)
         }
         self._by_system = defaults is None
-        self._of_workloads: dict[tuple[bool, str, LabelSelector], list[SpreadConstraint]] = {}
+        self._of_workloads: BoundedCache[tuple[bool, str, LabelSelector], list[SpreadConstraint]] = BoundedCache(
+            _WORKLOADS_MAX
+        )
 
     def _constraints(self, pod: PodView, cluster: Cluster, *, hard: bool) -> list[SpreadConstraint]:
         if pod.spread:
@@ -113,7 +115,7 @@ class PodTopologySpread(Filter, Score):
         found = self._of_workloads.get(workload)
         if found is None:
             found = [pod.spread_constraint(default, selector) for default in wanted]
-            keep(self._of_workloads, workload, found, _WORKLOADS_MAX)
+            self._of_workloads[workload] = found
         return found
 
     def filter(self, pod: PodView, cluster: Cluster) -> Mask | None:
