@@ -3,6 +3,3 @@
 from kajitori.api.registry import BUILTIN
 
 SHOWS_DELETED = frozenset((kind.group, kind.plural) for kind in BUILTIN if kind.deletes.shows_object)
-DOCUMENTED_AS_SHOWN = frozenset(
-    (kind.group, kind.plural) for kind in BUILTIN if kind.deletes.shows_object and not kind.deletes.documented_as_status
-)

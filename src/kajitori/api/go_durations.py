@@ -42,6 +42,10 @@ def duration_text(duration_ns: int) -> str:
     return f"{sign}{shown}{_decimal(seconds, _SECOND_NS)}s"
 
 
+def go_duration(seconds: float) -> str:
+    return duration_text(round(seconds * _SECOND_NS))
+
+
 def _decimal(amount: int, unit: int) -> str:
     whole, rest = divmod(amount, unit)
     digits = len(str(unit)) - 1

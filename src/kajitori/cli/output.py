@@ -4,6 +4,8 @@ from collections.abc import Iterable, Sequence
 
 import click
 
+from kajitori.kit.tables import aligned
+
 
 def print_json(document: object) -> None:
     import json  # not needed for `--help`, which imports every command
@@ -13,7 +15,5 @@ def print_json(document: object) -> None:
 
 def print_table(rows: Iterable[Sequence[str]]) -> None:
     """Print rows in aligned columns."""
-    table = list(rows)
-    widths = [max(map(len, column)) for column in zip(*table, strict=True)]
-    for row in table:
-        click.echo("  ".join(text.ljust(width) for text, width in zip(row, widths, strict=True)).rstrip())
+    for line in aligned(rows):
+        click.echo(line)

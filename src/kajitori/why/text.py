@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from kajitori.api.meta import Object
+from kajitori.kit.tables import aligned
 from kajitori.kit.terminal import printable
 from kajitori.why.explanation import Explanation
 
@@ -72,6 +73,4 @@ def _scores(decision: Object) -> Iterator[str]:
 
 
 def _table(header: Sequence[str], rows: Sequence[Sequence[str]]) -> Iterator[str]:
-    widths = [max(map(len, column)) for column in zip(header, *rows, strict=True)]
-    for row in (header, *rows):
-        yield "   ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True))
+    yield from aligned((header, *rows), gap=3)

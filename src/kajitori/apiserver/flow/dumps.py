@@ -4,6 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from kajitori.apiserver.flow.control import FlowControl
 from kajitori.apiserver.requests.response import Response
+from kajitori.kit.tables import aligned
 
 PREFIX = "/debug/api_priority_and_fairness"
 _LEVELS = (
@@ -82,7 +83,5 @@ def _shown(flag: bool) -> str:
 
 
 def _table(head: Sequence[str], rows: Iterable[Sequence[object]]) -> Response:
-    cells = [[str(cell) for cell in row] for row in (head, *rows)]
-    widths = [max(len(row[column]) for row in cells) + 2 for column in range(len(head))]
-    lines = ("".join(f"{cell},".ljust(width) for cell, width in zip(row, widths, strict=True)) for row in cells)
-    return Response(200, "".join(line.rstrip().rstrip(",") + "\n" for line in lines).encode(), "text/plain")
+    lines = aligned(([f"{cell}," for cell in row] for row in (head, *rows)), gap=1)
+    return Response(200, "".join(line.rstrip(",") + "\n" for line in lines).encode(), "text/plain")

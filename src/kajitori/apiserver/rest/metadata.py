@@ -65,10 +65,6 @@ def keep_server_fields(new: Object, old: Object) -> None:
         new_metadata.pop("generateName", None)
 
 
-def said_of_deletion(metadata: Object) -> Object:
-    return {field: metadata[field] for field in _OF_DELETION if field in metadata}
-
-
 def validate(resource: Resource, metadata: Object, stored: Object | None = None) -> list[FieldError]:
     """The errors in upstream's order: generateName, name, namespace, labels, annotations, ownerReferences,
     finalizers. Fields that an update leaves as they are in `stored` were checked when they were written."""

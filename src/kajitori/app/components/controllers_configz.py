@@ -5,7 +5,7 @@ Most fields of upstream's type have no name for JSON but Go's own. Those without
 
 from collections.abc import Mapping
 
-from kajitori.api.go_durations import duration_text
+from kajitori.api.go_durations import go_duration
 from kajitori.api.meta import Object
 from kajitori.app.settings.controllers import ControllersSettings
 from kajitori.controllers.settings import Settings
@@ -45,9 +45,9 @@ def in_force(settings: ControllersSettings, workers: Mapping[str, int]) -> Objec
             **({"Address": settings.port.address} if settings.port.address else {}),
             "LeaderElection": {
                 "leaderElect": True,
-                "leaseDuration": _duration(lease.timing.duration_s),
-                "renewDeadline": _duration(lease.timing.renew_s),
-                "retryPeriod": _duration(lease.timing.retry_s),
+                "leaseDuration": go_duration(lease.timing.duration_s),
+                "renewDeadline": go_duration(lease.timing.renew_s),
+                "retryPeriod": go_duration(lease.timing.retry_s),
                 "resourceLock": "leases",
                 "resourceName": lease.name,
                 "resourceNamespace": lease.namespace,
@@ -76,25 +76,21 @@ def _of_loops(loops: Settings) -> Object:
         "EndpointSliceController": {"MaxEndpointsPerSlice": loops.endpoints_per_slice},
         "EndpointSliceMirroringController": {"MirroringMaxEndpointsPerSubset": loops.mirrored_addresses},
         "HPAController": {
-            "HorizontalPodAutoscalerSyncPeriod": _duration(scaling.period_s),
-            "HorizontalPodAutoscalerDownscaleStabilizationWindow": _duration(scaling.stabilization_s),
+            "HorizontalPodAutoscalerSyncPeriod": go_duration(scaling.period_s),
+            "HorizontalPodAutoscalerDownscaleStabilizationWindow": go_duration(scaling.stabilization_s),
             "HorizontalPodAutoscalerTolerance": scaling.tolerance,
-            "HorizontalPodAutoscalerCPUInitializationPeriod": _duration(scaling.starting.cpu_s),
-            "HorizontalPodAutoscalerInitialReadinessDelay": _duration(scaling.starting.first_ready_s),
+            "HorizontalPodAutoscalerCPUInitializationPeriod": go_duration(scaling.starting.cpu_s),
+            "HorizontalPodAutoscalerInitialReadinessDelay": go_duration(scaling.starting.first_ready_s),
         },
-        "LegacySATokenCleaner": {"CleanUpPeriod": _duration(loops.unused_token_s)},
+        "LegacySATokenCleaner": {"CleanUpPeriod": go_duration(loops.unused_token_s)},
         "NodeIPAMController": _mask_sizes(loops),
         "NodeLifecycleController": {
             "NodeEvictionRate": rates.normal,
             "SecondaryNodeEvictionRate": rates.secondary,
-            "NodeStartupGracePeriod": _duration(loops.node_startup_grace_s),
-            "NodeMonitorGracePeriod": _duration(loops.node_grace_s),
+            "NodeStartupGracePeriod": go_duration(loops.node_startup_grace_s),
+            "NodeMonitorGracePeriod": go_duration(loops.node_grace_s),
             "LargeClusterSizeThreshold": rates.large_zone,
             "UnhealthyZoneThreshold": rates.unhealthy_share,
         },
         "PodGCController": {"TerminatedPodGCThreshold": loops.terminated_pods_max},
     }
-
-
-def _duration(seconds: float) -> str:
-    return duration_text(round(seconds * 1e9))

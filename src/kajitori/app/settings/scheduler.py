@@ -5,7 +5,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from kajitori.api.go_durations import duration_text
+from kajitori.api.go_durations import duration_text, go_duration
 from kajitori.api.meta import Object
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.app.settings.component import lease_of, port_of, warn_of_ignored_flags
@@ -139,8 +139,8 @@ def whole_configuration(options: ComponentOptions, document: Section) -> Object:
     election = {
         "leaderElect": has_equals(leading_options(options, settings)),
         "leaseDuration": duration_text(lease.timing.duration_s * 10**9),
-        "renewDeadline": duration_text(round(lease.timing.renew_s * 1e9)),
-        "retryPeriod": duration_text(round(lease.timing.retry_s * 1e9)),
+        "renewDeadline": go_duration(lease.timing.renew_s),
+        "retryPeriod": go_duration(lease.timing.retry_s),
         "resourceName": lease.name,
         "resourceNamespace": lease.namespace,
     }

@@ -158,10 +158,6 @@ def _belongs_to(piece: Object, service: Object) -> bool:
     return any(owner["uid"] == uid_of(service) for owner in piece["metadata"].get("ownerReferences") or ())
 
 
-def _capacity_changed(new: Object, old: Object) -> bool:
-    return topology.capacity_of(new) != topology.capacity_of(old)
-
-
 def stamped(piece: Object, time: str) -> Object:
     return {**piece, "metadata": stamp(piece["metadata"], time)}
 

@@ -91,9 +91,6 @@ class CgroupFiles:
         directory = self._root / name if self._unified else self._root / "memory" / name
         return [int(word) for word in _text(directory / "cgroup.procs").split()]
 
-    def memory_working_set(self, cgroup: str) -> int:
-        return int(next((value for name, _, value in self.figures(cgroup) if name == "memory_working_set_bytes"), 0))
-
     def stalls(self, cgroup: str) -> Stalls:
         """How long the cgroup's tasks waited for processors, memory and disks; empty with version 1."""
         return read_stalls(self._root / cgroup.strip("/"), ".pressure") if self._unified else {}

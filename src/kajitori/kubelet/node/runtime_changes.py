@@ -8,10 +8,10 @@ import logging
 from collections import deque
 from collections.abc import Callable, Mapping
 
+from kajitori.api.go_durations import go_duration
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.metrics import AgentFigures
 from kajitori.kubelet.node.orphans import Orphans
-from kajitori.kubelet.pods.restart_policy import go_duration
 from kajitori.kubelet.pods.worker import PodWorker
 from kajitori.kubelet.runtime.interface import (
     Runtime,
@@ -109,7 +109,7 @@ class RuntimeChanges:
         away_s = self._clock.monotonic() - self._compared_s
         if away_s < COMPARED_MAX_S:
             return ""
-        return f"the runtime was last seen {go_duration(away_s)} ago; threshold is {go_duration(COMPARED_MAX_S)}"
+        return f"the runtime was last seen {go_duration(int(away_s))} ago; threshold is {go_duration(COMPARED_MAX_S)}"
 
     def _take(self, event: RuntimeEvent) -> None:
         worker = self._workers.get(self._pod_of.get(event.container_id, ""))

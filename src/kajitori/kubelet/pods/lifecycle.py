@@ -4,6 +4,7 @@
 current state alone. Actions that are already running (`state.busy`) are not planned again.
 """
 
+from kajitori.api.go_durations import go_duration
 from kajitori.api.meta import Object
 from kajitori.api.pods import ContainerKind, is_sidecar, is_terminal
 from kajitori.kubelet.pods.actions import (
@@ -23,7 +24,7 @@ from kajitori.kubelet.pods.plan import Plan
 from kajitori.kubelet.pods.resize_message import resize_message
 from kajitori.kubelet.pods.resizing import applied, differs, needs_restart
 from kajitori.kubelet.pods.restart_all import is_restarting_all, restart_all
-from kajitori.kubelet.pods.restart_policy import go_duration, next_turn, restarts
+from kajitori.kubelet.pods.restart_policy import next_turn, restarts
 from kajitori.kubelet.pods.state import KillRequest, PodEnd, PodState, Waiting, container_named
 from kajitori.kubelet.pods.termination import STOP_MIN_S, end, kill, kill_all, spec_grace_s
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState
@@ -195,7 +196,7 @@ def _start(state: PodState, container: Object, kind: ContainerKind, now_s: float
     turn = next_turn(backoff, state.ended_s(record), now_s, state.backoff_max_s)
     if turn.due_s > now_s:
         plan.wake(turn.due_s)
-        message = f"back-off {go_duration(turn.wait_s)} restarting failed container={name} pod={state.full_name}"
+        message = f"back-off {go_duration(int(turn.wait_s))} restarting failed container={name} pod={state.full_name}"
         waiting = Waiting("CrashLoopBackOff", message)
         if state.waiting.get(name) != waiting:
             state.waiting[name] = waiting

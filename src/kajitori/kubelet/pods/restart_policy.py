@@ -62,12 +62,3 @@ def next_turn(
     due_s = ended_s + backoff.duration_s
     doubled = CrashBackoff(min(backoff.duration_s * 2, max_s), now_s)
     return NextStart(due_s, backoff.duration_s, doubled)
-
-
-def go_duration(seconds: float) -> str:
-    """Whole seconds in the form in which Go prints a duration: 10s, 1m20s, 5m0s."""
-    minutes, rest = divmod(int(seconds), 60)
-    hours, minutes = divmod(minutes, 60)
-    if hours:
-        return f"{hours}h{minutes}m{rest}s"
-    return f"{minutes}m{rest}s" if minutes else f"{rest}s"

@@ -2,7 +2,7 @@
 
 import asyncio
 
-from kajitori.api.go_durations import duration_text
+from kajitori.api.go_durations import go_duration
 from kajitori.api.protobuf.wire import bytes_field
 from kajitori.kit.addresses import with_port
 from kajitori.kit.rpc import Channel, RpcError
@@ -25,7 +25,7 @@ def _status(answer: bytes) -> int:
 
 async def probe_grpc(ip: str, port: int, service: str, timeout_s: float) -> Outcome:
     """A server that is about to listen has the whole time to do so."""
-    address, limit = with_port(ip, port), duration_text(round(timeout_s * 10**9))
+    address, limit = with_port(ip, port), go_duration(timeout_s)
     channel, connected = Channel(address, user_agent(PROBE_AGENT)), False
     try:
         async with asyncio.timeout(timeout_s):

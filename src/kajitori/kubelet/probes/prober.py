@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from hashlib import sha256
 
-from kajitori.api.go_durations import duration_text
+from kajitori.api.go_durations import go_duration
 from kajitori.api.go_text import quoted
 from kajitori.api.meta import Object
 from kajitori.kit.addresses import with_port
@@ -104,7 +104,7 @@ async def _exec(command: list[str], target: Target, runtime: Runtime, timeout_s:
     try:
         result = await runtime.exec_sync(target.container_id, command, timeout_s)
     except RuntimeDeadline:
-        limit = duration_text(round(timeout_s * 10**9))
+        limit = go_duration(timeout_s)
         return Outcome(False, f"command timed out: {quoted(' '.join(command))} timed out after {limit}")
     except RuntimeFailure as error:
         raise ProbeError(str(error)) from None

@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from kajitori.kit.tables import aligned
 from kajitori.lab.output.run_result import RunResult
 
 ByPolicy = Mapping[str, Sequence[RunResult]]
@@ -90,13 +91,7 @@ def as_text(table: Sequence[Sequence[str]]) -> str:
     """Aligned columns; each title takes two lines."""
     titles = [title.partition(" ") for title in table[0]]
     rows = [[first for first, _, _ in titles], [rest for _, _, rest in titles], *table[1:]]
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return "\n".join(
-        "  ".join(
-            [row[0].ljust(widths[0]), *(cell.rjust(width) for cell, width in zip(row[1:], widths[1:], strict=True))]
-        )
-        for row in rows
-    )
+    return "\n".join(aligned(rows, numeric=True))
 
 
 def as_latex(table: Sequence[Sequence[str]]) -> str:
