@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from examples.controller.expiry import NamespaceExpiry
-from kajitori.api.apps import DEPLOYMENT
-from kajitori.api.coordination import LEASE
-from kajitori.api.discovery import ENDPOINT_SLICE
-from kajitori.app.image.spec import read_definition
+from kajitori.api.kinds.apps import DEPLOYMENT
+from kajitori.api.kinds.coordination import LEASE
+from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.controllers.run import ControllerManager
+from kajitori.images.spec import read_definition
 from kajitori.testing.simulated import simulated_cluster
 
 ROOT = Path(__file__).parents[1]

@@ -7,7 +7,7 @@ import asyncio
 import sys
 from pathlib import Path
 
-from kajitori.api.core import NAMESPACE
+from kajitori.api.kinds.core import NAMESPACE
 from kajitori.api.meta import ObjectKey, annotations_of, is_deleting, uid_of
 from kajitori.api.times import parse_timestamp
 from kajitori.client.http import HttpClient

@@ -3,8 +3,8 @@ import asyncio
 import pytest
 from expiry import NamespaceExpiry
 
-from kajitori.api.core import NAMESPACE
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.core import NAMESPACE
 from kajitori.controllers.run import ControllerManager
 from kajitori.testing.simulated import simulated_cluster
 

@@ -1,3 +1,7 @@
 """Kajitori: Kubernetes, implemented in Python."""
 
+from kajitori import aliases
+
 __version__ = "0.1.0"
+
+aliases.install()

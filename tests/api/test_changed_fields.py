@@ -8,13 +8,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kajitori.api.apps import DEPLOYMENT
-from kajitori.api.core import CONFIG_MAP, EVENT, POD, SERVICE
+from kajitori.api.kinds.apps import DEPLOYMENT
+from kajitori.api.kinds.core import CONFIG_MAP, EVENT, POD, SERVICE
+from kajitori.api.kinds.rbac import CLUSTER_ROLE
 from kajitori.api.patch import managed_fields
 from kajitori.api.patch.field_sets import to_fields_v1
 from kajitori.api.patch.managed_fields import STRIPPED, update
 from kajitori.api.patch.typed import changed_fields, compare, merge
-from kajitori.api.rbac import CLUSTER_ROLE
 from kajitori.api.schema import conform
 from kajitori.api.schema.conform import empty_object
 from kajitori.api.schema.structural import resource_node

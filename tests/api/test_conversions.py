@@ -1,6 +1,6 @@
 """Kinds with two versions over one stored document."""
 
-from kajitori.api import autoscaling, events
+from kajitori.api.kinds import autoscaling, events
 
 V1, EVENT = autoscaling.HORIZONTAL_POD_AUTOSCALER_V1, events.EVENT
 

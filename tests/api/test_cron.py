@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from kajitori.api.cron import parse_cron
+from kajitori.api.values.cron import parse_cron
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api.durations import human_duration, time_since
+from kajitori.api.values.durations import human_duration, time_since
 
 _M, _H, _D, _Y = 60, 3600, 86400, 365 * 86400
 

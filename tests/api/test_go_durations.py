@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api.go_durations import duration_ns, duration_text
+from kajitori.api.values.go_durations import duration_ns, duration_text
 
 
 @pytest.mark.parametrize(

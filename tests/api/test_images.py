@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api.images import default_pull_policy, parse_image
+from kajitori.api.values.images import default_pull_policy, parse_image
 
 _DIGEST = "sha256:" + "a" * 64
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api.pods import is_active, is_ready, pod_limits, pod_requests, qos_class
+from kajitori.api.objects.pods import is_active, is_ready, pod_limits, pod_requests, qos_class
 
 
 def container(requests=None, limits=None, **more):

@@ -6,7 +6,7 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
-from kajitori.api.private_keys import public_key_of
+from kajitori.api.values.private_keys import public_key_of
 
 KEY = rsa.generate_private_key(65537, 2048)
 FIELDS = ("n", "e", "d", "p", "q", "dmp1", "dmq1", "iqmp")

@@ -2,8 +2,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kajitori.api import quantity
-from kajitori.api.quantity import Quantity
+from kajitori.api.values import quantity
+from kajitori.api.values.quantity import Quantity
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api import batch, core
+from kajitori.api.kinds import batch, core
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,7 @@
 import pytest
 
-from kajitori.api import urls
-from kajitori.api.urls import BadUrl, Url
+from kajitori.api.values import urls
+from kajitori.api.values.urls import BadUrl, Url
 
 
 @pytest.mark.parametrize(

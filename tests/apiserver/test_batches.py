@@ -5,9 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from kajitori.api import core
 from kajitori.api.batches import PATH, WRITES_MAX, joined, separated
 from kajitori.api.errors import Conflict, NotFound, ServiceUnavailable
+from kajitori.api.kinds import core
 from kajitori.apiserver.batches import with_batches
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.responses import json_response

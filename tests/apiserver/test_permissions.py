@@ -17,7 +17,7 @@ from typing import Any
 import orjson
 import pytest
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.apiserver.authn.service_accounts import LEEWAY_S
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response

@@ -6,8 +6,8 @@ import base64
 import orjson
 import pytest
 
-from kajitori.api.core import CONFIG_MAP, POD
 from kajitori.api.errors import Forbidden, Unauthorized
+from kajitori.api.kinds.core import CONFIG_MAP, POD
 from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.pipeline import credentials_of
 from kajitori.apiserver.requests.info import request_info

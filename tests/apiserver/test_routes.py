@@ -3,7 +3,7 @@
 import orjson
 import pytest
 
-from kajitori.api.core import CONFIG_MAP
+from kajitori.api.kinds.core import CONFIG_MAP
 
 _MAP = {"metadata": {"name": "a", "namespace": "default"}}
 _GONE = b"404 page not found\n"

@@ -4,9 +4,9 @@ import subprocess
 import sys
 import time
 
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord, write_record
-from kajitori.app.wiring.prepare import prepare
+from kajitori.credentials.prepare import prepare
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord, write_record
 
 
 def renewal(root):

@@ -6,8 +6,8 @@ from unittest import mock
 import pytest
 
 from kajitori.app.commands.node_list import summary_of
-from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.reports import ClusterStatus, ComponentStatus, Token
+from kajitori.datadir.record import ClusterRecord
 from tests.support.command_line import kajitori
 
 

@@ -4,9 +4,9 @@ import io
 
 import orjson
 import pytest
+from kajitori.testing.nursery import Nursery
 
 from kajitori.api.yaml_documents import dump_yaml
-from kajitori.testing.nursery import Nursery
 from tests.support.command_line import kajitori
 from tests.support.why import pod, workload
 

@@ -6,8 +6,8 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from kajitori.api.core import CONFIG_MAP, NODE, POD
 from kajitori.api.errors import Forbidden, Timeout
+from kajitori.api.kinds.core import CONFIG_MAP, NODE, POD
 from kajitori.api.meta import ObjectKey
 from kajitori.client.cache import Cache
 from kajitori.client.informer import without_managers

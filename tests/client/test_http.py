@@ -9,9 +9,9 @@ from pathlib import Path
 import orjson
 import pytest
 
-from kajitori.api.apps import DEPLOYMENT
-from kajitori.api.core import NODE, POD
 from kajitori.api.errors import Conflict, Expired, Gone, NotFound, ServiceUnavailable
+from kajitori.api.kinds.apps import DEPLOYMENT
+from kajitori.api.kinds.core import NODE, POD
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Disconnected, PatchType, WatchEventType
 from kajitori.client.kubeconfig import ClusterAccess, Impersonation

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kajitori.api.core import POD
+from kajitori.api.kinds.core import POD
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.kit.clock import SystemClock

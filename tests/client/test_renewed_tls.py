@@ -6,7 +6,7 @@ from pathlib import Path
 
 import orjson
 
-from kajitori.api.core import POD
+from kajitori.api.kinds.core import POD
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import ClusterAccess, read_kubeconfig, write_kubeconfig
 from kajitori.client.renewed_tls import CHECK_INTERVAL_S

@@ -5,8 +5,8 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import AbstractAsyncContextManager
 from typing import Any
 
-from kajitori.api.core import CONFIG_MAP
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.times import timestamp
 from kajitori.client.service_accounts import ACTING, AccountTokens, ActingWire
 from kajitori.client.wire import Answer

@@ -8,8 +8,8 @@ from typing import Any
 import orjson
 import pytest
 
-from kajitori.api.core import POD
 from kajitori.api.errors import AlreadyExists, Conflict, NotFound
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_label_selector

@@ -6,11 +6,12 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.apps import DAEMON_SET, DEPLOYMENT, REPLICA_SET, STATEFUL_SET
-from kajitori.api.autoscaling import HORIZONTAL_POD_AUTOSCALER
-from kajitori.api.batch import CRON_JOB, JOB
-from kajitori.api.certificates import CERTIFICATE_SIGNING_REQUEST
-from kajitori.api.core import (
+from kajitori.api.errors import Conflict, Forbidden, StatusError
+from kajitori.api.kinds.apps import DAEMON_SET, DEPLOYMENT, REPLICA_SET, STATEFUL_SET
+from kajitori.api.kinds.autoscaling import HORIZONTAL_POD_AUTOSCALER
+from kajitori.api.kinds.batch import CRON_JOB, JOB
+from kajitori.api.kinds.certificates import CERTIFICATE_SIGNING_REQUEST
+from kajitori.api.kinds.core import (
     CONFIG_MAP,
     ENDPOINTS,
     NAMESPACE,
@@ -23,11 +24,10 @@ from kajitori.api.core import (
     SERVICE,
     SERVICE_ACCOUNT,
 )
-from kajitori.api.dynamic_resources import RESOURCE_CLAIM, RESOURCE_CLAIM_TEMPLATE, RESOURCE_SLICE
-from kajitori.api.errors import Conflict, Forbidden, StatusError
-from kajitori.api.networking import SERVICE_CIDR
-from kajitori.api.policy import POD_DISRUPTION_BUDGET
-from kajitori.api.storage import STORAGE_CLASS, VOLUME_ATTRIBUTES_CLASS
+from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM, RESOURCE_CLAIM_TEMPLATE, RESOURCE_SLICE
+from kajitori.api.kinds.networking import SERVICE_CIDR
+from kajitori.api.kinds.policy import POD_DISRUPTION_BUDGET
+from kajitori.api.kinds.storage import STORAGE_CLASS, VOLUME_ATTRIBUTES_CLASS
 from kajitori.api.times import timestamp
 from kajitori.controllers.catalogue import CONTROLLERS
 from kajitori.controllers.discovery import DiscoveryController

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.apps import REPLICA_SET
-from kajitori.api.core import CONFIG_MAP, POD
 from kajitori.api.errors import Conflict, ServiceUnavailable
+from kajitori.api.kinds.apps import REPLICA_SET
+from kajitori.api.kinds.core import CONFIG_MAP, POD
 from kajitori.api.meta import ObjectKey
 from kajitori.controllers.batches import in_growing_batches
 from kajitori.controllers.controller import Controller, Source, own

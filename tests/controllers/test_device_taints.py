@@ -2,9 +2,9 @@
 
 import pytest
 
-from kajitori.api.core import POD
-from kajitori.api.dynamic_resources import RESOURCE_CLAIM, RESOURCE_SLICE
-from kajitori.api.resource_claims import as_consumer
+from kajitori.api.kinds.core import POD
+from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM, RESOURCE_SLICE
+from kajitori.api.objects.resource_claims import as_consumer
 from kajitori.controllers.device_taints import DeviceTaintEvictionController
 from tests.support.devices import DRIVER, device, resource_claim, resource_slice, uses
 

@@ -4,7 +4,7 @@ import asyncio
 
 import orjson
 
-from kajitori.api.core import CONFIG_MAP, SECRET
+from kajitori.api.kinds.core import CONFIG_MAP, SECRET
 from kajitori.api.meta import ObjectKey
 from kajitori.client.cache import Cache
 from kajitori.controllers.kinds import Kinds

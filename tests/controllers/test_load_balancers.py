@@ -5,10 +5,10 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.core import CONFIG_MAP, NODE, SERVICE
-from kajitori.api.discovery import ENDPOINT_SLICE
-from kajitori.api.machines import CONTROL_PLANE_LABEL
+from kajitori.api.kinds.core import CONFIG_MAP, NODE, SERVICE
+from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import condition_of
+from kajitori.api.objects.machines import CONTROL_PLANE_LABEL
 from kajitori.api.services import load_balancer_addresses
 from kajitori.configuration.support import markdown
 from kajitori.controllers.load_balancers import SERVED, LoadBalancerController, machines

@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.apps import REPLICA_SET
-from kajitori.api.batch import JOB
-from kajitori.api.core import POD
+from kajitori.api.kinds.apps import REPLICA_SET
+from kajitori.api.kinds.batch import JOB
+from kajitori.api.kinds.core import POD
 from kajitori.client.interface import Disconnected
 from kajitori.controllers.job.controller import JobController
 from kajitori.controllers.replicaset import ReplicaSetController

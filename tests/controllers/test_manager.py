@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.core import CONFIG_MAP, SECRET
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.core import CONFIG_MAP, SECRET
 from kajitori.controllers.catalogue import CONTROLLERS, LOOPS, chosen
 from kajitori.controllers.controller import Controller, own
 from kajitori.controllers.discovery import DiscoveryController

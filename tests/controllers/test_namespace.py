@@ -1,6 +1,6 @@
 from typing import Any
 
-from kajitori.api.core import CONFIG_MAP, NAMESPACE, POD, SECRET, SERVICE_ACCOUNT
+from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE, POD, SECRET, SERVICE_ACCOUNT
 from kajitori.api.meta import condition_of
 from kajitori.controllers.discovery import DiscoveryController
 from kajitori.controllers.namespace import UNTOUCHED_S, Leftovers, NamespaceController, conditions_of

@@ -2,10 +2,10 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.apps import DEPLOYMENT, REPLICA_SET
-from kajitori.api.core import PERSISTENT_VOLUME_CLAIM, POD
+from kajitori.api.kinds.apps import DEPLOYMENT, REPLICA_SET
+from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM, POD
+from kajitori.api.kinds.policy import POD_DISRUPTION_BUDGET
 from kajitori.api.meta import condition_of
-from kajitori.api.policy import POD_DISRUPTION_BUDGET
 from kajitori.api.times import timestamp
 from kajitori.controllers.disruption import DisruptionController
 from kajitori.controllers.stale_disruptions import StaleDisruptionController

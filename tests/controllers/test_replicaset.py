@@ -3,9 +3,9 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.apps import REPLICA_SET
-from kajitori.api.core import EVENT, POD, REPLICATION_CONTROLLER
 from kajitori.api.errors import Forbidden
+from kajitori.api.kinds.apps import REPLICA_SET
+from kajitori.api.kinds.core import EVENT, POD, REPLICATION_CONTROLLER
 from kajitori.api.times import timestamp
 from kajitori.client.events import SENT_AT_ONCE
 from kajitori.controllers.pods import deletion_order

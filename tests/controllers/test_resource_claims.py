@@ -2,8 +2,8 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.core import POD
-from kajitori.api.dynamic_resources import RESOURCE_CLAIM, RESOURCE_CLAIM_TEMPLATE
+from kajitori.api.kinds.core import POD
+from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM, RESOURCE_CLAIM_TEMPLATE
 from kajitori.controllers.resource_claims import FINALIZER, ClaimReleaseController, PodClaimController, make_claim
 
 LOOPS = [PodClaimController, ClaimReleaseController]

@@ -1,7 +1,7 @@
 from typing import Any
 
+from kajitori.api.kinds.networking import IP_ADDRESS, SERVICE_CIDR
 from kajitori.api.meta import condition_of
-from kajitori.api.networking import IP_ADDRESS, SERVICE_CIDR
 from kajitori.controllers.service_cidrs import FINALIZER, LEAVING_S, MANAGED_BY, ServiceCidrController
 
 

@@ -7,8 +7,8 @@ from typing import Any
 import jwt
 import pytest
 
-from kajitori.api.certificates import CERTIFICATE_SIGNING_REQUEST
-from kajitori.api.core import CONFIG_MAP, POD, SECRET, SERVICE_ACCOUNT
+from kajitori.api.kinds.certificates import CERTIFICATE_SIGNING_REQUEST
+from kajitori.api.kinds.core import CONFIG_MAP, POD, SECRET, SERVICE_ACCOUNT
 from kajitori.api.times import timestamp
 from kajitori.controllers.bootstrap_tokens import BootstrapSigner, BootstrapTokenCleaner, signature
 from kajitori.controllers.certificates import SigningRequestCleaner, forgotten_at_s

@@ -7,9 +7,10 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.apps import CONTROLLER_REVISION, DAEMON_SET, DEPLOYMENT, REPLICA_SET, STATEFUL_SET
-from kajitori.api.batch import CRON_JOB, JOB
-from kajitori.api.core import (
+from kajitori.api.errors import NotFound
+from kajitori.api.kinds.apps import CONTROLLER_REVISION, DAEMON_SET, DEPLOYMENT, REPLICA_SET, STATEFUL_SET
+from kajitori.api.kinds.batch import CRON_JOB, JOB
+from kajitori.api.kinds.core import (
     CONFIG_MAP,
     ENDPOINTS,
     NAMESPACE,
@@ -19,8 +20,7 @@ from kajitori.api.core import (
     SERVICE,
     SERVICE_ACCOUNT,
 )
-from kajitori.api.discovery import ENDPOINT_SLICE
-from kajitori.api.errors import NotFound
+from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import Object, condition_is, is_deleting, name_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp

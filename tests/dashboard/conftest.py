@@ -6,9 +6,9 @@ import shutil
 import pytest
 from playwright.sync_api import expect
 
-from harness.dashboard import SHOP, WAIT_MS, chromium, dashboard, signed_in
 from kajitori.testing.pool import ClusterPool
 from tests.support.dashboard import MARKUP_RULE, Api, watched
+from tools.harness.dashboard import SHOP, WAIT_MS, chromium, dashboard, signed_in
 
 
 @pytest.fixture(scope="package")

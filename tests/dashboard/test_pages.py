@@ -5,8 +5,6 @@ import re
 import pytest
 from playwright.sync_api import expect
 
-from bench.dashboard import first_page_kb
-from harness.dashboard import signed_in
 from tests.support.dashboard import (
     MARKUP,
     accessibility_faults,
@@ -18,6 +16,8 @@ from tests.support.dashboard import (
     visit,
     watched,
 )
+from tools.benchmarks.dashboard import first_page_kb
+from tools.harness.dashboard import signed_in
 
 pytestmark = pytest.mark.slow
 WEB = "/resources/deployments.apps/shop/web"

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import NOTES, Cluster
-from kajitori.app.state.locks import HOST_LOCK
+from kajitori.datadir.locks import HOST_LOCK
 from tests.support.cluster.three_machines import Web, three_machines
+from tools.harness.cluster import NOTES, Cluster
 
 
 @pytest.fixture(scope="session")

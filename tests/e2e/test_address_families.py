@@ -12,10 +12,10 @@ from typing import Any
 
 import pytest
 
-from harness.cluster import TIMEOUT, eventually
-from harness.machines import Machine, laboratory
 from tests.support.cluster.one_node import IMAGE, busybox_archive
 from tests.support.cluster.own_namespace import obj
+from tools.harness.cluster import TIMEOUT, eventually
+from tools.harness.machines import Machine, laboratory
 
 pytestmark = [
     pytest.mark.e2e,

@@ -13,8 +13,8 @@ from urllib.parse import urlencode
 
 import pytest
 
-from harness.cluster import LIMIT_S, Cluster, eventually
 from tests.support.cluster.own_namespace import Space, container, namespace, pod, state_of
+from tools.harness.cluster import LIMIT_S, Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 

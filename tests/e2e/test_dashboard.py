@@ -5,9 +5,9 @@ import re
 import pytest
 from playwright.sync_api import expect
 
-from harness.dashboard import WAIT_MS, chromium, dashboard, signed_in
 from tests.support.cluster.own_namespace import container, namespace, pod
 from tests.support.dashboard import follow, press, shows, watched
+from tools.harness.dashboard import WAIT_MS, chromium, dashboard, signed_in
 
 pytestmark = pytest.mark.e2e
 

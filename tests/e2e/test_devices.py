@@ -8,8 +8,8 @@ from dataclasses import replace
 import grpc.aio
 import pytest
 
-from kajitori.api.core import NODE
-from kajitori.api.resource_claims import as_consumer
+from kajitori.api.kinds.core import NODE
+from kajitori.api.objects.resource_claims import as_consumer
 from kajitori.kubelet.devices.api import device_plugin_pb2 as pb
 from kajitori.kubelet.devices.api import pod_resources_pb2
 from kajitori.kubelet.plugins.interface import CallFailed

@@ -10,10 +10,9 @@ from typing import Any
 
 import pytest
 
-from harness.cluster import Wait
-from kajitori.app.etcd import upkeep
-from kajitori.app.etcd.upkeep import Maintenance
-from kajitori.app.state.layout import Layout
+from kajitori.datadir.layout import Layout
+from kajitori.etcd import upkeep
+from kajitori.etcd.upkeep import Maintenance
 from kajitori.kit.clock import SystemClock
 from kajitori.storage import etcd_cluster
 from kajitori.storage.etcd import EtcdStorage
@@ -21,6 +20,7 @@ from kajitori.storage.factory import open_storage
 from kajitori.storage.interface import Conflict, Delete, Full, Put, StorageError
 from tests.support.cluster.etcd_cluster import EtcdCluster
 from tests.support.cluster.one_node import in_own_namespaces
+from tools.harness.cluster import Wait
 
 pytestmark = [
     pytest.mark.e2e,

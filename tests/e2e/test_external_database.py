@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import NOTES, Cluster, eventually
+from tools.harness.cluster import NOTES, Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import ROOT, Cluster
+from tools.harness.cluster import ROOT, Cluster
 
 pytestmark = pytest.mark.e2e
 

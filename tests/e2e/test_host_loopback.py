@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import ROOT, TIMEOUT, eventually
-from harness.machines import laboratory
 from tests.support.cluster.one_node import busybox_archive
 from tests.support.cluster.own_namespace import obj
+from tools.harness.cluster import ROOT, TIMEOUT, eventually
+from tools.harness.machines import laboratory
 
 pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
@@ -40,7 +40,7 @@ def test_a_further_node_pulls_through_servers_on_the_hosts_loopback(tmp_path: Pa
         machine = machines["a1"]
         machine.run("sh", "-ec", SETTINGS)
         endpoints = (f"{machine.address}:5000", "127.0.0.1:5001", "127.0.0.1:5002", "127.0.0.1:3128")
-        arguments = (str(ROOT / "harness/registry.py"), str(busybox_archive()), "127.0.0.53:53", machine.address)
+        arguments = (str(ROOT / "tools/harness/registry.py"), str(busybox_archive()), "127.0.0.53:53", machine.address)
         with subprocess.Popen(machine.command("python", *arguments, *endpoints), stdout=subprocess.PIPE) as servers:
             try:
                 assert servers.stdout.readline()

@@ -6,13 +6,13 @@ from collections.abc import Iterator
 
 import pytest
 
-from harness.cluster import Cluster, eventually
-from kajitori.app.image.oci_layout import unpack
-from kajitori.app.image.platforms import Platform
+from kajitori.images.oci_layout import unpack
+from kajitori.images.platforms import Platform
 from tests.support.cluster.one_node import IMAGE, busybox_archive
 from tests.support.cluster.own_namespace import Space, container, namespace, pod, state_of
 from tests.support.cluster.registry import PASSWORD, USER, hosts_file, registry
 from tests.support.multi_platform import multi_platform_archive
+from tools.harness.cluster import Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -10,8 +10,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from harness.cluster import TIMEOUT, eventually
-from harness.machines import Laboratory, laboratory
+from tools.harness.cluster import TIMEOUT, eventually
+from tools.harness.machines import Laboratory, laboratory
 
 pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 

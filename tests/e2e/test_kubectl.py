@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import ANSWER_S, Cluster, eventually
+from tools.harness.cluster import ANSWER_S, Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 

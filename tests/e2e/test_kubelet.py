@@ -10,8 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import LIMIT_S
-from kajitori.api.core import CONFIG_MAP, POD
+from kajitori.api.kinds.core import CONFIG_MAP, POD
 from kajitori.api.meta import condition_is
 from kajitori.kubelet.images.loaded import ctr
 from kajitori.kubelet.node.purge import halt_node, unmount_below
@@ -19,6 +18,7 @@ from kajitori.kubelet.runtime import containerd_config
 from kajitori.kubelet.runtime.containerd_config import sandbox_setting
 from kajitori.kubelet.runtime.pause_image import PAUSE_ALIAS, sandbox_image
 from tests.support.cluster.one_node import IMAGE, in_own_namespaces, one_node, output_of, pod_object
+from tools.harness.cluster import LIMIT_S
 
 pytestmark = [
     pytest.mark.e2e,

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from harness.cluster import TIMEOUT, eventually
-from harness.machines import Machine, laboratory
 from tests.support.cluster.leftovers import NOTHING, traces_on
 from tests.support.cluster.one_node import IMAGE, busybox_archive
 from tests.support.cluster.own_namespace import obj
+from tools.harness.cluster import TIMEOUT, eventually
+from tools.harness.machines import Machine, laboratory
 
 pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
@@ -18,9 +18,9 @@ DOWN_OF_EARLIER_RELEASES = """
 import asyncio, sys
 from pathlib import Path
 from kajitori.app.commands.down import stop_supervisor
-from kajitori.app.nodes.configurations import envoy, kubelet_config
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import require_record
+from kajitori.nodes.configurations import envoy, kubelet_config
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import require_record
 from kajitori.kit.clock import SystemClock
 from kajitori.kubelet.node.purge import halt_node
 

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import LIMIT_S, NOTES, Cluster, eventually
 from tests.support.cluster.leftovers import NOTHING, traces
+from tools.harness.cluster import LIMIT_S, NOTES, Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -7,10 +7,10 @@ from collections.abc import Callable
 
 import pytest
 
-from harness.cluster import eventually
 from kajitori.network.podnet.pod_routes import PROTOCOL
 from tests.support.cluster.own_namespace import obj
 from tests.support.cluster.three_machines import LARGE_BYTES, NODES, Web
+from tools.harness.cluster import eventually
 
 pytestmark = [
     pytest.mark.e2e,

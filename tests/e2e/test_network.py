@@ -14,9 +14,8 @@ from typing import Any
 
 import pytest
 
-from harness.cluster import LIMIT_S
-from kajitori.api.core import NODE, SERVICE
-from kajitori.api.discovery import ENDPOINT_SLICE
+from kajitori.api.kinds.core import NODE, SERVICE
+from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import Object
 from kajitori.client.cache import Cache
 from kajitori.kit.clock import SystemClock
@@ -33,6 +32,7 @@ from kajitori.network.proxy.proxy import Proxy, ProxyConfig
 from kajitori.network.proxy.rules import RuleConfig, compile_rules, compile_service
 from tests.support.cluster.fixed_api import FixedApi, eventually, sh
 from tests.support.cluster.one_node import in_own_namespaces
+from tools.harness.cluster import LIMIT_S
 
 CNI_BIN = Path("/usr/lib/cni")
 

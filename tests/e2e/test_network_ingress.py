@@ -11,16 +11,16 @@ from typing import Any
 
 import pytest
 
-from harness.cluster import ANSWER_S, LIMIT_S
-from harness.cluster import eventually as until
-from kajitori.api.core import EVENT, SECRET, SERVICE
-from kajitori.api.discovery import ENDPOINT_SLICE
-from kajitori.api.networking import INGRESS, INGRESS_CLASS
+from kajitori.api.kinds.core import EVENT, SECRET, SERVICE
+from kajitori.api.kinds.discovery import ENDPOINT_SLICE
+from kajitori.api.kinds.networking import INGRESS, INGRESS_CLASS
 from kajitori.kit.clock import SystemClock
 from kajitori.network.ingress.controller import IngressConfig
 from tests.support.cluster.fixed_api import FixedApi, eventually, sh
 from tests.support.cluster.ingress_controller import cancel, start_controller, until_ready
 from tests.support.cluster.one_node import in_own_namespaces
+from tools.harness.cluster import ANSWER_S, LIMIT_S
+from tools.harness.cluster import eventually as until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 

@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from harness.cluster import Cluster, eventually
 from tests.support.cluster.own_namespace import Space, container, http_server, namespace, obj, pod, state_of
+from tools.harness.cluster import Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -9,14 +9,14 @@ from typing import Any
 
 import pytest
 
-from harness.cluster import ANSWER_S, LIMIT_S, Wait
-from kajitori.api.core import CONFIG_MAP, EVENT, SERVICE
-from kajitori.api.discovery import ENDPOINT_SLICE
+from kajitori.api.kinds.core import CONFIG_MAP, EVENT, SERVICE
+from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.kit.clock import SystemClock
 from kajitori.network.ingress.controller import IngressConfig
 from tests.support.cluster.fixed_api import FixedApi, eventually
 from tests.support.cluster.ingress_controller import cancel, start_controller, until_ready
 from tests.support.cluster.one_node import in_own_namespaces
+from tools.harness.cluster import ANSWER_S, LIMIT_S, Wait
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from harness.machines import Machine
 from tests.support.cluster.three_machines import NODES, Web
+from tools.harness.machines import Machine
 
 pytestmark = [pytest.mark.e2e, pytest.mark.machines]
 

@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from harness.cluster import Cluster, eventually
 from kajitori.kubelet.runtime.pause_image import host_architecture
 from tests.support.cluster.leftovers import NOTHING, traces
 from tests.support.cluster.one_node import IMAGE, busybox_archive
 from tests.support.multi_platform import multi_platform_archive
+from tools.harness.cluster import Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 

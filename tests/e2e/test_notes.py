@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from harness.cluster import TIMEOUT, Cluster, Load, eventually, serves
+from tools.harness.cluster import TIMEOUT, Cluster, Load, eventually, serves
 
 pytestmark = pytest.mark.e2e
 

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from harness.cluster import Cluster, eventually
 from tests.support.cluster.own_namespace import Space, container, http_server, namespace, obj, pod, state_of
+from tools.harness.cluster import Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import LIMIT_S, NOTES, ROOT
-from harness.machines import laboratory
 from tests.support.cluster.leftovers import NOTHING, traces_on
+from tools.harness.cluster import LIMIT_S, NOTES, ROOT
+from tools.harness.machines import laboratory
 
 pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 

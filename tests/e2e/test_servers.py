@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import TIMEOUT, eventually
-from harness.machines import Laboratory, Machine, laboratory
 from tests.support.cluster import steady_writer
 from tests.support.cluster.one_node import IMAGE, busybox_archive
 from tests.support.cluster.own_namespace import obj
+from tools.harness.cluster import TIMEOUT, eventually
+from tools.harness.machines import Laboratory, Machine, laboratory
 
 pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteuid() != 0, reason="machines need root")]
 

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import eventually
-from harness.machines import Machine, laboratory
-from kajitori.app.host.service_unit import USUAL, unit_text
-from kajitori.app.state.layout import Layout
+from kajitori.datadir.layout import Layout
+from kajitori.host.service_unit import USUAL, unit_text
 from tests.support.cluster import notified
+from tools.harness.cluster import eventually
+from tools.harness.machines import Machine, laboratory
 
 pytestmark = [pytest.mark.e2e, pytest.mark.machines]
 

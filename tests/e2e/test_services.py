@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 
-from harness.cluster import ANSWER_S, TIMEOUT, Cluster, eventually
 from tests.support.cluster.own_namespace import Space, container, http_server, namespace, obj, pod, template
+from tools.harness.cluster import ANSWER_S, TIMEOUT, Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -8,9 +8,9 @@ from contextlib import contextmanager
 
 import pytest
 
-from harness.cluster import NOTES, TIMEOUT, Cluster, eventually
 from tests.support.cluster.leftovers import NOTHING, traces
 from tests.support.cluster.own_namespace import Space, condition, container, http_server, namespace, obj, template
+from tools.harness.cluster import NOTES, TIMEOUT, Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import LIMIT_S, eventually
 from kajitori import __version__
 from tests.support.cluster.releases import Release, containers, versions
 from tests.support.cluster.three_machines import Web
+from tools.harness.cluster import LIMIT_S, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.machines]
 

@@ -14,11 +14,11 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import HOST, NOTES, TIMEOUT, eventually, took
-from harness.machines import Laboratory, Machine, laboratory
 from kajitori import __version__
 from tests.support.cluster import steady_reader
 from tests.support.cluster.releases import Release, containers, versions
+from tools.harness.cluster import HOST, NOTES, TIMEOUT, eventually, took
+from tools.harness.machines import Laboratory, Machine, laboratory
 
 pytestmark = [pytest.mark.e2e, pytest.mark.machines, pytest.mark.skipif(os.geteuid() != 0, reason="machines need root")]
 

@@ -4,9 +4,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from harness.cluster import Cluster
 from kajitori.kit.mounts import mount_tmpfs, unmount
 from tests.support.cluster.own_namespace import Space, container, namespace, obj, pod
+from tools.harness.cluster import Cluster
 
 pytestmark = pytest.mark.e2e
 

@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from harness.cluster import TIMEOUT, Cluster, eventually
 from tests.support.cluster.own_namespace import Space, condition, container, http_server, namespace, obj, pod, template
+from tools.harness.cluster import TIMEOUT, Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api import apps, core
+from kajitori.api.kinds import apps, core
 from kajitori.api.meta import name_of
 from kajitori.history.journey import journey
 from kajitori.history.reading import changes

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api import apps, core
+from kajitori.api.kinds import apps, core
 from kajitori.history.objects import object_history
 from kajitori.history.text import render
 from tests.support.apiserver.journal import asynchronous, config_map, journaled, set_data

@@ -14,9 +14,9 @@ from ssl import SSLContext, SSLSocket, create_default_context
 
 import pytest
 
-from harness.cluster import LIMIT_S, eventually
-from kajitori.app.state.record import require_record, write_record
+from kajitori.datadir.record import require_record, write_record
 from tests.support.cluster.store_load import ApiProcess
+from tools.harness.cluster import LIMIT_S, eventually
 
 pytestmark = pytest.mark.slow
 

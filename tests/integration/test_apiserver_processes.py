@@ -6,13 +6,13 @@ from contextlib import AsyncExitStack, suppress
 
 import pytest
 
-from harness.cluster import LIMIT_S
-from kajitori.api import core
 from kajitori.api.errors import Forbidden
-from kajitori.app.host.processes import process_end, read_state
+from kajitori.api.kinds import core
 from kajitori.client.interface import Disconnected
+from kajitori.host.processes import process_end, read_state
 from tests.support.cluster.store_load import ApiProcess
-from verify.chaos.processes import Load, kill, workers_up
+from tools.chaos.processes import Load, kill, workers_up
+from tools.harness.cluster import LIMIT_S
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import LIMIT_S
+from tools.harness.cluster import LIMIT_S
 
 # This runs in its own mount namespace, so that the mount ends with the process.
 SCENARIO = """

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.cluster import ROOT, TIMEOUT
+from tools.harness.cluster import ROOT, TIMEOUT
 
 pytest_plugins = ["pytester"]
 pytestmark = pytest.mark.slow

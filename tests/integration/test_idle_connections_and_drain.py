@@ -12,12 +12,12 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import LIMIT_S, Wait
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.client.credentials import tls_context
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import read_kubeconfig
 from tests.support.cluster.store_load import ApiProcess
+from tools.harness.cluster import LIMIT_S, Wait
 
 pytestmark = pytest.mark.slow
 

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import LIMIT_S, ROOT, TIMEOUT, Cluster, eventually
-from harness.ports import free_port
+from tools.harness.cluster import LIMIT_S, ROOT, TIMEOUT, Cluster, eventually
+from tools.harness.ports import free_port
 
 pytestmark = pytest.mark.slow
 

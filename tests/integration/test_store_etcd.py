@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from kajitori.api import core, networking
 from kajitori.api.errors import Conflict, Forbidden, Invalid, StatusError
+from kajitori.api.kinds import core, networking
 from kajitori.client.http import HttpClient
 from kajitori.history.reading import changes
 from tests.support.cluster.etcd_cluster import EtcdCluster

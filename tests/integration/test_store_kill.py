@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import LIMIT_S
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.client.http import HttpClient
 from tests.support.cluster.store_load import ApiProcess, Ledger, Onlooker, present, write
+from tools.harness.cluster import LIMIT_S
 
 pytestmark = pytest.mark.slow
 

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import LIMIT_S
 from tests.support.cluster.etcd_cluster import EtcdCluster
 from tests.support.cluster.store_load import ApiProcess
+from tools.harness.cluster import LIMIT_S
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("etcd"), reason="etcd is not installed")]
 

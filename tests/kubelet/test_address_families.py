@@ -3,7 +3,7 @@
 import asyncio
 from dataclasses import replace
 
-from kajitori.api.core import NODE
+from kajitori.api.kinds.core import NODE
 from kajitori.kubelet.runtime.interface import RuntimeHealth
 from kajitori.testing.node import fake_node, pod_object
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.machines import MACHINE_IP
+from kajitori.api.objects.machines import MACHINE_IP
 from kajitori.network.family import IPV6
 from kajitori.network.kernel.links import Link
 from kajitori.network.layout import ClusterNetwork

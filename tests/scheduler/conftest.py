@@ -9,9 +9,9 @@ import pytest
 
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import Cluster, Decision
-from kajitori.scheduler.match_counts import MatchCounts
-from kajitori.scheduler.node_table import NodeTable
-from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.model.match_counts import MatchCounts
+from kajitori.scheduler.model.node_table import NodeTable
+from kajitori.scheduler.model.pod_view import PodView
 
 _uids = itertools.count(1)
 

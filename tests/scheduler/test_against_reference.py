@@ -3,8 +3,8 @@
 import random
 from collections import Counter
 
-from kajitori.scheduler.filtering import availability
-from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.feasibility.filtering import availability
+from kajitori.scheduler.model.pod_view import PodView
 from tests.support.scheduler.reference import HOSTNAME, ZONE, Reference
 
 KEYS = (ZONE, HOSTNAME, "rack")

@@ -5,14 +5,14 @@ from collections import Counter
 import numpy as np
 import pytest
 
-from kajitori.api import core as kinds
+from kajitori.api.kinds import core as kinds
 from kajitori.api.meta import ObjectKey
 from kajitori.scheduler.configuration.document import configuration_of
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import Change, Event, Filter, NodeFilter, Permit, QueueSort, Reserve, Score, Tracker
-from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.records import DecisionRecords
-from kajitori.scheduler.tie_break import TieBreak
+from kajitori.scheduler.model.pod_view import PodView
+from kajitori.scheduler.model.tie_break import TieBreak
+from kajitori.scheduler.results.records import DecisionRecords
 from tests.scheduler.conftest import make_node, make_pod
 from tests.support.scheduler.core import core_with, drain, placed
 

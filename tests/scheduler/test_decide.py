@@ -8,7 +8,7 @@ import pytest
 
 from kajitori.api.meta import ObjectKey
 from kajitori.api.selectors import LabelSelector, Requirement
-from kajitori.scheduler.pod_view import AffinityTerm, PodView
+from kajitori.scheduler.model.pod_view import AffinityTerm, PodView
 
 ZONE = "topology.kubernetes.io/zone"
 BOUND = {"pv.kubernetes.io/bind-completed": "yes"}

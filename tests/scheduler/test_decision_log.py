@@ -3,7 +3,7 @@ import orjson
 from kajitori.kit.clock import VirtualClock
 from kajitori.scheduler.core import SchedulingCore
 from kajitori.scheduler.decide import Profile
-from kajitori.scheduler.decision_log import DecisionLog
+from kajitori.scheduler.results.decision_log import DecisionLog
 from tests.scheduler.conftest import make_node, make_pod
 
 

@@ -6,7 +6,7 @@ from typing import ClassVar
 import orjson
 import pytest
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.api.meta import condition_of
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.wire import Answer

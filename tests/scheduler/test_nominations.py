@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import PreBind
 from tests.support.scheduler.live import BOUND, STORAGE_CLASS, claim, node, pod, running, scenario, volume, with_claim

@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
-from kajitori.api import core as kinds
 from kajitori.api.errors import Forbidden, Invalid, NotFound
+from kajitori.api.kinds import core as kinds
+from kajitori.api.kinds.pod_groups import POD_GROUP, WORKLOAD
 from kajitori.api.meta import condition_of
-from kajitori.api.pod_groups import POD_GROUP, WORKLOAD
 from kajitori.scheduler.plugins.gangs import GangScheduling
 from kajitori.testing.simulated import simulated_cluster
 from kajitori.why.objects import explain

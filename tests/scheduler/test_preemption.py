@@ -5,9 +5,9 @@ import random
 import pytest
 
 from kajitori.scheduler.decide import Profile
+from kajitori.scheduler.feasibility.preemption import preempt
 from kajitori.scheduler.framework import Nomination
-from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.preemption import preempt
+from kajitori.scheduler.model.pod_view import PodView
 
 ZONE = "topology.kubernetes.io/zone"
 

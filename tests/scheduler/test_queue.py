@@ -4,8 +4,8 @@ import asyncio
 
 from kajitori.kit.clock import VirtualClock
 from kajitori.scheduler.framework import Change
-from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.queue import SchedulingQueue
+from kajitori.scheduler.model.pod_view import PodView
+from kajitori.scheduler.queueing.queue import SchedulingQueue
 
 
 def _view(pod, name, priority=0):

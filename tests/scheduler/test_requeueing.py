@@ -6,7 +6,7 @@ from typing import ClassVar
 
 import pytest
 
-from kajitori.api import core, storage
+from kajitori.api.kinds import core, storage
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import Change, Filter, passes_now
 from tests.support.scheduler.live import BOUND, STORAGE_CLASS, claim, node, pod, running, volume, with_claim

@@ -4,9 +4,9 @@ import random
 
 import pytest
 
+from kajitori.scheduler.feasibility.resource_fit import free_resources
 from kajitori.scheduler.framework import Change, Filter, Nomination
-from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.resource_fit import free_resources
+from kajitori.scheduler.model.pod_view import PodView
 
 ANTI = {"labelSelector": {"matchLabels": {"app": "x"}}, "topologyKey": "kubernetes.io/hostname"}
 SHY = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [ANTI]}}

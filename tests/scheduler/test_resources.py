@@ -4,9 +4,9 @@ import numpy as np
 import pytest
 
 from kajitori.scheduler.decide import Profile
+from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.plugins.resources import BalancedAllocation, ResourcesFit
 from kajitori.scheduler.plugins.strategies import Strategy
-from kajitori.scheduler.pod_view import PodView
 
 
 def _score(world, plugin, document, *names):

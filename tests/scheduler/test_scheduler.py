@@ -7,8 +7,8 @@ from collections import Counter, defaultdict
 
 import pytest
 
-from kajitori.api import core
 from kajitori.api.errors import Conflict, ServiceUnavailable
+from kajitori.api.kinds import core
 from kajitori.api.meta import condition_of
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import Filter, QueueSort, Unschedulable

@@ -6,8 +6,8 @@ from collections import Counter
 
 import pytest
 
-from kajitori.api import core
 from kajitori.api.errors import Conflict, NotFound, ServiceUnavailable, StatusError
+from kajitori.api.kinds import core
 from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.pods.bindings import Bindings
 from kajitori.client.cache import Cache

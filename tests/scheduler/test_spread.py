@@ -3,9 +3,9 @@
 import pytest
 
 from kajitori.kit.clock import VirtualClock
+from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.plugins import spread
 from kajitori.scheduler.plugins.spread import PodTopologySpread
-from kajitori.scheduler.pod_view import PodView
 from kajitori.scheduler.state import SchedulerState
 
 ZONE, HOSTNAME = "topology.kubernetes.io/zone", "kubernetes.io/hostname"

@@ -1,6 +1,6 @@
 """Pods whose volumes are found or created once they have a node."""
 
-from kajitori.api import core, storage
+from kajitori.api.kinds import core, storage
 from kajitori.api.meta import condition_of
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.plugins.volumes import VolumeBinding

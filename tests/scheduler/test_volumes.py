@@ -3,8 +3,8 @@
 import pytest
 
 from kajitori.api.meta import ObjectKey
+from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.plugins.volume_plans import plan
-from kajitori.scheduler.pod_view import PodView
 
 ONE_DISK = "1Gi"
 

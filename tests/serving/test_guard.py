@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from kajitori.api.authentication import TOKEN_REVIEW
+from kajitori.api.kinds.authentication import TOKEN_REVIEW
 from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.http_messages import Request

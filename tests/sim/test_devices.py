@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from kajitori.api.core import POD
-from kajitori.api.dynamic_resources import RESOURCE_CLAIM
+from kajitori.api.kinds.core import POD
+from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM
 from kajitori.configuration.section import BadConfiguration
 from kajitori.sim.groups import shapes_of
 from kajitori.testing.simulated import simulated_cluster

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.api.coordination import LEASE
-from kajitori.api.core import CONFIG_MAP, EVENT, NODE, POD, SERVICE_ACCOUNT
-from kajitori.api.dynamic_resources import RESOURCE_CLAIM
 from kajitori.api.errors import Forbidden, NotFound
+from kajitori.api.kinds.coordination import LEASE
+from kajitori.api.kinds.core import CONFIG_MAP, EVENT, NODE, POD, SERVICE_ACCOUNT
+from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM
 from kajitori.api.meta import Object, condition_is, condition_of, name_of
+from kajitori.api.objects.resource_claims import as_consumer
 from kajitori.api.resource import Resource
-from kajitori.api.resource_claims import as_consumer
 from kajitori.api.times import parse_timestamp
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User

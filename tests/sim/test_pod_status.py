@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.api.core import EVENT, NODE, POD
 from kajitori.api.errors import Invalid
+from kajitori.api.kinds.core import EVENT, NODE, POD
 from kajitori.api.meta import condition_is, condition_of
 from kajitori.client.interface import PatchType
 from kajitori.configuration.section import BadConfiguration

@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from kajitori.api.core import EVENT, NODE, POD
-from kajitori.api.storage import CSI_NODE, VOLUME_ATTACHMENT
+from kajitori.api.kinds.core import EVENT, NODE, POD
+from kajitori.api.kinds.storage import CSI_NODE, VOLUME_ATTACHMENT
 from kajitori.configuration.section import BadConfiguration
 from kajitori.sim.groups import shapes_of
 from kajitori.testing.csi import DRIVER, bound_claim, using

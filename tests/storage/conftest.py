@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from harness.ports import free_port
 from kajitori.kit.clock import SystemClock
 from kajitori.storage.interface import Storage, Unavailable
 from kajitori.storage.memory import MemoryStorage
 from kajitori.storage.sqlite import SqliteStorage
 from tests.support.storage.replicas import hosted
+from tools.harness.ports import free_port
 
 LIMIT_S = 100.0
 """Long enough for a busy machine, and less than the limit of a fast test."""

@@ -5,11 +5,11 @@ from pathlib import Path
 from unittest import mock
 
 from kajitori.app.main import Kajitori
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord, write_record
-from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import Application
 from kajitori.cli.main import run
+from kajitori.credentials.prepare import prepare
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord, write_record
 
 
 def kajitori(*arguments: object, application: Application | None = None) -> int:

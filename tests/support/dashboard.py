@@ -9,7 +9,7 @@ from pathlib import Path
 import websocket
 from playwright.sync_api import expect
 
-from harness.dashboard import WAIT_MS
+from tools.harness.dashboard import WAIT_MS
 
 AXE = Path(__file__).parents[2] / "web" / "node_modules" / "axe-core" / "axe.min.js"
 MARKUP = "<img data-markup src=x onerror=alert(1)>"

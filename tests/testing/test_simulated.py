@@ -2,8 +2,8 @@
 
 import asyncio
 
-from kajitori.api.batch import JOB
-from kajitori.api.core import NODE
+from kajitori.api.kinds.batch import JOB
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import condition_is
 from kajitori.testing.simulated import simulated_cluster
 

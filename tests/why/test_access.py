@@ -5,9 +5,9 @@ import asyncio
 import orjson
 import pytest
 
-from kajitori.api import core
 from kajitori.api.errors import Forbidden
-from kajitori.api.scheduler_queries import EXPLANATION, QUERY
+from kajitori.api.kinds import core
+from kajitori.api.kinds.scheduler_queries import EXPLANATION, QUERY
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.client.cache import Cache

@@ -11,9 +11,9 @@ from kajitori.apiserver.pods.scheduler_relay import TIMEOUT_S, USER_OPEN_MAX, Sc
 from kajitori.kit.clock import VirtualClock
 from kajitori.scheduler.core import SchedulingCore
 from kajitori.scheduler.decide import Profile
+from kajitori.scheduler.explain.queries import Queries
+from kajitori.scheduler.explain.trial import Trial
 from kajitori.scheduler.framework import Filter
-from kajitori.scheduler.queries import Queries
-from kajitori.scheduler.trial import Trial
 from tests.scheduler.conftest import make_node, make_pod
 
 NAME = "default-scheduler"

@@ -1,6 +1,6 @@
 import pytest
 
-from kajitori.api import apps, core
+from kajitori.api.kinds import apps, core
 from kajitori.why.explanation import WhyError
 from kajitori.why.manifests import explain_manifests
 from tests.support.why import in_cluster, pod, quota, workload

@@ -1,6 +1,6 @@
 import pytest
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.why.explanation import Cause, Explanation, WhyError
 from kajitori.why.objects import explain
 from kajitori.why.text import render

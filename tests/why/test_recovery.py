@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api import apps, core
+from kajitori.api.kinds import apps, core
 from kajitori.why.containers import RECENT_S
 from kajitori.why.explanation import WhyError
 from kajitori.why.objects import explain

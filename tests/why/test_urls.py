@@ -2,9 +2,9 @@
 
 import pytest
 
-from kajitori.api import core, networking
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.definitions import definitions
+from kajitori.api.kinds import core, networking
 from kajitori.why.explanation import WhyError
 from kajitori.why.urls import explain_url
 from tests.support.why import grant, in_cluster, pod

@@ -1,6 +1,6 @@
 """The semantics of the Kubernetes API, without I/O: resources, schemas, defaulting, validation, patches and selectors.
 
-Each API group is one module (`core`, `apps`, `batch` ...) with one `resource.Resource` per kind; `registry` lists them
-all. Subpackages hold the logic that kinds share: `schema`, `defaults`, `validation`, `warnings`, `columns`, `patch`,
-`selectors`, `openapi`, `protobuf`, and CEL in `cel` and `expressions`.
+`kinds` has one module for each API group, with one `resource.Resource` for each kind; `registry` lists them all. The
+other subpackages hold the logic that kinds share: `schema`, `defaults`, `validation`, `warnings`, `columns`, `patch`,
+`selectors`, `openapi`, `protobuf`, `objects`, `values`, and CEL in `cel` and `expressions`.
 """

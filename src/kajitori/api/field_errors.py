@@ -7,8 +7,8 @@ from typing import Any, TypeVar
 
 import orjson
 
-from kajitori.api.go_text import quoted
 from kajitori.api.meta import Object
+from kajitori.api.values.go_text import quoted
 
 # reason of the cause -> the words its message begins with
 _WORDS = {

@@ -5,13 +5,13 @@ Source: the "Resource Quotas" page: compute, storage and object count quotas, an
 
 from collections.abc import Callable, Iterable, Mapping
 
-from kajitori.api import quantity
 from kajitori.api.meta import Object, condition_of, name_of
-from kajitori.api.pods import is_sidecar, is_terminal, qos_class
-from kajitori.api.quantity import Quantity
-from kajitori.api.resource_claims import CLASS_RESOURCE_PREFIX
+from kajitori.api.objects.pods import is_sidecar, is_terminal, qos_class
+from kajitori.api.objects.resource_claims import CLASS_RESOURCE_PREFIX
 from kajitori.api.times import parse_timestamp
 from kajitori.api.validation.resources import is_pod_level
+from kajitori.api.values import quantity
+from kajitori.api.values.quantity import Quantity
 
 Kind = tuple[str, str]
 """Group and plural."""

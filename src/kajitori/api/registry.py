@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 
-from kajitori.api import (
+from kajitori.api.kinds import (
     admissionregistration,
     apiextensions,
     apiregistration,

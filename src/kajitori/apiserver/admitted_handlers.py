@@ -13,7 +13,7 @@ from urllib.parse import urlencode
 
 import orjson
 
-from kajitori.api import authentication, authorization, core
+from kajitori.api.kinds import authentication, authorization, core
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.plugin import Configured, run_mutating

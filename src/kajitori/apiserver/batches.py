@@ -7,7 +7,7 @@ from typing import Any
 
 from kajitori.api.batches import METHODS, PATH, WRITE_BYTES_MAX, WRITES_MAX, joined, write_path
 from kajitori.api.errors import BadRequest
-from kajitori.api.journal import SIMULATOR
+from kajitori.api.kinds.journal import SIMULATOR
 from kajitori.apiserver.authn.x509 import client_name
 from kajitori.apiserver.http.protocol import Application
 from kajitori.apiserver.requests.query import Query

@@ -6,7 +6,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Mapping
 from contextlib import aclosing, asynccontextmanager
 from urllib.parse import unquote
 
-from kajitori.api.journal import CONTROLLERS
+from kajitori.api.kinds.journal import CONTROLLERS
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.apiserver.requests.query import Query

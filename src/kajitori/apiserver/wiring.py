@@ -13,11 +13,11 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
-from kajitori.api import certificates, core, dynamic_resources, rbac
 from kajitori.api.gateway.definitions import definitions as gateway_definitions
-from kajitori.api.pod_groups import POD_GROUP
+from kajitori.api.kinds import certificates, core, dynamic_resources, rbac
+from kajitori.api.kinds.pod_groups import POD_GROUP
+from kajitori.api.kinds.snapshot_definitions import definitions as snapshot_definitions
 from kajitori.api.registry import Registry
-from kajitori.api.snapshot_definitions import definitions as snapshot_definitions
 from kajitori.apiserver.admission.default_plugins import default_plugins
 from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
 from kajitori.apiserver.admission.plugin import Plugin

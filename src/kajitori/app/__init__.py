@@ -1,5 +1,5 @@
-"""The composition root: commands, configuration and supervised processes.
+"""The composition root: it reads settings, and connects the packages below it into commands and processes.
 
-`main` connects the command line to `commands/`. `supervisor/` keeps the processes in `components/` running, and
-`wiring/` connects them. `state/` describes the data directory, and `host/` the machine.
+`main` connects the command line to `commands/`. `components/` has the processes of a cluster, `settings/` reads their
+options, and `wiring/` connects them. `test_cluster/` assembles a cluster for one test.
 """

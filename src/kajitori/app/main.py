@@ -55,7 +55,7 @@ class Kajitori:
         return cluster_status(data_dir)
 
     def doctor(self, data_dir: Path) -> list[reports.Finding]:
-        from kajitori.app.host.doctor import node_findings
+        from kajitori.host.doctor import node_findings
 
         return node_findings(data_dir)
 
@@ -110,12 +110,12 @@ class Kajitori:
         remove_node(data_dir, name, force=force)
 
     def backup(self, data_dir: Path, archive: Path, *, volumes: bool) -> int:
-        from kajitori.app.commands.backup import back_up
+        from kajitori.backup.save import back_up
 
         return back_up(data_dir, archive, volumes=volumes)
 
     def restore(self, data_dir: Path, archive: Path, *, force: bool, yes: bool) -> str:
-        from kajitori.app.commands.restore import restore
+        from kajitori.backup.restore import restore
 
         return restore(data_dir, archive, force=force, yes=yes)
 
@@ -135,7 +135,7 @@ class Kajitori:
         return list_certificates(data_dir)
 
     def rotate_ca(self, data_dir: Path, without: Sequence[str]) -> None:
-        from kajitori.app.certificates.ca_rotation import rotate_ca
+        from kajitori.certificates.ca_rotation import rotate_ca
 
         rotate_ca(data_dir, without)
 
@@ -150,39 +150,39 @@ class Kajitori:
         return merge_kubeconfig(data_dir, name, server)
 
     def kubectl(self, data_dir: Path, arguments: Sequence[str]) -> None:
-        from kajitori.app.host.kubectl import replace_with_kubectl
+        from kajitori.host.kubectl import replace_with_kubectl
 
         replace_with_kubectl(data_dir, arguments)
 
     def kubectl_completions(self, data_dir: Path, arguments: Sequence[str]) -> list[str]:
-        from kajitori.app.host.kubectl import kubectl_completions
+        from kajitori.host.kubectl import kubectl_completions
 
         return kubectl_completions(data_dir, arguments)
 
     def image_build(
         self, data_dir: Path, source: Path, options: DockerfileOptions, output: Path | None, *, load: bool
     ) -> Path:
-        from kajitori.app.image.build_command import build
+        from kajitori.images.build_command import build
 
         return build(data_dir, source, options, output, load=load)
 
     def image_remove(self, data_dir: Path, names: Sequence[str], *, force: bool) -> None:
-        from kajitori.app.image.management import remove_images
+        from kajitori.images.management import remove_images
 
         remove_images(data_dir, names, force=force)
 
     def image_save(self, data_dir: Path, names: Sequence[str], output: Path) -> None:
-        from kajitori.app.image.management import save_images
+        from kajitori.images.management import save_images
 
         save_images(data_dir, names, output)
 
     def image_load(self, data_dir: Path, archives: Sequence[Path]) -> None:
-        from kajitori.app.image.load import load_images
+        from kajitori.images.load import load_images
 
         load_images(data_dir, archives)
 
     def image_list(self, data_dir: Path) -> list[reports.ImageSummary]:
-        from kajitori.app.image.management import list_images
+        from kajitori.images.management import list_images
 
         return list_images(data_dir)
 

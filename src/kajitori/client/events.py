@@ -5,7 +5,6 @@ import logging
 from collections import OrderedDict
 from collections.abc import Callable
 
-from kajitori.api.core import EVENT
 from kajitori.api.errors import (
     AlreadyExists,
     InternalError,
@@ -15,6 +14,7 @@ from kajitori.api.errors import (
     Timeout,
     TooManyRequests,
 )
+from kajitori.api.kinds.core import EVENT
 from kajitori.api.meta import Object, object_reference
 from kajitori.client.event_actions import ENDED_AFTER_S, Actions
 from kajitori.client.event_series import SERIES_MAX, Correlator, Occurrence, Series, event_object, event_patch

@@ -22,8 +22,8 @@ import random
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
-from kajitori.api.coordination import LEASE
 from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.meta import Object
 from kajitori.api.times import micro_timestamp
 from kajitori.client.interface import Client, Disconnected

@@ -1,9 +1,9 @@
 """Reads a pod's ResourceClaims for the node that is to run it."""
 
-from kajitori.api.dynamic_resources import RESOURCE_CLAIM
 from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM
 from kajitori.api.meta import Object, namespace_of
-from kajitori.api.resource_claims import ClaimProblem, claim_references, usable_claim
+from kajitori.api.objects.resource_claims import ClaimProblem, claim_references, usable_claim
 from kajitori.client.interface import Client, Disconnected
 
 

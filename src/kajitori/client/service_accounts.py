@@ -10,8 +10,8 @@ from contextlib import AbstractAsyncContextManager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 
-from kajitori.api.core import SERVICE_ACCOUNT
 from kajitori.api.errors import AlreadyExists, NotFound
+from kajitori.api.kinds.core import SERVICE_ACCOUNT
 from kajitori.api.times import parse_timestamp
 from kajitori.client.interface import Client
 from kajitori.client.wire import Answer, Wire

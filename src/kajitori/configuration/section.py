@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from kajitori.api.go_durations import duration_ns
 from kajitori.api.meta import Object
+from kajitori.api.values.go_durations import duration_ns
 from kajitori.kit.syntax_errors import literal
 
 log = logging.getLogger("kajitori.configuration")

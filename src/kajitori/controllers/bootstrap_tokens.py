@@ -10,7 +10,7 @@ import hmac
 import json
 from collections.abc import Iterable
 
-from kajitori.api.core import CONFIG_MAP, SECRET
+from kajitori.api.kinds.core import CONFIG_MAP, SECRET
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, namespace_of
 from kajitori.api.times import parse_timestamp
 from kajitori.controllers.context import Context

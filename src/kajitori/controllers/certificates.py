@@ -3,7 +3,7 @@
 import math
 from collections.abc import Iterable
 
-from kajitori.api.certificates import CERTIFICATE_SIGNING_REQUEST
+from kajitori.api.kinds.certificates import CERTIFICATE_SIGNING_REQUEST
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.api.times import parse_timestamp
 from kajitori.controllers.context import Context

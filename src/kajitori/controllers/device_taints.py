@@ -2,12 +2,12 @@
 
 from collections.abc import Iterable, Iterator
 
-from kajitori.api.core import POD
-from kajitori.api.dynamic_resources import RESOURCE_CLAIM, RESOURCE_SLICE
+from kajitori.api.kinds.core import POD
+from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM, RESOURCE_SLICE
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, namespace_of, uid_of
-from kajitori.api.node_fit import tolerates
-from kajitori.api.pods import is_terminal, node_name
-from kajitori.api.resource_claims import allocated_devices, allocation_of, consumers_of, is_reserved_for
+from kajitori.api.objects.node_fit import tolerates
+from kajitori.api.objects.pods import is_terminal, node_name
+from kajitori.api.objects.resource_claims import allocated_devices, allocation_of, consumers_of, is_reserved_for
 from kajitori.api.times import parse_timestamp
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, mapped

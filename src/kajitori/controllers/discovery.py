@@ -2,8 +2,8 @@
 
 from collections.abc import Iterable
 
-from kajitori.api.apiextensions import CUSTOM_RESOURCE_DEFINITION
-from kajitori.api.apiregistration import API_SERVICE
+from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
+from kajitori.api.kinds.apiregistration import API_SERVICE
 from kajitori.api.meta import Object, ObjectKey, condition_is
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped

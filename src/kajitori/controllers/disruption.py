@@ -3,9 +3,10 @@
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from kajitori.api.apps import DEPLOYMENT, REPLICA_SET, STATEFUL_SET
-from kajitori.api.core import POD, REPLICATION_CONTROLLER
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.apps import DEPLOYMENT, REPLICA_SET, STATEFUL_SET
+from kajitori.api.kinds.core import POD, REPLICATION_CONTROLLER
+from kajitori.api.kinds.policy import POD_DISRUPTION_BUDGET
 from kajitori.api.meta import (
     Object,
     ObjectKey,
@@ -18,8 +19,7 @@ from kajitori.api.meta import (
     set_condition,
     uid_of,
 )
-from kajitori.api.pods import is_ready, is_terminal
-from kajitori.api.policy import POD_DISRUPTION_BUDGET
+from kajitori.api.objects.pods import is_ready, is_terminal
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.context import Context

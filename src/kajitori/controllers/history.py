@@ -5,8 +5,8 @@ from collections.abc import Iterable, Sequence
 
 import orjson
 
-from kajitori.api.apps import CONTROLLER_REVISION
 from kajitori.api.errors import AlreadyExists
+from kajitori.api.kinds.apps import CONTROLLER_REVISION
 from kajitori.api.meta import (
     Object,
     annotations_of,

@@ -11,7 +11,7 @@ from typing import Any
 
 import orjson
 
-from kajitori.api import pod_groups
+from kajitori.api.kinds import pod_groups
 from kajitori.api.meta import Object, key_of
 from kajitori.api.registry import BUILTIN, Registry
 from kajitori.api.resource import Resource

@@ -7,7 +7,7 @@ here.
 
 from collections.abc import Iterable, Iterator
 
-from kajitori.api.core import CONFIG_MAP, POD, SECRET, SERVICE_ACCOUNT
+from kajitori.api.kinds.core import CONFIG_MAP, POD, SECRET, SERVICE_ACCOUNT
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, labels_of, name_of, namespace_of
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.context import Context

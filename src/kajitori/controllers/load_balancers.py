@@ -9,9 +9,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from typing import NamedTuple
 
-from kajitori.api.core import CONFIG_MAP, NODE, SERVICE
-from kajitori.api.discovery import ENDPOINT_SLICE
-from kajitori.api.machines import CONTROL_PLANE_LABEL, SERVES_INGRESS, STREAM_PORTS, machine_addresses
+from kajitori.api.kinds.core import CONFIG_MAP, NODE, SERVICE
+from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import (
     Object,
     ObjectKey,
@@ -25,6 +24,7 @@ from kajitori.api.meta import (
     namespace_of,
     set_condition,
 )
+from kajitori.api.objects.machines import CONTROL_PLANE_LABEL, SERVES_INGRESS, STREAM_PORTS, machine_addresses
 from kajitori.api.services import LOAD_BALANCER_CONDITION, load_balancer_addresses
 from kajitori.api.times import timestamp
 from kajitori.configuration.support import Support

@@ -9,8 +9,8 @@ from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from kajitori.api.core import CONFIG_MAP, EVENT, NAMESPACE, POD, SERVICE_ACCOUNT
 from kajitori.api.errors import MethodNotAllowed, NotFound, StatusError
+from kajitori.api.kinds.core import CONFIG_MAP, EVENT, NAMESPACE, POD, SERVICE_ACCOUNT
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, namespace_of, set_condition
 from kajitori.api.resource import Resource
 from kajitori.api.times import parse_timestamp, timestamp

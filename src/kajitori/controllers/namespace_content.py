@@ -1,6 +1,6 @@
 """Creates the objects that every namespace has: the `default` service account and the cluster's root certificate."""
 
-from kajitori.api.core import CONFIG_MAP, SERVICE_ACCOUNT
+from kajitori.api.kinds.core import CONFIG_MAP, SERVICE_ACCOUNT
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.controllers.namespace import ROOT_CA_NAME, InEveryNamespace
 

@@ -2,10 +2,10 @@
 
 from collections.abc import Iterable
 
-from kajitori.api.core import POD
+from kajitori.api.kinds.core import POD
+from kajitori.api.kinds.pod_groups import FINALIZER, POD_GROUP, pod_group_of
 from kajitori.api.meta import Object, ObjectKey, key_of
-from kajitori.api.pod_groups import FINALIZER, POD_GROUP, pod_group_of
-from kajitori.api.pods import is_terminal
+from kajitori.api.objects.pods import is_terminal
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Source, mapped, own
 from kajitori.controllers.volumes.protection import Protection

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 import orjson
 
 from kajitori.api.meta import Object, annotations_of, condition_of, name_of, owner_reference, uid_of
-from kajitori.api.pods import is_active, is_ready, is_sidecar, node_name, phase
+from kajitori.api.objects.pods import is_active, is_ready, is_sidecar, node_name, phase
 from kajitori.api.times import parse_timestamp
 
 DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"

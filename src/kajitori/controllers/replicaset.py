@@ -4,10 +4,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import ClassVar
 
-from kajitori.api.apps import REPLICA_SET
-from kajitori.api.core import POD, REPLICATION_CONTROLLER
+from kajitori.api.kinds.apps import REPLICA_SET
+from kajitori.api.kinds.core import POD, REPLICATION_CONTROLLER
 from kajitori.api.meta import Object, ObjectKey, condition_of, controller_of, is_deleting, labels_of, name_of, uid_of
-from kajitori.api.pods import is_active, is_ready, is_terminal
+from kajitori.api.objects.pods import is_active, is_ready, is_terminal
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import LabelSelector, from_label_selector, from_label_set
 from kajitori.api.times import timestamp

@@ -5,9 +5,9 @@ them when their pods have ended. Drivers prepare the devices on the nodes.
 import copy
 from collections.abc import Iterable
 
-from kajitori.api.core import POD
-from kajitori.api.dynamic_resources import RESOURCE_CLAIM, RESOURCE_CLAIM_TEMPLATE
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.core import POD
+from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM, RESOURCE_CLAIM_TEMPLATE
 from kajitori.api.meta import (
     Object,
     ObjectKey,
@@ -19,8 +19,8 @@ from kajitori.api.meta import (
     namespace_of,
     uid_of,
 )
-from kajitori.api.pods import is_terminal, node_name
-from kajitori.api.resource_claims import CONSUMERS_MAX, FINALIZER, as_consumer, claim_references
+from kajitori.api.objects.pods import is_terminal, node_name
+from kajitori.api.objects.resource_claims import CONSUMERS_MAX, FINALIZER, as_consumer, claim_references
 from kajitori.controllers.context import BY_CONTROLLER, Context
 from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, has_claims, mapped, own
 

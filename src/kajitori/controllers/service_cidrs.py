@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 from ipaddress import ip_address, ip_network
 
+from kajitori.api.kinds.networking import IP_ADDRESS, SERVICE_CIDR
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of, set_condition
-from kajitori.api.networking import IP_ADDRESS, SERVICE_CIDR
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own

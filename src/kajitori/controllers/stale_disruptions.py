@@ -6,9 +6,9 @@ later mistake an ordinary failure for a disruption.
 
 from collections.abc import Iterable
 
-from kajitori.api.core import POD
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, ObjectKey, condition_of, is_deleting, key_of
-from kajitori.api.pods import is_terminal
+from kajitori.api.objects.pods import is_terminal
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped

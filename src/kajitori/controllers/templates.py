@@ -5,7 +5,7 @@ from typing import Any
 
 from kajitori.api.defaults.pods import default_pod_template
 from kajitori.api.meta import Object
-from kajitori.api.pods import containers_of
+from kajitori.api.objects.pods import containers_of
 
 
 def make_equal_pods(one: Object, other: Object) -> bool:

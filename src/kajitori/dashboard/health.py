@@ -4,7 +4,7 @@ from typing import Literal
 
 from kajitori.api.columns.pods import pod_status
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting
-from kajitori.api.pods import node_name, phase
+from kajitori.api.objects.pods import node_name, phase
 from kajitori.api.resource import Resource
 from kajitori.why.objects import CHILDREN, state_of
 from kajitori.why.pods import is_healthy

@@ -4,12 +4,12 @@ from collections import defaultdict
 
 import orjson
 
-from kajitori.api import core
 from kajitori.api.columns.pods import pod_status
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of
-from kajitori.api.pod_references import targets_of_pod
-from kajitori.api.pods import node_name
+from kajitori.api.objects.pod_references import targets_of_pod
+from kajitori.api.objects.pods import node_name
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.editing import yaml_of
 from kajitori.dashboard.params import Params

@@ -4,8 +4,8 @@ import asyncio
 from collections import deque
 from contextlib import suppress
 
-from kajitori.api import quantity
 from kajitori.api.errors import StatusError
+from kajitori.api.values import quantity
 from kajitori.client.interface import Disconnected
 from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.params import Params, Target

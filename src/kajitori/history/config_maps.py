@@ -9,10 +9,10 @@ from contextlib import suppress
 from dataclasses import dataclass
 from itertools import accumulate
 
-from kajitori.api import core
 from kajitori.api.errors import Forbidden, NotFound
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, uid_of
-from kajitori.api.pods import containers_of
+from kajitori.api.objects.pods import containers_of
 from kajitori.api.times import parse_timestamp
 from kajitori.client.interface import Client
 from kajitori.history.reading import NoJournal, changes

@@ -10,7 +10,7 @@ from typing import Any
 import orjson
 
 from kajitori.api.meta import Object, controller_of, is_deleting
-from kajitori.api.pods import is_ready, is_terminal, node_name
+from kajitori.api.objects.pods import is_ready, is_terminal, node_name
 from kajitori.api.times import parse_timestamp
 from kajitori.client.interface import Client
 from kajitori.history.reading import changes

@@ -5,7 +5,7 @@ import re
 import orjson
 
 from kajitori.api.errors import StatusError
-from kajitori.api.journal import LIMIT_MAX
+from kajitori.api.kinds.journal import LIMIT_MAX
 from kajitori.api.meta import Object
 from kajitori.client.blocking import DISCOVERY, Kind, kinds_of
 from kajitori.client.interface import Client

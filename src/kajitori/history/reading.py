@@ -6,7 +6,7 @@ from urllib.parse import quote, urlencode
 import orjson
 
 from kajitori.api.errors import StatusError
-from kajitori.api.journal import CHANGE, GROUP, SNAPSHOT
+from kajitori.api.kinds.journal import CHANGE, GROUP, SNAPSHOT
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.client.interface import Client

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from pathlib import Path
 
-from kajitori.api.pods import CRITICAL_PRIORITY
+from kajitori.api.objects.pods import CRITICAL_PRIORITY
 from kajitori.kit.version import VERSION
 from kajitori.kubelet.runtime.cgroup_names import slice_of
 from kajitori.kubelet.runtime.containerd_config import CDI_DIR, ContainerdConfig

@@ -9,10 +9,10 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Se
 from dataclasses import replace
 from functools import partial
 
-from kajitori.api.core import NODE, POD, SERVICE
 from kajitori.api.errors import StatusError
+from kajitori.api.kinds.core import NODE, POD, SERVICE
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, name_of, namespace_of, uid_of
-from kajitori.api.pods import MIRROR, is_terminal
+from kajitori.api.objects.pods import MIRROR, is_terminal
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected, WatchEventType

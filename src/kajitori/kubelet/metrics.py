@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from kajitori.api.meta import Object
-from kajitori.api.pods import ContainerKind
+from kajitori.api.objects.pods import ContainerKind
 from kajitori.kit.exposition import Family
 from kajitori.kit.series import Counter, Histogram
 

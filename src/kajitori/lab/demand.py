@@ -5,8 +5,8 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from kajitori.api.gpus import GPU, GPU_MILLI, WHOLE
 from kajitori.api.meta import Object, annotations_of, namespace_of
+from kajitori.api.objects.gpus import GPU, GPU_MILLI, WHOLE
 from kajitori.sim.behaviour import annotated_run_time_s
 from kajitori.sim.pods import runs_to_completion
 

@@ -5,8 +5,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from ipaddress import ip_address, ip_network
 
-from kajitori.api.machines import machine_addresses
 from kajitori.api.meta import Object, name_of
+from kajitori.api.objects.machines import machine_addresses
 from kajitori.network.family import FAMILIES, IPV4, IPFamily, is_within
 from kajitori.network.layout import ClusterNetwork
 

@@ -1,6 +1,6 @@
 """Decides which node each pod runs on: `(cluster, pod, random) -> decision`, for all nodes at once, in arrays.
 
-`core` is the synchronous scheduling cycle: it takes pods from the `queue`, calls the pure function in `decide`, and
-records the result in `placements` and `records`. `scheduler` connects it to an API server through `watches` and
-`binding`. Plugins (`framework`, `plugins`) filter and score; `preemption` evicts pods of lower priority.
+A pod passes through `queueing`, `feasibility`, `scoring`, `binding` and `results`. `core` is the synchronous scheduling
+cycle around the pure function in `decide`, and `scheduler` connects it to an API server through `watches`. Plugins
+(`framework`, `plugins`) read the cluster from `model`.
 """

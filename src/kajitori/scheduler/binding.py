@@ -2,17 +2,17 @@
 
 from collections.abc import Callable, Sequence
 
-from kajitori.api import core
 from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.kinds import core
 from kajitori.api.meta import uid_of
-from kajitori.api.pods import node_name
+from kajitori.api.objects.pods import node_name
 from kajitori.client.interface import Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.scheduler.extender import Extender, ExtenderFailed
-from kajitori.scheduler.filtering import availability
+from kajitori.scheduler.feasibility.filtering import availability
 from kajitori.scheduler.framework import Bind, Handle, Permit, PreBind, Unschedulable
+from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.placements import Attempt
-from kajitori.scheduler.pod_view import PodView
 
 WRITES_AT_ONCE = 192
 """Concurrent requests to the server; further ones wait for a free slot."""

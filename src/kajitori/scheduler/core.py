@@ -13,16 +13,16 @@ import logging
 from collections.abc import Callable
 from functools import partial
 
+from kajitori.api.kinds.pod_groups import POD_GROUP, min_count, pod_group_of
 from kajitori.api.meta import ObjectKey
-from kajitori.api.pod_groups import POD_GROUP, min_count, pod_group_of
 from kajitori.scheduler.extender import ExtenderResults
+from kajitori.scheduler.feasibility.preemption import less_important_on
 from kajitori.scheduler.framework import Decision, Permit, PluginError, PreEnqueue, Remedy
+from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.placements import Attempt
 from kajitori.scheduler.plugins.gangs import GangScheduling, PodGroups
 from kajitori.scheduler.pod_groups import UNSCHEDULABLE, try_gang
-from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.preemption import less_important_on
-from kajitori.scheduler.records import MESSAGE_MAX, REASONS_MAX, DecisionRecord, Result
+from kajitori.scheduler.results.records import MESSAGE_MAX, REASONS_MAX, DecisionRecord, Result
 from kajitori.scheduler.scoring import ScoreLog
 from kajitori.scheduler.state import SchedulerState
 

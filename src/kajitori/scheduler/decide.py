@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 import numpy as np
 
 from kajitori.scheduler.extender import ExtenderResults
-from kajitori.scheduler.filtering import Filters, Refused, Verdict, unschedulable
+from kajitori.scheduler.feasibility.filtering import Filters, Refused, Verdict, unschedulable
 from kajitori.scheduler.framework import (
     Bind,
     Change,
@@ -29,11 +29,11 @@ from kajitori.scheduler.framework import (
     Reserve,
     Score,
 )
+from kajitori.scheduler.model.pod_view import PodView
+from kajitori.scheduler.model.tie_break import TieBreak
 from kajitori.scheduler.plugins import PLUGINS
-from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.records import Ranking, Rejection
+from kajitori.scheduler.results.records import Ranking, Rejection
 from kajitori.scheduler.scoring import ScoreLog, Scorer
-from kajitori.scheduler.tie_break import TieBreak
 
 P = TypeVar("P", bound=Plugin)
 STEPS: tuple[type[Plugin], ...] = (

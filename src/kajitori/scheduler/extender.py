@@ -10,14 +10,14 @@ from typing import Any
 
 import orjson
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.transport import Transport, TransportSettings
 from kajitori.kit.clock import Clock
 from kajitori.scheduler.framework import SCORE_MAX, Handle
-from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.model.pod_view import PodView
 
 EXTENDER_SCORE_MAX = 10
 

@@ -30,15 +30,15 @@ from numpy.typing import NDArray
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
-from kajitori.scheduler.cluster import Change as Change
-from kajitori.scheduler.cluster import Cluster as Cluster
-from kajitori.scheduler.cluster import Event as Event
-from kajitori.scheduler.cluster import Tracker as Tracker
-from kajitori.scheduler.node_table import Mask
-from kajitori.scheduler.nominations import Nomination as Nomination
-from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.records import Ranking, Rejection
-from kajitori.scheduler.tie_break import TieBreak
+from kajitori.scheduler.model.cluster import Change as Change
+from kajitori.scheduler.model.cluster import Cluster as Cluster
+from kajitori.scheduler.model.cluster import Event as Event
+from kajitori.scheduler.model.cluster import Tracker as Tracker
+from kajitori.scheduler.model.node_table import Mask
+from kajitori.scheduler.model.nominations import Nomination as Nomination
+from kajitori.scheduler.model.pod_view import PodView
+from kajitori.scheduler.model.tie_break import TieBreak
+from kajitori.scheduler.results.records import Ranking, Rejection
 
 logger = logging.getLogger("kajitori.scheduler")
 

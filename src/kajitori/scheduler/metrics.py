@@ -6,8 +6,8 @@ from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Family, Sample
 from kajitori.kit.series import Counter, Histogram
 from kajitori.scheduler.framework import Cluster
-from kajitori.scheduler.queue import SchedulingQueue
-from kajitori.scheduler.records import Result
+from kajitori.scheduler.queueing.queue import SchedulingQueue
+from kajitori.scheduler.results.records import Result
 
 ATTEMPTS_SHOWN_MAX = 15
 

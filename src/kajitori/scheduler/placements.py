@@ -5,9 +5,9 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 
 from kajitori.api.meta import Object, ObjectKey, is_deleting
-from kajitori.scheduler.cluster import Change, Cluster, Event
 from kajitori.scheduler.decide import Profile
-from kajitori.scheduler.filtering import availability, away, placed
+from kajitori.scheduler.feasibility.filtering import availability, away, placed
+from kajitori.scheduler.feasibility.preemption import is_preempted
 from kajitori.scheduler.framework import (
     Decision,
     Permit,
@@ -19,11 +19,11 @@ from kajitori.scheduler.framework import (
     Unschedulable,
     errors_logged,
 )
-from kajitori.scheduler.nominations import Nomination
-from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.preemption import is_preempted
-from kajitori.scheduler.queue import SchedulingQueue
-from kajitori.scheduler.records import Rejection
+from kajitori.scheduler.model.cluster import Change, Cluster, Event
+from kajitori.scheduler.model.nominations import Nomination
+from kajitori.scheduler.model.pod_view import PodView
+from kajitori.scheduler.queueing.queue import SchedulingQueue
+from kajitori.scheduler.results.records import Rejection
 
 _UNDECIDED, _NO_REMEDY = Decision(), Remedy()
 

@@ -8,9 +8,9 @@ from contextlib import ExitStack
 from dataclasses import replace
 
 from kajitori.scheduler.framework import Change, Cluster, Remedy
+from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.placements import Attempt, Placements
 from kajitori.scheduler.plugins.gangs import GangScheduling
-from kajitori.scheduler.pod_view import PodView
 
 UNSCHEDULABLE = "pod group is unschedulable"
 _TOO_FEW = f"{UNSCHEDULABLE}, waiting for minCount pods from a gang to be scheduled"

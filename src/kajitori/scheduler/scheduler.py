@@ -8,8 +8,8 @@ from typing import Any
 import numpy as np
 
 from kajitori.api.errors import Conflict, NotFound, StatusError
+from kajitori.api.kinds.pod_groups import POD_GROUP
 from kajitori.api.meta import ObjectKey
-from kajitori.api.pod_groups import POD_GROUP
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected
@@ -19,16 +19,16 @@ from kajitori.kit.exposition import Family
 from kajitori.scheduler.binding import WRITES_AT_ONCE, Binder, NotPermitted, NotPrepared
 from kajitori.scheduler.core import SchedulingCore
 from kajitori.scheduler.decide import Profile
-from kajitori.scheduler.dump import dump
+from kajitori.scheduler.explain.dump import dump
+from kajitori.scheduler.explain.queries import serve_queries
 from kajitori.scheduler.extender import Extender, ExtenderResults, ExtenderSettings, consult, review
+from kajitori.scheduler.feasibility.preemption import proposals
 from kajitori.scheduler.framework import Handle, Scores
 from kajitori.scheduler.metrics import SchedulerMetrics
+from kajitori.scheduler.model.pod_view import DEFAULT_SCHEDULER, PodView
 from kajitori.scheduler.placements import Attempt
-from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER, PodView
-from kajitori.scheduler.preemption import proposals
-from kajitori.scheduler.queries import serve_queries
-from kajitori.scheduler.queue import BACKOFF, UNSCHEDULABLE_MAX_S
-from kajitori.scheduler.reporting import SCHEDULER_ERROR, UNSCHEDULABLE, Reporter
+from kajitori.scheduler.queueing.queue import BACKOFF, UNSCHEDULABLE_MAX_S
+from kajitori.scheduler.results.reporting import SCHEDULER_ERROR, UNSCHEDULABLE, Reporter
 from kajitori.scheduler.scoring import ScoreLog
 from kajitori.scheduler.watches import InformerStore, Watches
 

@@ -8,11 +8,11 @@ from functools import lru_cache
 import numpy as np
 
 from kajitori.scheduler.framework import SCORE_MAX, Cluster, PluginError, Score, Scores
-from kajitori.scheduler.node_table import Mask, read_only
+from kajitori.scheduler.model.node_table import Mask, read_only
+from kajitori.scheduler.model.pod_view import PodView
+from kajitori.scheduler.model.tie_break import TieBreak
 from kajitori.scheduler.plugins import PLUGINS
-from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.records import EXTENDERS, RANKED_MAX, Ranking
-from kajitori.scheduler.tie_break import TieBreak
+from kajitori.scheduler.results.records import EXTENDERS, RANKED_MAX, Ranking
 
 ScoreLog = Callable[[str, Scores], None]
 """Called with the name of each scoring plugin and its weighted scores of the feasible nodes; with "" for the totals."""

@@ -2,25 +2,25 @@
 
 from collections.abc import Callable, Mapping, MutableMapping
 
-from kajitori.api import core, policy, storage
+from kajitori.api.kinds import core, policy, storage
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of, uid_of
-from kajitori.api.pods import is_terminal, node_name
+from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.resource import Resource
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
-from kajitori.scheduler.cluster import Change, Cluster, Event, Store, Tracker
 from kajitori.scheduler.decide import Profile
-from kajitori.scheduler.default_selectors import DefaultSelectors
-from kajitori.scheduler.match_counts import MatchCounts
-from kajitori.scheduler.node_table import NodeTable
+from kajitori.scheduler.feasibility.default_selectors import DefaultSelectors
+from kajitori.scheduler.model.cluster import Change, Cluster, Event, Store, Tracker
+from kajitori.scheduler.model.match_counts import MatchCounts
+from kajitori.scheduler.model.node_table import NodeTable
+from kajitori.scheduler.model.pod_view import DEFAULT_SCHEDULER, PodView
+from kajitori.scheduler.model.spec_view import needs_follow_status, needs_of
 from kajitori.scheduler.placements import Placements
 from kajitori.scheduler.plugins.gangs import PodGroups
-from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER, PodView
-from kajitori.scheduler.queue import BACKOFF, UNSCHEDULABLE_MAX_S, SchedulingQueue
-from kajitori.scheduler.queue_hints import QueueHints
-from kajitori.scheduler.records import DecisionRecords
-from kajitori.scheduler.spec_view import needs_follow_status, needs_of
-from kajitori.scheduler.storage_events import StorageEvents
+from kajitori.scheduler.queueing.queue import BACKOFF, UNSCHEDULABLE_MAX_S, SchedulingQueue
+from kajitori.scheduler.queueing.queue_hints import QueueHints
+from kajitori.scheduler.queueing.storage_events import StorageEvents
+from kajitori.scheduler.results.records import DecisionRecords
 
 
 class SchedulerState:

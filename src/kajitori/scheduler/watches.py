@@ -3,9 +3,9 @@
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, ObjectKey, key_of, name_of, uid_of
-from kajitori.api.pods import is_terminal
+from kajitori.api.objects.pods import is_terminal
 from kajitori.api.resource import Resource
 from kajitori.client.cache import Cache
 from kajitori.client.informer import Informer

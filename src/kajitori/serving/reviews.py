@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 from hashlib import sha256
 from typing import Any, Generic, TypeVar
 
-from kajitori.api.authentication import TOKEN_REVIEW
-from kajitori.api.authorization import SUBJECT_ACCESS_REVIEW
+from kajitori.api.kinds.authentication import TOKEN_REVIEW
+from kajitori.api.kinds.authorization import SUBJECT_ACCESS_REVIEW
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.client.interface import Client

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from kajitori.api.meta import Object, annotations_of, labels_of, namespace_of
-from kajitori.api.quantity import milli, value
+from kajitori.api.values.quantity import milli, value
 from kajitori.api.yaml_documents import YamlError, load_yaml_documents, repeated_keys
 from kajitori.configuration.section import BadConfiguration, Section, duration_s
 

@@ -4,10 +4,10 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
-from kajitori.api.pods import ContainerKind
-from kajitori.api.quantity import value
+from kajitori.api.objects.pods import ContainerKind
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.api.validation.statuses import restarts_after
+from kajitori.api.values.quantity import value
 from kajitori.client.events import NORMAL, WARNING
 from kajitori.kit.backoff import Backoff
 from kajitori.sim.behaviour import KILLED, OOM_KILLED, Behaviour

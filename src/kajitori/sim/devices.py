@@ -8,12 +8,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from kajitori.api.dynamic_resources import DEVICE_CLASS, RESOURCE_SLICE
 from kajitori.api.errors import AlreadyExists, NotFound
-from kajitori.api.machines import SIMULATED
+from kajitori.api.kinds.dynamic_resources import DEVICE_CLASS, RESOURCE_SLICE
 from kajitori.api.meta import Object, controller_of, name_of, owner_reference, uid_of
-from kajitori.api.quantity import canonical
+from kajitori.api.objects.machines import SIMULATED
 from kajitori.api.validation.resource_slices import validate_resource_slice
+from kajitori.api.values.quantity import canonical
 from kajitori.client.interface import Client
 from kajitori.configuration.section import Section
 

@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import Any
 
 from kajitori.api.formats import label_errors, subdomain_errors
-from kajitori.api.gpus import GPU, GPU_MILLI, GPU_MODEL, GPUS_MAX, WHOLE
-from kajitori.api.machines import SIMULATED_PREFIX
 from kajitori.api.meta import Object
 from kajitori.api.metadata import validate_labels
-from kajitori.api.quantity import canonical, milli
+from kajitori.api.objects.gpus import GPU, GPU_MILLI, GPU_MODEL, GPUS_MAX, WHOLE
+from kajitori.api.objects.machines import SIMULATED_PREFIX
+from kajitori.api.values.quantity import canonical, milli
 from kajitori.configuration.lines import read_text, read_yaml, with_lines
 from kajitori.configuration.section import Section
 from kajitori.sim.devices import read_devices

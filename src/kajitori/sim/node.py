@@ -5,10 +5,10 @@ from collections.abc import Mapping
 
 import orjson
 
-from kajitori.api.csi import MANAGED_ANNOTATION
-from kajitori.api.machines import SIMULATED
 from kajitori.api.meta import Object, annotations_of, condition_of, name_of, owner_reference
-from kajitori.api.node_fit import DECLARED_FEATURES
+from kajitori.api.objects.csi import MANAGED_ANNOTATION
+from kajitori.api.objects.machines import SIMULATED
+from kajitori.api.objects.node_fit import DECLARED_FEATURES
 from kajitori.api.times import micro_timestamp, timestamp
 from kajitori.kit.version import VERSION
 from kajitori.sim.groups import CAPACITY as CAPACITY

@@ -8,12 +8,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain, cycle, islice
 
-from kajitori.api.coordination import LEASE
-from kajitori.api.core import CONFIG_MAP, NODE, POD
-from kajitori.api.csi import MANAGED_ANNOTATION
 from kajitori.api.errors import AlreadyExists, Conflict, NotFound, StatusError
-from kajitori.api.machines import SIMULATED
+from kajitori.api.kinds.coordination import LEASE
+from kajitori.api.kinds.core import CONFIG_MAP, NODE, POD
 from kajitori.api.meta import Object, ObjectKey, annotations_of, condition_is, key_of, labels_of, name_of
+from kajitori.api.objects.csi import MANAGED_ANNOTATION
+from kajitori.api.objects.machines import SIMULATED
 from kajitori.api.times import micro_timestamp
 from kajitori.client.cache import Cache
 from kajitori.client.events import QUEUE_MAX, WARNING, EventRecorder

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from kajitori.api.meta import Object, condition_of, is_deleting
-from kajitori.api.pods import TERMINAL, ContainerKind, is_sidecar, is_terminal
-from kajitori.api.resource_claims import FAILED_PREPARE
+from kajitori.api.objects.pods import TERMINAL, ContainerKind, is_sidecar, is_terminal
+from kajitori.api.objects.resource_claims import FAILED_PREPARE
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.client.events import NORMAL, WARNING
 from kajitori.sim.behaviour import DEFAULT, Behaviour

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting
-from kajitori.api.pods import TERMINAL
+from kajitori.api.objects.pods import TERMINAL
 
 _OF_SERVERS = ("ports", "readinessProbe", "livenessProbe", "startupProbe")
 

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from kajitori.api.meta import Object, namespace_of
-from kajitori.api.pods import containers_of
+from kajitori.api.objects.pods import containers_of
 
 SECRET, CONFIG_MAP = "Secret", "ConfigMap"
 _ROOT_CA = "kube-root-ca.crt"

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from kajitori.api.meta import Object, uid_of
-from kajitori.api.pods import amounts, is_terminal, pod_requests
+from kajitori.api.objects.pods import amounts, is_terminal, pod_requests
 
 
 def allocated(pod: Object) -> Object:

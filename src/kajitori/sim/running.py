@@ -3,8 +3,8 @@
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
-from kajitori.api.core import CONFIG_MAP, POD, SECRET
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.core import CONFIG_MAP, POD, SECRET
 from kajitori.api.meta import (
     Object,
     ObjectKey,
@@ -16,8 +16,8 @@ from kajitori.api.meta import (
     namespace_of,
     uid_of,
 )
-from kajitori.api.pods import TERMINAL, is_ready, is_terminal, node_name, phase
-from kajitori.api.resource_claims import ClaimProblem, failed_prepare_message
+from kajitori.api.objects.pods import TERMINAL, is_ready, is_terminal, node_name, phase
+from kajitori.api.objects.resource_claims import ClaimProblem, failed_prepare_message
 from kajitori.api.times import timestamp
 from kajitori.client.cache import Informer
 from kajitori.client.events import NORMAL, WARNING

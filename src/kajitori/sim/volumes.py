@@ -3,13 +3,13 @@
 from collections.abc import Container, Iterator, Mapping
 from contextlib import suppress
 
-from kajitori.api import csi
-from kajitori.api.core import NODE, PERSISTENT_VOLUME
 from kajitori.api.errors import AlreadyExists, NotFound, StatusError
+from kajitori.api.kinds.core import NODE, PERSISTENT_VOLUME
+from kajitori.api.kinds.storage import CSI_DRIVER, CSI_NODE, VOLUME_ATTACHMENT
 from kajitori.api.meta import Object, ObjectKey, is_deleting, name_of, namespace_of
-from kajitori.api.pod_claims import claims_of, used_volumes
-from kajitori.api.pods import is_terminal, node_name
-from kajitori.api.storage import CSI_DRIVER, CSI_NODE, VOLUME_ATTACHMENT
+from kajitori.api.objects import csi
+from kajitori.api.objects.pod_claims import claims_of, used_volumes
+from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.client.cache import Cache, Informer
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock

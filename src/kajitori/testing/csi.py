@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from kajitori.api.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
+from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
+from kajitori.api.kinds.storage import VOLUME_ATTACHMENT
 from kajitori.api.meta import Object, uid_of
-from kajitori.api.storage import VOLUME_ATTACHMENT
 from kajitori.client.interface import Client
 from kajitori.kubelet.csi.client import Capability
 from kajitori.kubelet.plugins.interface import CSI_PLUGIN, CallFailed, Plugin, Response

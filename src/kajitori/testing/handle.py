@@ -15,11 +15,11 @@ from pathlib import Path
 from typing import Any
 
 from kajitori.api.manifests import Manifests
-from kajitori.app.host.kubectl import kubectl_path
 from kajitori.app.test_cluster.environment import environment_for
 from kajitori.app.test_cluster.requests import UNDISTURBED, UNDISTURBED_KUBECONFIG
 from kajitori.client.blocking import ApiFailure, BlockingClient
 from kajitori.client.kubeconfig import ClusterAccess, read_kubeconfig, write_kubeconfig
+from kajitori.host.kubectl import kubectl_path
 from kajitori.sim.node import UNREACHABLE, failure_patch
 from kajitori.testing.isolation import DEFAULTS
 from kajitori.testing.observed import POLL_S, Fault, RecordedRequest
@@ -39,8 +39,6 @@ CHAOS_RULES: Sequence[Mapping[str, Any]] = (
     {"on": "", "share": 0.3, "delay_s": 0.1},
 )
 """The rules of `inject_chaos`. The first rule that matches a request applies."""
-BAD_DAY = CHAOS_RULES
-"""The former name."""
 _STOOD_STILL = (
     "\n  This call blocked the test's event loop. If an operator runs there, write `await "
     "asyncio.to_thread(cluster.until, ...)`"

@@ -14,8 +14,8 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from kajitori.api.core import EVENT, POD
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.core import EVENT, POD
 from kajitori.api.meta import Object
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client

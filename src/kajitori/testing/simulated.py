@@ -9,9 +9,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from kajitori.api import pod_groups
-from kajitori.api.core import NODE
-from kajitori.api.journal import CONTROLLER_MANAGER, SCHEDULER, SIMULATOR
+from kajitori.api.kinds import pod_groups
+from kajitori.api.kinds.core import NODE
+from kajitori.api.kinds.journal import CONTROLLER_MANAGER, SCHEDULER, SIMULATOR
 from kajitori.api.manifests import Manifests, objects_in
 from kajitori.api.meta import Object
 from kajitori.api.registry import BUILTIN, Registry

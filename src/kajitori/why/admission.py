@@ -2,9 +2,9 @@
 
 from collections.abc import Iterable
 
-from kajitori.api import quantity
 from kajitori.api.meta import Object, name_of
 from kajitori.api.quota_usage import falls_under, usage_of
+from kajitori.api.values import quantity
 from kajitori.why.explanation import Category, Cause
 
 _PODS = ("", "pods")

@@ -1,10 +1,10 @@
 """Causes in the PersistentVolumeClaims and ResourceClaims of a pod."""
 
-from kajitori.api import core, storage
-from kajitori.api.dynamic_resources import RESOURCE_CLAIM, RESOURCE_CLAIM_TEMPLATE
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds import core, storage
+from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM, RESOURCE_CLAIM_TEMPLATE
 from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, namespace_of
-from kajitori.api.pod_references import targets_of_pod
+from kajitori.api.objects.pod_references import targets_of_pod
 from kajitori.why.explanation import Cause
 from kajitori.why.reader import Reader
 

@@ -2,10 +2,10 @@
 
 from collections.abc import Mapping, Sequence
 
-from kajitori.api import core, networking
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, key_of, labels_of, namespace_of
-from kajitori.api.pods import containers_of, is_terminal, node_name, phase
+from kajitori.api.objects.pods import containers_of, is_terminal, node_name, phase
 from kajitori.client.interface import Client
 from kajitori.network.family import family_of
 from kajitori.network.policy.documents import PORT_MAX, Direction

@@ -2,10 +2,10 @@
 
 from collections.abc import Iterator, Sequence
 
-from kajitori.api.images import full_repository, parse_image
 from kajitori.api.meta import Object, condition_is, condition_of, name_of, namespace_of
-from kajitori.api.pods import phase
+from kajitori.api.objects.pods import phase
 from kajitori.api.times import parse_timestamp
+from kajitori.api.values.images import full_repository, parse_image
 from kajitori.why.explanation import Category, Cause
 
 _PULL = "check the image's name and tag, that the node can reach the registry, and the pod's imagePullSecrets"

@@ -5,9 +5,9 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
-from kajitori.api import core
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.grants import ReferenceGrants
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, ObjectKey, condition_of, key_of, namespace_of
 from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.network.gateway.hosts import common_hosts, covers, specificity

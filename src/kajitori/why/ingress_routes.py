@@ -4,9 +4,9 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from kajitori.api import networking
-from kajitori.api.ingresses import NGINX_PREFIX, class_names, class_of
+from kajitori.api.kinds import networking
 from kajitori.api.meta import Object, annotations_of, key_of, name_of
+from kajitori.api.objects.ingresses import NGINX_PREFIX, class_names, class_of
 from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.network.envoy.resources.routes import match_of
 from kajitori.network.envoy.resources.rules import Rule

@@ -5,12 +5,12 @@ import copy
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from kajitori.api import apps, batch, core
 from kajitori.api.errors import AlreadyExists, Forbidden, NotFound, StatusError
+from kajitori.api.kinds import apps, batch, core
+from kajitori.api.kinds.scheduler_queries import TRIAL_WORKLOADS_MAX
 from kajitori.api.meta import Object, name_of
-from kajitori.api.node_fit import daemon_spec
+from kajitori.api.objects.node_fit import daemon_spec
 from kajitori.api.resource import Resource
-from kajitori.api.scheduler_queries import TRIAL_WORKLOADS_MAX
 from kajitori.client.interface import Client
 from kajitori.why.admission import QuotaBudget, rejection_cause
 from kajitori.why.explanation import Cause, Explanation, WhyError

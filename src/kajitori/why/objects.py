@@ -3,8 +3,8 @@
 from collections import defaultdict
 from collections.abc import Hashable, Iterator
 
-from kajitori.api import apps, batch, core
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds import apps, batch, core
 from kajitori.api.meta import (
     Object,
     condition_is,
@@ -15,7 +15,7 @@ from kajitori.api.meta import (
     namespace_of,
     uid_of,
 )
-from kajitori.api.pods import is_terminal, phase
+from kajitori.api.objects.pods import is_terminal, phase
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import from_label_set
 from kajitori.client.interface import Client

@@ -2,8 +2,9 @@
 
 from dataclasses import replace
 
-from kajitori.api import apps, core
 from kajitori.api.errors import NotFound, ServiceUnavailable, StatusError
+from kajitori.api.kinds import apps, core
+from kajitori.api.kinds.pod_groups import pod_group_of
 from kajitori.api.meta import (
     Object,
     condition_is,
@@ -14,8 +15,7 @@ from kajitori.api.meta import (
     name_of,
     namespace_of,
 )
-from kajitori.api.pod_groups import pod_group_of
-from kajitori.api.pods import is_ready, is_terminal, node_name, phase
+from kajitori.api.objects.pods import is_ready, is_terminal, node_name, phase
 from kajitori.client.interface import Client
 from kajitori.why.claims import claim_causes, device_claim_causes
 from kajitori.why.containers import restart_causes, restarted, runtime_causes

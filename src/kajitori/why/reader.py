@@ -4,11 +4,11 @@ from urllib.parse import quote
 
 import orjson
 
-from kajitori.api import core
 from kajitori.api.errors import Forbidden, NotFound, StatusError
+from kajitori.api.kinds import core
+from kajitori.api.kinds.scheduler_queries import EXPLANATION
 from kajitori.api.meta import Object, namespace_of, uid_of
 from kajitori.api.resource import Resource
-from kajitori.api.scheduler_queries import EXPLANATION
 from kajitori.client.interface import Client
 
 _PAGE = 500

@@ -2,10 +2,10 @@
 
 from collections.abc import Sequence
 
-from kajitori.api import core, discovery, networking
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds import core, discovery, networking
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of
-from kajitori.api.pods import containers_of, is_ready, is_terminal, phase
+from kajitori.api.objects.pods import containers_of, is_ready, is_terminal, phase
 from kajitori.network.envoy.resources.clusters import Backend, Upstream, find_upstream, ready_addresses
 from kajitori.network.policy.documents import Direction
 from kajitori.why.chain import Hop, State

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from kajitori.api import networking
+from kajitori.api.kinds import networking
 from kajitori.api.meta import Object
 from kajitori.client.interface import Client
 from kajitori.network.envoy.resources.clusters import Backend, service_named

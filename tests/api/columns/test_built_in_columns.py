@@ -3,7 +3,7 @@
 import orjson
 import pytest
 
-from kajitori.api import (
+from kajitori.api.kinds import (
     admissionregistration,
     apps,
     autoscaling,

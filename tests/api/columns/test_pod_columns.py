@@ -2,8 +2,8 @@
 
 import pytest
 
-from kajitori.api import core
 from kajitori.api.columns.pods import row_conditions
+from kajitori.api.kinds import core
 
 _NOW_S = 1_000.0
 _FINISHED = "1970-01-01T00:14:40Z"  # two minutes before _NOW_S

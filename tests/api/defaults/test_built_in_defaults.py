@@ -2,10 +2,10 @@
 
 import pytest
 
-from kajitori.api import apps, autoscaling, batch, core, discovery, dynamic_resources, networking, rbac, storage
-from kajitori.api.apiextensions import CUSTOM_RESOURCE_DEFINITION
 from kajitori.api.defaults.pods import default_pod
 from kajitori.api.defaults.workloads import default_stateful_set, prepare_stateful_set
+from kajitori.api.kinds import apps, autoscaling, batch, core, discovery, dynamic_resources, networking, rbac, storage
+from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
 
 
 def template():

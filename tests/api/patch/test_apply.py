@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kajitori.api.apps import DEPLOYMENT
-from kajitori.api.core import CONFIG_MAP
 from kajitori.api.errors import BadRequest, Conflict, StatusError
-from kajitori.api.flowcontrol import PRIORITY_LEVEL_CONFIGURATION
+from kajitori.api.kinds.apps import DEPLOYMENT
+from kajitori.api.kinds.core import CONFIG_MAP
+from kajitori.api.kinds.flowcontrol import PRIORITY_LEVEL_CONFIGURATION
 from kajitori.api.meta import Object
 from kajitori.api.patch.apply import LAST_APPLIED, apply
 from kajitori.api.patch.configuration import check_configuration, untyped

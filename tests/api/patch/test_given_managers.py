@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api.core import CONFIG_MAP
+from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.patch import managed_fields
 from kajitori.api.patch.given_managers import knows, readable
 

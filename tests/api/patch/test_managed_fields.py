@@ -4,8 +4,8 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kajitori.api.apps import CONTROLLER_REVISION, DEPLOYMENT
-from kajitori.api.core import CONFIG_MAP, POD
+from kajitori.api.kinds.apps import CONTROLLER_REVISION, DEPLOYMENT
+from kajitori.api.kinds.core import CONFIG_MAP, POD
 from kajitori.api.meta import Object
 from kajitori.api.patch.field_sets import from_fields_v1, shown, to_fields_v1
 from kajitori.api.patch.managed_fields import read_managers, update

@@ -5,12 +5,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kajitori.api.apps import DEPLOYMENT
-from kajitori.api.core import CONFIG_MAP, NODE, PERSISTENT_VOLUME, POD, SERVICE
 from kajitori.api.errors import BadRequest, Invalid, RequestEntityTooLarge, StatusError, UnsupportedMediaType
+from kajitori.api.kinds.apps import DEPLOYMENT
+from kajitori.api.kinds.core import CONFIG_MAP, NODE, PERSISTENT_VOLUME, POD, SERVICE
+from kajitori.api.kinds.policy import POD_DISRUPTION_BUDGET
 from kajitori.api.patch import json_patch, merge, strategic
 from kajitori.api.patch.refusals import bad_result, bad_strategic_result
-from kajitori.api.policy import POD_DISRUPTION_BUDGET
 from kajitori.api.resource import Resource
 
 

@@ -5,12 +5,12 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.apiextensions import CUSTOM_RESOURCE_DEFINITION
-from kajitori.api.apps import DEPLOYMENT
-from kajitori.api.coordination import LEASE
-from kajitori.api.core import CONFIG_MAP, EVENT, POD, SECRET, SERVICE
 from kajitori.api.errors import BadRequest
-from kajitori.api.rbac import ROLE
+from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
+from kajitori.api.kinds.apps import DEPLOYMENT
+from kajitori.api.kinds.coordination import LEASE
+from kajitori.api.kinds.core import CONFIG_MAP, EVENT, POD, SECRET, SERVICE
+from kajitori.api.kinds.rbac import ROLE
 from kajitori.api.registry import BUILTIN
 from kajitori.api.resource import Resource
 from kajitori.api.schema import (

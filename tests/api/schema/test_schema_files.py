@@ -5,8 +5,8 @@ import tomllib
 
 import pytest
 
-from harness.cluster import ROOT
 from kajitori.api.schema import definitions, schema_files
+from tools.harness.cluster import ROOT
 
 
 def read_from(directory, monkeypatch):

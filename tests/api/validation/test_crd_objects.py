@@ -4,7 +4,7 @@ from copy import deepcopy
 
 import pytest
 
-from kajitori.api.apiextensions import CUSTOM_RESOURCE_DEFINITION
+from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
 
 _ROOT = "spec.validation.openAPIV3Schema"
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from kajitori.api import dynamic_resources
 from kajitori.api.expressions.devices import selector_error
 from kajitori.api.field_errors import FieldError, as_sent, invalid
+from kajitori.api.kinds import dynamic_resources
 
 A = "device.attributes['d.x']"
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api import core, events
+from kajitori.api.kinds import core, events
 
 OLD = {"metadata": {"name": "e", "namespace": "default"}, "involvedObject": {"namespace": "default"}}
 REPORTED = {"eventTime": "2026-01-01T00:00:00.000000Z", "reportingInstance": "i", "action": "A", "reason": "R"}

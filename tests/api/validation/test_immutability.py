@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api import apps, dynamic_resources, events, scheduling, storage
+from kajitori.api.kinds import apps, dynamic_resources, events, scheduling, storage
 
 
 def refused(resource, new, old):

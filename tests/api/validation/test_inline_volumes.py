@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api import batch, coordination, core, storage
+from kajitori.api.kinds import batch, coordination, core, storage
 
 CSI = {"driver": "d.x", "volumeHandle": "h"}
 

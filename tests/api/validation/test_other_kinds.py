@@ -4,7 +4,7 @@ from copy import deepcopy
 
 import pytest
 
-from kajitori.api import (
+from kajitori.api.kinds import (
     admissionregistration,
     apiregistration,
     apps,

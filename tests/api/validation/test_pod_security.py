@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.api.validation.security import app_armor_profile, seccomp_profile, windows_options
 
 CONTAINER = {"name": "c", "image": "i"}

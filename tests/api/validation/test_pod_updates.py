@@ -4,7 +4,7 @@ from copy import deepcopy
 
 import pytest
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.api.schema.internal_shapes import as_shown, difference
 
 TERMS = "requiredDuringSchedulingIgnoredDuringExecution"

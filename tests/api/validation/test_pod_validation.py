@@ -4,7 +4,7 @@ from copy import deepcopy
 
 import pytest
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 
 _SUBDOMAIN = "a lowercase RFC 1123 subdomain must consist of"
 _LABEL = "a lowercase RFC 1123 label must consist of"

@@ -11,9 +11,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kajitori.api import pem
 from kajitori.api.defaults.status import date_conditions, keep_decisions
 from kajitori.api.validation import signing_requests
+from kajitori.api.values import pem
 
 NOW = "2026-01-02T00:00:00Z"
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api import (
+from kajitori.api.kinds import (
     admissionregistration,
     apiregistration,
     apps,

@@ -4,8 +4,19 @@ from copy import deepcopy
 
 import pytest
 
-from kajitori.api import apps, batch, core, discovery, dynamic_resources, flowcontrol, networking, node, rbac, storage
 from kajitori.api.defaults.volumes import default_volume, prepare_claim
+from kajitori.api.kinds import (
+    apps,
+    batch,
+    core,
+    discovery,
+    dynamic_resources,
+    flowcontrol,
+    networking,
+    node,
+    rbac,
+    storage,
+)
 
 CONTAINERS = [{"name": "c", "image": "i"}]
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from kajitori.api import apiextensions, apps, autoscaling, core, discovery, networking, scheduling, storage
 from kajitori.api.conversions.autoscaling import to_v2
+from kajitori.api.kinds import apiextensions, apps, autoscaling, core, discovery, networking, scheduling, storage
 from kajitori.api.schema import conform
 from kajitori.api.validation.authorization import validate_self_access_review
 

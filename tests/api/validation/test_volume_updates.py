@@ -1,6 +1,6 @@
 """The fields of persistent volumes and claims that may change."""
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 
 
 def volume(**spec):

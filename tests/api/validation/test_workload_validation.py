@@ -4,8 +4,8 @@ from copy import deepcopy
 
 import pytest
 
-from kajitori.api import apps, batch, core
-from kajitori.api.cron import InvalidSchedule, parse_cron
+from kajitori.api.kinds import apps, batch, core
+from kajitori.api.values.cron import InvalidSchedule, parse_cron
 
 _SELECTOR = {"matchLabels": {"a": "b"}}
 _MISMATCH = "`selector` does not match template `labels`"

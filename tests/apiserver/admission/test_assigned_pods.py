@@ -2,8 +2,8 @@
 
 import pytest
 
-from kajitori.api import core
 from kajitori.api.errors import Forbidden
+from kajitori.api.kinds import core
 from tests.support.apiserver.admission_world import World, pod
 
 ZONE = {"topology.kubernetes.io/zone": "a", "topology.kubernetes.io/region": "r"}

@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from kajitori.api import apps, core
-from kajitori.api import events as newer
 from kajitori.api.errors import Forbidden, NotFound, StatusError, TooManyRequests
+from kajitori.api.kinds import apps, core
+from kajitori.api.kinds import events as newer
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.default_plugins import default_plugins

@@ -5,8 +5,9 @@ from typing import Any
 
 import pytest
 
-from kajitori.api import certificates, core, dynamic_resources, local_path, networking, scheduling, storage
 from kajitori.api.errors import Forbidden, NotFound
+from kajitori.api.kinds import certificates, core, dynamic_resources, networking, scheduling, storage
+from kajitori.api.objects import local_path
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation, User
 from kajitori.testing.requests import ADMIN
 from tests.support.apiserver.admission_world import World, pod

@@ -3,8 +3,8 @@ from typing import Any
 
 import pytest
 
-from kajitori.api import apps, core
 from kajitori.api.errors import Forbidden
+from kajitori.api.kinds import apps, core
 from kajitori.apiserver.admission.pod_security import PodSecurity, label_errors, policy_of
 from kajitori.apiserver.admission.pod_security_standards import BASELINE, RESTRICTED, violations
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation

@@ -3,8 +3,8 @@ from typing import Any
 
 import pytest
 
-from kajitori.api import apps, core
 from kajitori.api.errors import Forbidden, InternalError, StatusError
+from kajitori.api.kinds import apps, core
 from kajitori.api.meta import Object
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
@@ -231,7 +231,7 @@ def test_rules_selectors_names_and_exclusions() -> None:
 
 
 def test_a_rule_for_another_version_sees_the_object_in_that_version() -> None:
-    from kajitori.api import autoscaling
+    from kajitori.api.kinds import autoscaling
 
     rules = [
         {"operations": ["*"], "apiGroups": ["autoscaling"], "apiVersions": ["v1"], "resources": ["*"], "scope": "*"}

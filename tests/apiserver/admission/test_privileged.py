@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from kajitori.api import apps, batch, core
 from kajitori.api.errors import Invalid
+from kajitori.api.kinds import apps, batch, core
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.plugin import Chain, Plugin
 from kajitori.apiserver.admission.privileged import PrivilegedContainers

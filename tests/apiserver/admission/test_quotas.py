@@ -4,13 +4,13 @@ from typing import Any
 
 import pytest
 
-from kajitori.api import core
-from kajitori.api.dynamic_resources import DEVICE_CLASS, RESOURCE_CLAIM
 from kajitori.api.errors import Forbidden
+from kajitori.api.kinds import core
+from kajitori.api.kinds.dynamic_resources import DEVICE_CLASS, RESOURCE_CLAIM
+from kajitori.api.objects.resource_claims import EXTENDED_CLAIM_ANNOTATION
 from kajitori.api.quota_usage import usage_of
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
-from kajitori.api.resource_claims import EXTENDED_CLAIM_ANNOTATION
 from kajitori.api.times import timestamp
 from kajitori.apiserver.admission.quota_status import QuotaStatus
 from kajitori.apiserver.admission.quotas import QuotaLedger, ResourceQuota

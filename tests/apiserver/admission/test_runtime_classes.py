@@ -3,8 +3,8 @@
 import orjson
 import pytest
 
-from kajitori.api import core, node
 from kajitori.api.errors import Forbidden
+from kajitori.api.kinds import core, node
 from tests.support.apiserver.admission_world import World, pod
 from tests.support.apiserver.world import within
 

@@ -6,8 +6,8 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from kajitori.api.core import CONFIG_MAP, NAMESPACE, PERSISTENT_VOLUME_CLAIM, RESOURCE_QUOTA
 from kajitori.api.errors import Forbidden
+from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE, PERSISTENT_VOLUME_CLAIM, RESOURCE_QUOTA
 from kajitori.api.registry import BUILTIN, Registry
 from kajitori.apiserver.admission.plugin import Chain
 from kajitori.apiserver.admission.quota_sharing import KEPT_S, QUOTA_RESERVATIONS

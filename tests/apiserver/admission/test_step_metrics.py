@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from kajitori.api import core
 from kajitori.api.errors import Forbidden
+from kajitori.api.kinds import core
 from kajitori.apiserver.admission.metrics import AdmissionFigures
 from kajitori.apiserver.admission.plugin import Chain, Plugin
 from kajitori.apiserver.admission.pod_security import PodSecurity

@@ -6,8 +6,8 @@ from typing import Any
 import orjson
 import pytest
 
-from kajitori.api import autoscaling, core
 from kajitori.api.errors import BadRequest, Forbidden, InternalError, StatusError, Timeout
+from kajitori.api.kinds import autoscaling, core
 from kajitori.api.registry import Registry
 from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
 from kajitori.apiserver.admission.plugin import run_mutating

@@ -12,8 +12,8 @@ from typing import Any
 
 import orjson
 
-from kajitori.api import core, discovery
-from kajitori.api.apiregistration import API_SERVICE
+from kajitori.api.kinds import core, discovery
+from kajitori.api.kinds.apiregistration import API_SERVICE
 from kajitori.api.meta import condition_of
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource

@@ -5,8 +5,8 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
-from kajitori.api import core
 from kajitori.api.errors import Unauthorized
+from kajitori.api.kinds import core
 from kajitori.apiserver.authn import pki
 from kajitori.apiserver.authn.anchors import Anchors
 from kajitori.apiserver.authn.chain import Anonymous, AuthenticatorChain, OpaqueTokens

@@ -7,8 +7,8 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from kajitori.api import core
 from kajitori.api.errors import Unauthorized
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.apiserver.authn import pki, pki_files
 from kajitori.apiserver.authn.rotation import Rotation

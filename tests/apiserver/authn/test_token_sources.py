@@ -9,8 +9,8 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-from kajitori.api import core
 from kajitori.api.errors import Unauthorized
+from kajitori.api.kinds import core
 from kajitori.apiserver.authn import pki
 from kajitori.apiserver.authn.anchors import Anchors
 from kajitori.apiserver.authn.chain import AuthenticatorChain, OpaqueTokens, TokenAuthenticator

@@ -2,7 +2,8 @@ import asyncio
 import timeit
 from typing import Any
 
-from kajitori.api import core, local_path, networking, rbac
+from kajitori.api.kinds import core, networking, rbac
+from kajitori.api.objects import local_path
 from kajitori.api.registry import Registry
 from kajitori.apiserver.authz.aggregation import Aggregator
 from kajitori.apiserver.authz.ingress import IngressAuthorizer

@@ -3,7 +3,8 @@ from dataclasses import replace
 
 import pytest
 
-from kajitori.api import core, flowcontrol, local_path, networking, rbac, storage
+from kajitori.api.kinds import core, flowcontrol, networking, rbac, storage
+from kajitori.api.objects import local_path
 from kajitori.apiserver.authz.rbac import RbacAuthorizer
 from kajitori.apiserver.bootstrap.apply import bootstrap
 from kajitori.apiserver.bootstrap.cluster import ClusterFacts

@@ -8,9 +8,9 @@ from typing import cast
 
 import pytest
 
-from kajitori.api import core, discovery
-from kajitori.api.coordination import LEASE
 from kajitori.api.errors import ServiceUnavailable
+from kajitori.api.kinds import core, discovery
+from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.apiserver.bootstrap import server_registration
 from kajitori.apiserver.bootstrap.server_registration import (

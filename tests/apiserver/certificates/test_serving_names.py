@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 from cryptography import x509
 
-from kajitori.api.machines import MACHINE_IP
+from kajitori.api.objects.machines import MACHINE_IP
 from kajitori.apiserver.authn import pki
 from kajitori.apiserver.certificates.serving_names import are_own_names
 

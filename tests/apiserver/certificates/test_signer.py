@@ -12,8 +12,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from kajitori.api.coordination import LEASE
-from kajitori.api.core import NODE
+from kajitori.api.kinds.coordination import LEASE
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import condition_is
 from kajitori.api.times import micro_timestamp
 from kajitori.apiserver.authn import pki

@@ -9,8 +9,8 @@ from typing import Any
 import orjson
 import pytest
 
-from kajitori.api.apiextensions import CUSTOM_RESOURCE_DEFINITION as CRD
 from kajitori.api.errors import BadRequest, StatusError
+from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION as CRD
 from kajitori.apiserver.admission.webhooks import CallFailed
 from kajitori.apiserver.customresources.definitions import CustomResourceDefinitions
 from kajitori.apiserver.extension import Extension

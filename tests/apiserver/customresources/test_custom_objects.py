@@ -4,11 +4,11 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.go_text import go_text
 from kajitori.api.resource import ScalePaths
 from kajitori.api.schema import structural
 from kajitori.api.schema.conform import conform_definition
 from kajitori.api.schema.embedded_objects import coerce
+from kajitori.api.values.go_text import go_text
 from kajitori.apiserver.customresources.validation import CustomValidation
 
 SCALE = ScalePaths(spec_replicas="spec.size.now", status_replicas="status.size", selector="status.selector")

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.apiextensions import CUSTOM_RESOURCE_DEFINITION as CRD
 from kajitori.api.errors import Invalid
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.definitions import definitions
+from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION as CRD
 from kajitori.api.meta import Object, condition_is
 from kajitori.apiserver.authz.ingress import IngressAuthorizer
 from kajitori.apiserver.customresources.definitions import CustomResourceDefinitions

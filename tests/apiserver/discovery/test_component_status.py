@@ -6,8 +6,8 @@ from typing import Any
 import orjson
 import pytest
 
-from kajitori.api.core import COMPONENT_STATUS
 from kajitori.api.errors import BadRequest, MethodNotAllowed, NotFound
+from kajitori.api.kinds.core import COMPONENT_STATUS
 from kajitori.apiserver.discovery.component_status import ComponentStatuses
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes
 from kajitori.apiserver.requests.query import Query

@@ -6,7 +6,7 @@ import orjson
 import pytest
 import yaml
 
-from kajitori.api.core import CONFIG_MAP
+from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.apiserver.discovery.statusz import About
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes
 from kajitori.apiserver.requests.query import Query

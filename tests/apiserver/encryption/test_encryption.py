@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.apiserver.encryption.configuration import Encryption, read_encryption
 from kajitori.apiserver.encryption.metrics import EncryptionFigures
 from kajitori.apiserver.encryption.storage import EncryptedStorage

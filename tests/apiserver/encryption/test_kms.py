@@ -14,7 +14,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.apiserver.encryption.configuration import KmsSettings, read_encryption
 from kajitori.apiserver.encryption.envelope import Seed, packed, unpacked, wrapped
 from kajitori.apiserver.encryption.kms import KmsProvider

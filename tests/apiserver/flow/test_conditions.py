@@ -1,6 +1,6 @@
 import asyncio
 
-from kajitori.api.flowcontrol import FLOW_SCHEMA, PRIORITY_LEVEL_CONFIGURATION
+from kajitori.api.kinds.flowcontrol import FLOW_SCHEMA, PRIORITY_LEVEL_CONFIGURATION
 from kajitori.apiserver.flow.conditions import DanglingConditions
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.objects import FakeObjects

@@ -5,9 +5,9 @@ from collections import Counter
 
 import pytest
 
-from kajitori.api.core import POD
 from kajitori.api.errors import TooManyRequests
-from kajitori.api.flowcontrol import FLOW_SCHEMA, PRIORITY_LEVEL_CONFIGURATION
+from kajitori.api.kinds.core import POD
+from kajitori.api.kinds.flowcontrol import FLOW_SCHEMA, PRIORITY_LEVEL_CONFIGURATION
 from kajitori.apiserver.bootstrap.flowcontrol import flow_control
 from kajitori.apiserver.flow.control import WAIT_S_MAX, FlowControl
 from kajitori.apiserver.requests.interfaces import Attributes, User

@@ -5,7 +5,7 @@ import asyncio
 import orjson
 import pytest
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.api.registry import Registry
 from kajitori.apiserver import pipeline
 from kajitori.apiserver.flow.seated_stream import HOLD_S, RETRY_S

@@ -1,7 +1,7 @@
 import asyncio
 from collections import Counter
 
-from kajitori.api.core import CONFIG_MAP
+from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.apiserver.flow.write_turns import WRITES_A_TURN, WriteTurns
 from kajitori.testing.cluster import ControlPlane
 

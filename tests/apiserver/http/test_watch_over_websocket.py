@@ -9,7 +9,7 @@ from typing import Any
 import orjson
 import pytest
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.testing.cluster import ControlPlane
 
 Scenario = Callable[[ControlPlane], Awaitable[None]]

@@ -7,8 +7,8 @@ from unittest import mock
 import orjson
 import pytest
 
-from kajitori.api import core
 from kajitori.api.errors import Forbidden
+from kajitori.api.kinds import core
 from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, User, Verdict

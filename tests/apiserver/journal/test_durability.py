@@ -6,7 +6,7 @@ import shutil
 import apsw
 import pytest
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.journal.file import JournalFile
 from kajitori.app.components.encrypted_store import encrypted_storage

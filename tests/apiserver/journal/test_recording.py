@@ -6,8 +6,8 @@ import random
 import orjson
 import pytest
 
-from kajitori.api import apps, core
-from kajitori.api.coordination import LEASE
+from kajitori.api.kinds import apps, core
+from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.times import micro_timestamp
 from kajitori.apiserver.journal import reader, recorder
 from kajitori.apiserver.journal.config import JournalConfig

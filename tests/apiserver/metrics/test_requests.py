@@ -1,7 +1,7 @@
 import asyncio
 import re
 
-from kajitori.api.core import CONFIG_MAP
+from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.flow.queues import QueueShape
 from kajitori.apiserver.metrics.requests import Metrics

@@ -5,8 +5,8 @@ import re
 
 import uvloop
 
-from kajitori.api.core import CONFIG_MAP
 from kajitori.api.errors import Unauthorized
+from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.apiserver.extension import ADMIN, Extension
 from kajitori.apiserver.http.limits import Limits
 from kajitori.apiserver.http.listener import HttpServer

@@ -5,7 +5,6 @@ import jwt
 import orjson
 import pytest
 
-from kajitori.api import core, policy, storage
 from kajitori.api.errors import (
     BadRequest,
     Conflict,
@@ -16,6 +15,7 @@ from kajitori.api.errors import (
     StatusError,
     TooManyRequests,
 )
+from kajitori.api.kinds import core, policy, storage
 from kajitori.api.meta import condition_of
 from kajitori.apiserver.authn import pki
 from kajitori.apiserver.authn.keyring import SigningKey

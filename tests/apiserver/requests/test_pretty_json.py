@@ -1,7 +1,7 @@
 import orjson
 import pytest
 
-from kajitori.api.core import CONFIG_MAP
+from kajitori.api.kinds.core import CONFIG_MAP
 
 MAP = "/api/v1/namespaces/default/configmaps/a"
 

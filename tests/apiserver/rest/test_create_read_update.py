@@ -5,10 +5,10 @@ import asyncio
 import orjson
 import pytest
 
-from kajitori.api.apps import DEPLOYMENT
-from kajitori.api.core import CONFIG_MAP, EVENT, LIMIT_RANGE, NAMESPACE, NODE, PERSISTENT_VOLUME, POD, SERVICE
 from kajitori.api.errors import AlreadyExists, BadRequest, Conflict, Invalid, NotFound, StatusError
 from kajitori.api.field_errors import invalid
+from kajitori.api.kinds.apps import DEPLOYMENT
+from kajitori.api.kinds.core import CONFIG_MAP, EVENT, LIMIT_RANGE, NAMESPACE, NODE, PERSISTENT_VOLUME, POD, SERVICE
 from kajitori.api.registry import BUILTIN
 from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.rest import creating, metadata

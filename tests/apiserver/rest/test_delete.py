@@ -3,10 +3,10 @@
 import orjson
 import pytest
 
-from kajitori.api.batch import JOB
-from kajitori.api.core import CONFIG_MAP, NAMESPACE, POD
 from kajitori.api.errors import Conflict, Forbidden, Invalid, NotFound
-from kajitori.api.scheduling import PRIORITY_CLASS
+from kajitori.api.kinds.batch import JOB
+from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE, POD
+from kajitori.api.kinds.scheduling import PRIORITY_CLASS
 from kajitori.client.interface import PatchType
 
 

@@ -5,8 +5,8 @@ import asyncio
 import orjson
 import pytest
 
-from kajitori.api.core import CONFIG_MAP
 from kajitori.api.errors import Conflict, Forbidden, NotFound
+from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.store.documents import key_in_store
 from kajitori.storage.interface import Delete, Put

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api.core import CONFIG_MAP, EVENT, NAMESPACE, POD
+from kajitori.api.kinds.core import CONFIG_MAP, EVENT, NAMESPACE, POD
 from kajitori.apiserver.rest.deletion_options import DeleteOptions
 from kajitori.apiserver.rest.graceful_deletion import mark
 

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kajitori.api import core
 from kajitori.api.errors import StatusError
+from kajitori.api.kinds import core
 from kajitori.api.patch import json_patch, merge, strategic
 from kajitori.api.selectors import parse_field_selector, parse_label_selector
 from kajitori.apiserver.rest.continuation import Position, decode_token, encode_token

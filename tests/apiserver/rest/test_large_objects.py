@@ -7,8 +7,8 @@ from typing import Any
 import orjson
 import pytest
 
-from kajitori.api import core
 from kajitori.api.errors import Invalid, RequestEntityTooLarge
+from kajitori.api.kinds import core
 from kajitori.api.patch import strategic
 from kajitori.api.schema import duplicate_fields, strict_messages
 from kajitori.api.schema.structural_validation import ERRORS_MAX, validate

@@ -6,9 +6,9 @@ import base64
 import orjson
 import pytest
 
-from kajitori.api import core, events
-from kajitori.api.core import CONFIG_MAP
 from kajitori.api.errors import BadRequest, Expired, StatusError
+from kajitori.api.kinds import core, events
+from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.apiserver.rest import list_stream, reading
 from kajitori.apiserver.rest.continuation import decode_token
 

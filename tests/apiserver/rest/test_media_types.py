@@ -4,11 +4,11 @@ import orjson
 import pytest
 import yaml
 
-from kajitori.api.apps import DEPLOYMENT
-from kajitori.api.core import CONFIG_MAP, EVENT
 from kajitori.api.errors import BadRequest, NotAcceptable, UnsupportedMediaType
-from kajitori.api.events import EVENT as NEW_EVENT
-from kajitori.api.flowcontrol import FLOW_SCHEMA
+from kajitori.api.kinds.apps import DEPLOYMENT
+from kajitori.api.kinds.core import CONFIG_MAP, EVENT
+from kajitori.api.kinds.events import EVENT as NEW_EVENT
+from kajitori.api.kinds.flowcontrol import FLOW_SCHEMA
 from kajitori.api.protobuf import encode_event, encode_metadata
 from kajitori.apiserver.requests.negotiation import Form, accepted, accepted_of_watch, decode_body
 from kajitori.apiserver.rest.protobuf_watch import ProtobufWatch

@@ -3,7 +3,7 @@ from typing import Any
 
 import pytest
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 from kajitori.apiserver.rest.metadata_repair import mend_managed_fields, mend_owners
 from kajitori.testing.requests import ADMIN

@@ -4,8 +4,8 @@ from copy import deepcopy
 
 import pytest
 
-from kajitori.api.core import POD
 from kajitori.api.errors import Invalid
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object
 from kajitori.api.schema.conform import conform
 from kajitori.apiserver.rest.update_errors import check_update

@@ -3,10 +3,10 @@
 from collections.abc import Callable
 from typing import Any
 
-from kajitori.api.apiextensions import CUSTOM_RESOURCE_DEFINITION
-from kajitori.api.autoscaling import HORIZONTAL_POD_AUTOSCALER
-from kajitori.api.certificates import CERTIFICATE_SIGNING_REQUEST
-from kajitori.api.core import NAMESPACE, PERSISTENT_VOLUME, POD
+from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
+from kajitori.api.kinds.autoscaling import HORIZONTAL_POD_AUTOSCALER
+from kajitori.api.kinds.certificates import CERTIFICATE_SIGNING_REQUEST
+from kajitori.api.kinds.core import NAMESPACE, PERSISTENT_VOLUME, POD
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.apiserver.rest.scopes import scope_of

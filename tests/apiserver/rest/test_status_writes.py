@@ -5,7 +5,7 @@ from copy import deepcopy
 import orjson
 import pytest
 
-from kajitori.api.core import POD
+from kajitori.api.kinds.core import POD
 from kajitori.api.registry import BUILTIN
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, AdmissionRequest, Operation
 from kajitori.apiserver.watch_cache import pending_pods

@@ -4,8 +4,8 @@ from typing import Any
 import orjson
 import pytest
 
-from kajitori.api import authorization, rbac
 from kajitori.api.errors import Forbidden, Invalid, NotFound
+from kajitori.api.kinds import authorization, rbac
 from kajitori.apiserver.authz.escalation import BindingHooks, RoleHooks
 from kajitori.apiserver.authz.rbac import RbacAuthorizer
 from kajitori.apiserver.requests.hooks import WriteContext

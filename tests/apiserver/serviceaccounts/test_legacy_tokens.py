@@ -1,6 +1,6 @@
 import asyncio
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.apiserver.authn import pki
 from kajitori.apiserver.authn.keyring import SigningKey
 from kajitori.apiserver.authn.service_accounts import TokenIssuer

@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from kajitori.api import core, networking
 from kajitori.api.errors import InternalError, Invalid
+from kajitori.api.kinds import core, networking
 from kajitori.apiserver.requests.hooks import WriteContext
 from kajitori.apiserver.services.allocation import ServiceHooks
 from kajitori.apiserver.services.number_pool import Exhausted, NumberPool, Span

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from kajitori.api import core, networking
 from kajitori.api.errors import Invalid
+from kajitori.api.kinds import core, networking
 from kajitori.apiserver.requests.hooks import WriteContext
 from kajitori.apiserver.services.allocation import ServiceHooks, numbers_of
 from kajitori.apiserver.services.claims import SERVICE_NODE_PORT, SETTLED_S, ServiceClaims

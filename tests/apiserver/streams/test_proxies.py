@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.api import core, discovery
 from kajitori.api.errors import BadRequest, NotFound, ServiceUnavailable, StatusError
+from kajitori.api.kinds import core, discovery
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.streams.proxies import is_global_unicast, parse_proxy_name
 from tests.support.apiserver.fake_node import World, answering, body_of

@@ -7,8 +7,8 @@ from typing import Any
 import orjson
 import pytest
 
-from kajitori.api import core
 from kajitori.api.errors import BadRequest, Forbidden, StatusError
+from kajitori.api.kinds import core
 from kajitori.apiserver.requests.interfaces import Attributes, User
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Request, RequestContext

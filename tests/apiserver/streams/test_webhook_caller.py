@@ -10,7 +10,7 @@ from typing import ClassVar
 
 import pytest
 
-from kajitori.api import core, discovery
+from kajitori.api.kinds import core, discovery
 from kajitori.apiserver.admission.webhook_calls import CallFailed
 from kajitori.apiserver.admission.webhook_users import WebhookUsers
 from kajitori.apiserver.authn import pki, pki_files

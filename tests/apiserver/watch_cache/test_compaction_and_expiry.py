@@ -3,7 +3,7 @@ written."""
 
 import asyncio
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.api.times import timestamp
 from kajitori.apiserver.store.compaction import Compactor
 from kajitori.apiserver.watch_cache.cache import WatchCache

@@ -5,8 +5,8 @@ import asyncio
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kajitori.api.core import CONFIG_MAP
 from kajitori.api.errors import AlreadyExists, NotFound
+from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.testing.cluster import ControlPlane
 
 NAMES = st.sampled_from(["a", "b", "c"])

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kajitori.api.core import CONFIG_MAP, SECRET
 from kajitori.api.errors import AlreadyExists, Expired, NotFound
+from kajitori.api.kinds.core import CONFIG_MAP, SECRET
 from kajitori.api.registry import BUILTIN, Registry
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.server import ApiServer

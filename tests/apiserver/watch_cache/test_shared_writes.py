@@ -6,7 +6,7 @@ from typing import Any
 import orjson
 import pytest
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.apiserver.watch_cache.entry import Entry
 from kajitori.storage.interface import Put
 from tests.support.apiserver.world import World, within

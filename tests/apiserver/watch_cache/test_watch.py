@@ -8,8 +8,8 @@ from urllib.parse import urlencode
 import orjson
 import pytest
 
-from kajitori.api.core import CONFIG_MAP, POD
 from kajitori.api.errors import Expired, StatusError, Timeout
+from kajitori.api.kinds.core import CONFIG_MAP, POD
 from kajitori.apiserver.extension import ADMIN
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Sink

@@ -7,7 +7,7 @@ from contextlib import AsyncExitStack
 import orjson
 import pytest
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.apiserver.admission.plugin_settings import EventLimit, PluginSettings
 from kajitori.apiserver.admission.quota_sharing import KEPT_S
 from kajitori.apiserver.admission.quotas import QuotaLedger

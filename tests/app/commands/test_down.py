@@ -12,14 +12,14 @@ from pathlib import Path
 import pytest
 
 from kajitori.app.commands.down import down
-from kajitori.app.host.processes import PartState, is_part, started_now, write_state
-from kajitori.app.state import data_dir
-from kajitori.app.state.data_dir import is_ours, refuse_foreign, refuse_unmountable
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.locks import is_running
-from kajitori.app.state.record import ClusterRecord, write_record
-from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
+from kajitori.credentials.prepare import prepare
+from kajitori.datadir import data_dir
+from kajitori.datadir.data_dir import is_ours, refuse_foreign, refuse_unmountable
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.locks import is_running
+from kajitori.datadir.record import ClusterRecord, write_record
+from kajitori.host.processes import PartState, is_part, started_now, write_state
 from tests.support.command_line import kajitori
 
 ALONE = ClusterRecord(nodes=0)

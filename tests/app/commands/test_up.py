@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 from kajitori.app.commands.up import record_of, reject_server_options
-from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.cli.options.cluster import Scope, in_scope
+from kajitori.datadir.record import ClusterRecord
 
 DATA = Path("/d")
 

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kajitori.api.core import NODE
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, condition_of
 from kajitori.app.components.network_condition import PROBLEM, NetworkCondition
 from kajitori.testing.cluster import ControlPlane

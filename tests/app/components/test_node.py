@@ -5,13 +5,13 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.api.core import NODE
+from kajitori.api.kinds.core import NODE
 from kajitori.api.times import timestamp
 from kajitori.app.components.node import _Node, _node_ready
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import ComponentOptions
 from kajitori.client.cache import Cache
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord
 from kajitori.kit.clock import VirtualClock
 from kajitori.testing.cluster import ControlPlane
 

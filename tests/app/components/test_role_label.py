@@ -3,9 +3,9 @@
 import asyncio
 from pathlib import Path
 
-from kajitori.api.core import NODE
-from kajitori.api.machines import CONTROL_PLANE_LABEL
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import labels_of
+from kajitori.api.objects.machines import CONTROL_PLANE_LABEL
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.app.components.role_label import label_own_node
 from kajitori.kit.clock import VirtualClock

@@ -2,9 +2,9 @@ import pytest
 
 from kajitori.app.components.apiserver_links import fingerprint
 from kajitori.app.settings.apiserver_processes import check_processes
-from kajitori.app.state.flags import Flags
-from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
+from kajitori.datadir.flags import Flags
+from kajitori.datadir.record import ClusterRecord
 
 
 @pytest.mark.parametrize(

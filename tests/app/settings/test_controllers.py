@@ -12,13 +12,13 @@ from kajitori.app.components.controllers_configz import in_force
 from kajitori.app.components.signing import signing_authorities
 from kajitori.app.settings.controllers import read_settings
 from kajitori.app.settings.controllers_choice import SIGNERS, server_loops
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord, read_record, write_record
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.cli.main import run
 from kajitori.cli.options.controllers import CONTROLLERS, CONTROLLERS_OF_CLUSTER
 from kajitori.configuration.section import BadConfiguration
 from kajitori.controllers.settings import Settings
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord, read_record, write_record
 
 
 class Recorded:

@@ -8,9 +8,9 @@ import pytest
 from kajitori.app.commands.up import record_of
 from kajitori.app.settings.kubelet import read_settings, refuse_impossible
 from kajitori.app.settings.kubelet_table import FIELDS
-from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.configuration.support import Support, markdown
+from kajitori.datadir.record import ClusterRecord
 from kajitori.kubelet.config import KubeletConfig, Verification
 from kajitori.kubelet.node.machine import read_machine
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig

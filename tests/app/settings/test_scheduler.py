@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 
 from kajitori.app.commands.up import record_of
-from kajitori.app.host.processes import parts_of
 from kajitori.app.settings.scheduler import (
     leading_options,
     load_document,
@@ -18,11 +17,12 @@ from kajitori.app.settings.scheduler import (
     whole_configuration,
     write_configuration,
 )
-from kajitori.app.state.record import ClusterRecord
-from kajitori.app.wiring.access import access_of
 from kajitori.cli.interface import CommandError, ComponentOptions, UpOptions
 from kajitori.cli.main import run
 from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
+from kajitori.credentials.access import access_of
+from kajitori.datadir.record import ClusterRecord
+from kajitori.host.processes import parts_of
 from kajitori.scheduler.scheduler import NAME
 
 HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"

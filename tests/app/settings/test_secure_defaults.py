@@ -11,9 +11,9 @@ from kajitori.app.commands.up import record_of
 from kajitori.app.settings.apiserver import ServerSettings, read_settings
 from kajitori.app.settings.kubelet import read_settings as read_kubelet_settings
 from kajitori.app.settings.secure_defaults import kubelet_settings_file, options_of, secured, still_readable
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ADMINISTRATORS, MASTERS, ClusterRecord
 from kajitori.cli.interface import UpOptions
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ADMINISTRATORS, MASTERS, ClusterRecord
 
 JANE = User("jane", ("system:authenticated",))
 OWN_KEY = "--encryption-provider-config={data-dir}/settings/encryption.yaml"

@@ -13,13 +13,13 @@ from pathlib import Path
 
 import pytest
 
-from harness.ports import free_port
 from kajitori.app.settings.runtime_config import read_runtime_config
 from kajitori.app.test_cluster.server_flags import checked, flags_of
 from kajitori.cli.interface import CommandError
 from kajitori.cli.options.apiserver import APISERVER
 from kajitori.client.blocking import BlockingClient
 from kajitori.client.kubeconfig import ClusterAccess
+from tools.harness.ports import free_port
 
 KAJITORI = str(Path(sys.executable).parent / "kajitori")
 

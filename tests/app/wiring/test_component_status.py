@@ -4,12 +4,12 @@ import asyncio
 import os
 from pathlib import Path
 
-from kajitori.app.host import processes
-from kajitori.app.host.processes import PartState, write_state
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord
 from kajitori.app.wiring import component_status as components
 from kajitori.app.wiring.component_status import component_checks
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord
+from kajitori.host import processes
+from kajitori.host.processes import PartState, write_state
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.health import run_check
 

@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.api.coordination import LEASE
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord, write_record
+from kajitori.api.kinds.coordination import LEASE
 from kajitori.app.wiring.leader_election import has_equals, keep_leading, lead, scheduler_lease
 from kajitori.cli.interface import CommandError, ComponentOptions
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord, write_record
 from kajitori.kit.exposition import Figures
 from kajitori.testing.cluster import ControlPlane
 

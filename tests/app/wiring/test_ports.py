@@ -5,9 +5,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from kajitori.app.state.record import ClusterRecord
 from kajitori.app.wiring.ports import Claim, claims, refuse_taken_ports
 from kajitori.cli.interface import CommandError
+from kajitori.datadir.record import ClusterRecord
 
 
 @pytest.fixture(params=[socket.SOCK_STREAM, socket.SOCK_DGRAM])

@@ -5,11 +5,12 @@ from dataclasses import replace
 
 import pytest
 
-from kajitori.app.settings import apiserver, controllers, proxy
+from kajitori.app.settings import apiserver, controllers
 from kajitori.cli.options.apiserver import APISERVER
 from kajitori.cli.options.controllers import CONTROLLERS_OF_CLUSTER
 from kajitori.cli.options.proxy import PROXY
 from kajitori.cli.options.table import OptionTable
+from kajitori.nodes import proxy_settings as proxy
 
 
 def apiserver_settings(flags: Sequence[str]) -> object:

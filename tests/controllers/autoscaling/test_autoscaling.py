@@ -4,9 +4,9 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.apps import DEPLOYMENT
-from kajitori.api.autoscaling import HORIZONTAL_POD_AUTOSCALER
 from kajitori.api.errors import Conflict
+from kajitori.api.kinds.apps import DEPLOYMENT
+from kajitori.api.kinds.autoscaling import HORIZONTAL_POD_AUTOSCALER
 from kajitori.api.times import timestamp
 from kajitori.controllers.autoscaling.behavior import HIGHER, TOO_FAST_UP, TOO_MANY, ScalingHistory, limit
 from kajitori.controllers.autoscaling.replicas import (

@@ -3,10 +3,10 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.batch import CRON_JOB, JOB
-from kajitori.api.cron import parse_cron
+from kajitori.api.kinds.batch import CRON_JOB, JOB
 from kajitori.api.meta import owner_reference
 from kajitori.api.times import timestamp
+from kajitori.api.values.cron import parse_cron
 from kajitori.controllers.cronjob.controller import CronJobController
 from kajitori.controllers.cronjob.plan import due, plan, surplus_history
 from kajitori.controllers.cronjob.schedule import UnknownTimeZone, next_after, zone_of

@@ -3,8 +3,8 @@ from typing import Any
 import orjson
 import pytest
 
-from kajitori.api.apps import CONTROLLER_REVISION, DAEMON_SET
-from kajitori.api.core import NODE, POD
+from kajitori.api.kinds.apps import CONTROLLER_REVISION, DAEMON_SET
+from kajitori.api.kinds.core import NODE, POD
 from kajitori.controllers.daemonset.controller import DaemonSetController
 from kajitori.controllers.daemonset.placement import fit, make_pod, node_of
 from kajitori.controllers.daemonset.plan import plan, status_of

@@ -3,8 +3,8 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.apps import DEPLOYMENT, REPLICA_SET
-from kajitori.api.core import POD
+from kajitori.api.kinds.apps import DEPLOYMENT, REPLICA_SET
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import condition_of
 from kajitori.controllers.deployment import revisions, scaling
 from kajitori.controllers.deployment.controller import DeploymentController

@@ -3,8 +3,8 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.core import ENDPOINTS, NODE, POD, SERVICE
-from kajitori.api.discovery import ENDPOINT_SLICE
+from kajitori.api.kinds.core import ENDPOINTS, NODE, POD, SERVICE
+from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.controllers.endpoints import slices
 from kajitori.controllers.endpoints.endpointslice import EndpointSliceController
 from kajitori.controllers.endpoints.legacy import EndpointsController

@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.core import NODE, POD, SERVICE
-from kajitori.api.discovery import ENDPOINT_SLICE
+from kajitori.api.kinds.core import NODE, POD, SERVICE
+from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.controllers.endpoints.endpointslice import EndpointSliceController
 from kajitori.controllers.endpoints.topology import NoHints, assign, zone_capacities
 

@@ -1,8 +1,8 @@
 from typing import Any
 
-from kajitori.api.apiextensions import CUSTOM_RESOURCE_DEFINITION
-from kajitori.api.core import CONFIG_MAP, NODE, POD, SECRET
 from kajitori.api.errors import ServiceUnavailable
+from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
+from kajitori.api.kinds.core import CONFIG_MAP, NODE, POD, SECRET
 from kajitori.api.resource import Resource
 from kajitori.controllers.discovery import DiscoveryController
 from kajitori.controllers.garbage.collector import GarbageCollector

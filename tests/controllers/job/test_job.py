@@ -2,8 +2,8 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.batch import JOB
-from kajitori.api.core import POD
+from kajitori.api.kinds.batch import JOB
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import condition_of
 from kajitori.api.times import timestamp
 from kajitori.controllers.job import indexes

@@ -2,11 +2,11 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.coordination import LEASE
-from kajitori.api.core import NODE, POD
 from kajitori.api.errors import Conflict
-from kajitori.api.machines import CONTROL_PLANE_LABEL
+from kajitori.api.kinds.coordination import LEASE
+from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import condition_of
+from kajitori.api.objects.machines import CONTROL_PLANE_LABEL
 from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp
 from kajitori.client.interface import Disconnected

@@ -6,13 +6,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from kajitori.api import local_path
-from kajitori.api.apiextensions import CUSTOM_RESOURCE_DEFINITION as CRD
-from kajitori.api.core import EVENT, NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
 from kajitori.api.errors import Forbidden, Invalid
+from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION as CRD
+from kajitori.api.kinds.core import EVENT, NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
+from kajitori.api.kinds.snapshot_definitions import definitions
+from kajitori.api.kinds.snapshots import GROUP, SNAPSHOT, SNAPSHOT_CLASS, SNAPSHOT_CONTENT
 from kajitori.api.meta import name_of
-from kajitori.api.snapshot_definitions import definitions
-from kajitori.api.snapshots import GROUP, SNAPSHOT, SNAPSHOT_CLASS, SNAPSHOT_CONTENT
+from kajitori.api.objects import local_path
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.requests.interfaces import User
 from kajitori.client.events import EventRecorder

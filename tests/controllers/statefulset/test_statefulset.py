@@ -2,9 +2,9 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.apps import CONTROLLER_REVISION, STATEFUL_SET
-from kajitori.api.core import PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.errors import Forbidden
+from kajitori.api.kinds.apps import CONTROLLER_REVISION, STATEFUL_SET
+from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.controllers.statefulset.controller import StatefulSetController
 from kajitori.controllers.statefulset.identity import claim_owners, make_pod, ordinal_of
 from kajitori.controllers.statefulset.plan import Create, Delete, Revisions, plan

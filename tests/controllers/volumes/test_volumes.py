@@ -4,10 +4,10 @@ from typing import Any
 
 import pytest
 
-from kajitori.api import local_path
-from kajitori.api.core import EVENT, NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
+from kajitori.api.kinds.core import EVENT, NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
+from kajitori.api.kinds.storage import STORAGE_CLASS, VOLUME_ATTRIBUTES_CLASS
+from kajitori.api.objects import local_path
 from kajitori.api.schema.definitions import definitions
-from kajitori.api.storage import STORAGE_CLASS, VOLUME_ATTRIBUTES_CLASS
 from kajitori.api.times import parse_timestamp
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.settings import Settings

@@ -9,9 +9,9 @@ import os
 
 import pytest
 
-from kajitori.api.core import EVENT, NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD, SECRET
-from kajitori.api.csi import VolumeId, attached_names, names_in_use
-from kajitori.api.storage import CSI_DRIVER, CSI_NODE, VOLUME_ATTACHMENT
+from kajitori.api.kinds.core import EVENT, NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD, SECRET
+from kajitori.api.kinds.storage import CSI_DRIVER, CSI_NODE, VOLUME_ATTACHMENT
+from kajitori.api.objects.csi import VolumeId, attached_names, names_in_use
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.volumes.attach_detach import AttachDetachController
 from kajitori.kubelet.csi.client import Capability
@@ -22,7 +22,7 @@ from kajitori.kubelet.pods.objects import WatchedObjects
 from kajitori.testing.csi import DATA, DRIVER, TIMEOUT, Fault, MockDriver, attach_all, bound_claim, using
 from kajitori.testing.node import NODE_NAME, fake_node, pod_object
 from tests.support.controllers.permissions import Judged
-from verify.chaos.csi_run import run_csi
+from tools.chaos.csi_run import run_csi
 
 VOLUME = VolumeId(DRIVER, "data")
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from kajitori.api.core import POD
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import condition_of
 from kajitori.client.interface import PatchType
 from kajitori.kubelet.devices import manager

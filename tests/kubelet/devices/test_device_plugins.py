@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kajitori.api.core import NODE, POD
+from kajitori.api.kinds.core import NODE, POD
 from kajitori.kubelet.devices.pod_resources import allocatable_message, pod_message
 from kajitori.kubelet.plugins.interface import CallFailed
 from kajitori.testing.node import NODE_NAME, fake_node, pod_object

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from kajitori.api.core import EVENT, POD
-from kajitori.api.dynamic_resources import RESOURCE_CLAIM, RESOURCE_SLICE
-from kajitori.api.resource_claims import as_consumer
+from kajitori.api.kinds.core import EVENT, POD
+from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM, RESOURCE_SLICE
+from kajitori.api.objects.resource_claims import as_consumer
 from kajitori.kubelet.plugins.interface import CallFailed
 from kajitori.kubelet.runtime.interface import RuntimeVersion
 from kajitori.testing.node import NODE_NAME, FakeNode, fake_node, pod_object

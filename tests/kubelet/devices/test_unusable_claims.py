@@ -2,9 +2,9 @@
 
 import pytest
 
-from kajitori.api.core import EVENT
-from kajitori.api.dynamic_resources import RESOURCE_CLAIM
-from kajitori.api.resource_claims import FAILED_PREPARE, as_consumer
+from kajitori.api.kinds.core import EVENT
+from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM
+from kajitori.api.objects.resource_claims import FAILED_PREPARE, as_consumer
 from kajitori.testing.node import FakeNode, pod_object
 from tests.support.kubelet.scenarios import scenario
 

@@ -7,7 +7,7 @@ from typing import Any, cast
 
 import pytest
 
-from kajitori.api.machines import MACHINE_IP
+from kajitori.api.objects.machines import MACHINE_IP
 from kajitori.kit.clock import VirtualClock
 from kajitori.kit.http_messages import Failure, Request
 from kajitori.kubelet.images.peer_images import ASKED_MAX, Peer, PeerImages, peers

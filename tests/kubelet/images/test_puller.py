@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from kajitori.api.core import SECRET
+from kajitori.api.kinds.core import SECRET
 from kajitori.kit.clock import VirtualClock
 from kajitori.kubelet.config import Verification
 from kajitori.kubelet.images.pull_limiter import SLOW_S, PullLimiter

@@ -4,7 +4,7 @@ import asyncio
 from dataclasses import replace
 from pathlib import Path
 
-from kajitori.api.core import NODE
+from kajitori.api.kinds.core import NODE
 from kajitori.testing.cluster import ControlPlane
 from kajitori.testing.node import FakeNode
 

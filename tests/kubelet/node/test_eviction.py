@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kajitori.api.core import EVENT, NODE
+from kajitori.api.kinds.core import EVENT, NODE
 from kajitori.api.meta import condition_is, condition_of
 from kajitori.kit.clock import VirtualClock
 from kajitori.kubelet.images.garbage_collection import ImageCollector, ImageLimits

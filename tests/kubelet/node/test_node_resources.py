@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.api.core import NODE
+from kajitori.api.kinds.core import NODE
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.document import allocatable, capacity, pods_limits
 from kajitori.kubelet.node.machine import Machine, read_huge_pages

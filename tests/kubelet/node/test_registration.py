@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
-from kajitori.api.coordination import LEASE
-from kajitori.api.core import NODE
+from kajitori.api.kinds.coordination import LEASE
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import condition_is, condition_of
 from kajitori.client.interface import PatchType
 from tests.support.kubelet.scenarios import scenario

@@ -2,9 +2,9 @@
 
 import asyncio
 
-from kajitori.api.core import POD
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import condition_of
-from kajitori.api.pods import amount
+from kajitori.api.objects.pods import amount
 from kajitori.client.interface import PatchType
 from kajitori.kubelet.runtime.labels import POD_NAME
 from kajitori.testing.node import fake_node, pod_object

@@ -4,7 +4,7 @@ import asyncio
 from dataclasses import replace
 from pathlib import Path
 
-from kajitori.api.core import NODE
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import condition_is, condition_of
 from kajitori.kit.clock import VirtualClock
 from kajitori.kubelet.config import KubeletConfig

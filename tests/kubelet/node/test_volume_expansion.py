@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.api.claim_resize import grown
-from kajitori.api.core import EVENT, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
+from kajitori.api.kinds.core import EVENT, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
 from kajitori.api.meta import Object, uid_of
+from kajitori.api.objects.claim_resize import grown
 from kajitori.kubelet.node.volume_expansion import wanted_size
 from kajitori.kubelet.volumes import in_tree
 from kajitori.kubelet.volumes.host_mounts import growing_command

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kajitori.api.core import POD
+from kajitori.api.kinds.core import POD
 from kajitori.testing.node import fake_node, pod_object
 
 LOST = {

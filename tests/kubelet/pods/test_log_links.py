@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.api.core import POD
+from kajitori.api.kinds.core import POD
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.pods.log_links import link_log, make_pod_logs, purge_logs, remove_log, settle_logs, views
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from kajitori.api.core import EVENT, POD
+from kajitori.api.kinds.core import EVENT, POD
 from kajitori.api.meta import condition_is, condition_of
 from kajitori.client.interface import PatchType
 from kajitori.kubelet.pods.resize_message import resize_message

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from kajitori.api.core import POD, SERVICE
+from kajitori.api.kinds.core import POD, SERVICE
 from kajitori.api.meta import condition_is, condition_of
 from kajitori.client.interface import PatchType
 from kajitori.kubelet.runtime.interface import ContainerState

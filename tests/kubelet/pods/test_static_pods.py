@@ -9,9 +9,9 @@ from threading import Thread
 
 import pytest
 
-from kajitori.api.core import POD
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import condition_is
-from kajitori.api.pods import MIRROR, SOURCE, is_critical
+from kajitori.api.objects.pods import MIRROR, SOURCE, is_critical
 from kajitori.kubelet.pods.static_manifest import BadManifest, static_pod
 from kajitori.testing.node import FakeNode, fake_node
 

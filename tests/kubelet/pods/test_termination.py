@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from kajitori.api.core import POD
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import condition_is, condition_of
 from kajitori.kubelet.pods.state import PodEnd
 from kajitori.testing.node import pod_object

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from kajitori.api.core import CONFIG_MAP, EVENT, NODE, POD
+from kajitori.api.kinds.core import CONFIG_MAP, EVENT, NODE, POD
 from kajitori.api.meta import condition_is, condition_of
 from kajitori.client.interface import PatchType
 from kajitori.kit.exposition import exposition

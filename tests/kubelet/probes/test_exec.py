@@ -2,7 +2,7 @@
 
 import pytest
 
-from kajitori.api.core import EVENT
+from kajitori.api.kinds.core import EVENT
 from kajitori.kubelet.runtime.interface import RuntimeDeadline, RuntimeFailure
 from kajitori.testing.node import pod_object
 from tests.support.kubelet.scenarios import scenario

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.core import SERVICE_ACCOUNT
+from kajitori.api.kinds.core import SERVICE_ACCOUNT
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.configuration.section import BadConfiguration

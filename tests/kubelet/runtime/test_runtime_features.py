@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kajitori.api.core import EVENT, NODE
+from kajitori.api.kinds.core import EVENT, NODE
 from kajitori.kubelet.cri import runtime_pb2 as pb
 from kajitori.kubelet.pods.container_mounts import is_recursively_read_only
 from kajitori.kubelet.pods.environment import ConfigProblem

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kajitori.api.authentication import TOKEN_REVIEW
+from kajitori.api.kinds.authentication import TOKEN_REVIEW
 from kajitori.api.meta import namespace_of
 from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import VirtualClock

@@ -5,7 +5,7 @@ import logging
 
 import pytest
 
-from kajitori.api.core import POD
+from kajitori.api.kinds.core import POD
 from kajitori.kit.http_messages import Failure
 from kajitori.kubelet.server.lookup import WAIT_MAX_S, Lookup
 from kajitori.testing.node import fake_node, pod_object

@@ -12,9 +12,9 @@ from unittest.mock import patch
 
 import pytest
 
-from kajitori.api import local_path
-from kajitori.api.core import PERSISTENT_VOLUME
+from kajitori.api.kinds.core import PERSISTENT_VOLUME
 from kajitori.api.meta import ObjectKey
+from kajitori.api.objects import local_path
 from kajitori.client.events import EventRecorder
 from kajitori.controllers.volumes.local_path_volume import make_volume, snapshot_volume
 from kajitori.kubelet.command import run

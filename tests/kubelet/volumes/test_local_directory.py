@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from kajitori.api import local_path
-from kajitori.api.core import PERSISTENT_VOLUME
+from kajitori.api.kinds.core import PERSISTENT_VOLUME
+from kajitori.api.objects import local_path
 from kajitori.controllers.volumes.local_path_volume import make_volume
 from kajitori.kubelet.volumes.local_directory import create_directory, require_directory
 from kajitori.kubelet.volumes.payload import MissingPart

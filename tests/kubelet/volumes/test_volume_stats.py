@@ -2,8 +2,8 @@
 
 import asyncio
 
-from kajitori.api import local_path
-from kajitori.api.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
+from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
+from kajitori.api.objects import local_path
 from kajitori.kubelet.node.volume_stats import VolumeStats
 from kajitori.testing.csi import using
 from kajitori.testing.node import fake_node, pod_object

@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from kajitori.api.core import NODE
-from kajitori.api.discovery import ENDPOINT_SLICE
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.core import NODE
+from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import Object, uid_of
 from kajitori.controllers.discovery import DiscoveryController
 from kajitori.controllers.garbage.collector import GarbageCollector

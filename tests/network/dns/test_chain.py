@@ -19,7 +19,7 @@ from kajitori.network.dns.responder import Responder
 from kajitori.network.dns.upstream import Unreachable, Upstream, UpstreamConfig
 from kajitori.network.dns.zone import Zone
 from kajitori.network.dns.zone_config import ZoneConfig
-from verify.differential.dns_resolvers import ADDRESS, TLS_NAME, Resolver, resolver
+from tools.compare.dns_resolvers import ADDRESS, TLS_NAME, Resolver, resolver
 
 WEB, WEB_IP, HOST_IP = "web.shop.svc.cluster.local.", "10.96.0.80", "203.0.113.1"
 ZONE_FILE = f"$TTL 60\n@ SOA ns me 1 1 1 1 1\na CNAME b\nb CNAME {WEB}\nlost CNAME gone.test.\nsub NS ns.test.\n"

@@ -9,8 +9,8 @@ from kajitori.apiserver.authn.pki import create_authority
 from kajitori.configuration.support import Support, markdown
 from kajitori.network.dns.custom_rules_sources import read_custom_rules
 from kajitori.network.dns.plugins import PLUGINS
-from verify.differential.dns_cases import generate
-from verify.differential.dns_resolvers import Resolver
+from tools.compare.dns_cases import generate
+from tools.compare.dns_resolvers import Resolver
 
 COREDNS = {
     "": "acl any auto autopath azure bind bufsize cache cancel chaos clouddns debug dns64 dnssec dnstap erratic errors "

@@ -8,7 +8,6 @@ import dns.message
 import dns.rcode
 import pytest
 
-from harness.ports import free_port
 from kajitori.api.errors import NotFound
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.api.resource import Resource
@@ -20,6 +19,7 @@ from kajitori.network.dns.service import dns_slice, ensure_slice
 from kajitori.network.dns.upstream import HostResolvers, UpstreamConfig, read_resolvers
 from kajitori.network.errors import AddressTaken
 from kajitori.network.layout import USUAL_NODES, USUAL_PODS, USUAL_SERVICES, ClusterNetwork
+from tools.harness.ports import free_port
 
 
 class FixedInformer:

@@ -9,13 +9,13 @@ from typing import cast
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from kajitori.api.core import EVENT, NAMESPACE, SECRET, SERVICE
 from kajitori.api.errors import Invalid, StatusError
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.definitions import GATEWAY_CLASS
-from kajitori.api.ingresses import CONTROLLER
+from kajitori.api.kinds.core import EVENT, NAMESPACE, SECRET, SERVICE
+from kajitori.api.kinds.networking import INGRESS, INGRESS_CLASS
 from kajitori.api.meta import Object, ObjectKey
-from kajitori.api.networking import INGRESS, INGRESS_CLASS
+from kajitori.api.objects.ingresses import CONTROLLER
 from kajitori.api.resource import Resource
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client

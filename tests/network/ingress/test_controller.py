@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from kajitori.api.networking import INGRESS
+from kajitori.api.kinds.networking import INGRESS
 from kajitori.client.interface import PatchType
 from kajitori.network.envoy.process.log_rotation import SIZE_MAX
 from kajitori.network.envoy.resources.model import EnvoyResources

@@ -2,8 +2,8 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.ingresses import class_names
 from kajitori.api.meta import ObjectKey
+from kajitori.api.objects.ingresses import class_names
 from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.network.envoy.resources.rules import Routing, Rule
 from kajitori.network.ingress.ingress_rules import by_age, is_ours, read_ingress

@@ -10,7 +10,7 @@ import pytest
 from kajitori.api.meta import Object
 from kajitori.network.ingress.annotations.parser import PREFIX
 from tests.support.network.served import Served, at_host, secret, site
-from verify.differential.echo import LOOPBACK
+from tools.harness.echo import LOOPBACK
 
 OFFICE = {"allowlist_source_range": "127.0.0.2/32"}
 CHECK = "http://other.shop.svc.cluster.local/check"

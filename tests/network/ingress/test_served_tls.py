@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from tests.support.network.served import Served, any_server, at_host, secret, site
-from verify.differential.echo import echo_server
+from tools.harness.echo import echo_server
 
 START, END = (datetime.datetime(year, 1, 1, tzinfo=datetime.UTC) for year in (2020, 2120))
 

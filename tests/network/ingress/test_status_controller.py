@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kajitori.api.networking import INGRESS
+from kajitori.api.kinds.networking import INGRESS
 from kajitori.client.cache import Cache
 from kajitori.network.ingress.status_controller import IngressStatusController
 from kajitori.testing.cluster import ControlPlane

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.core import CONFIG_MAP, EVENT
+from kajitori.api.kinds.core import CONFIG_MAP, EVENT
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.client.interface import PatchType
 from kajitori.network.envoy.resources.clusters import Backend

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.core import NODE
-from kajitori.api.machines import MACHINE_IP, SERVES_INGRESS
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import annotations_of, name_of
+from kajitori.api.objects.machines import MACHINE_IP, SERVES_INGRESS
 from kajitori.client.cache import Cache
 from kajitori.network.layout import ClusterNetwork
 from kajitori.network.podnet.machine_address import MachineAddress

@@ -6,9 +6,9 @@ from collections.abc import Awaitable, Callable, Collection
 
 import pytest
 
-from kajitori.api.core import EVENT, POD
+from kajitori.api.kinds.core import EVENT, POD
+from kajitori.api.kinds.networking import NETWORK_POLICY
 from kajitori.api.meta import Object
-from kajitori.api.networking import NETWORK_POLICY
 from kajitori.network.errors import CommandFailed
 from kajitori.network.family import IPV4, IPV6, IPFamily
 from kajitori.network.policy.controller import IDLE_S, START_TIMEOUT_S, PolicyController

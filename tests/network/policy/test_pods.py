@@ -3,7 +3,7 @@ from dataclasses import replace
 
 import pytest
 
-from kajitori.api.core import POD
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.client.informer import Informer
 from kajitori.network.family import IPV6

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.core import EVENT, NODE, SERVICE
+from kajitori.api.kinds.core import EVENT, NODE, SERVICE
 from kajitori.api.meta import Object
 from kajitori.client.cache import Cache
 from kajitori.network.errors import CommandFailed

@@ -2,7 +2,7 @@
 
 import asyncio
 
-from kajitori.api.core import CONFIG_MAP
+from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.meta import ObjectKey
 from kajitori.client.cache import Cache
 from kajitori.network.sync.single_objects import SingleObjects, shared_out

@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
-from kajitori.api.core import POD
-from kajitori.api.dynamic_resources import RESOURCE_CLAIM
+from kajitori.api.kinds.core import POD
+from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM
 from kajitori.api.meta import condition_of
-from kajitori.api.resource_claims import FINALIZER, allocated_devices, allocation_of, consumers_of
+from kajitori.api.objects.resource_claims import FINALIZER, allocated_devices, allocation_of, consumers_of
 from kajitori.scheduler.configuration.document import configuration_of
 from tests.support.devices import (
     DRIVER,

@@ -5,7 +5,7 @@ import copy
 import random
 from typing import Any
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.default_plugins import default_plugins

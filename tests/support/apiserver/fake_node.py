@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.apiserver.authn import pki, pki_files
 from kajitori.apiserver.authz.union import PrivilegedGroup
 from kajitori.apiserver.requests.interfaces import Attributes

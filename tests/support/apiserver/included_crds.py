@@ -6,8 +6,8 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any
 
-from kajitori.api.apiextensions import CUSTOM_RESOURCE_DEFINITION as CRD
 from kajitori.api.gateway.definitions import definitions
+from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION as CRD
 from kajitori.apiserver.customresources.definitions import CustomResourceDefinitions
 from kajitori.apiserver.extension import Extension
 from kajitori.testing.cluster import ControlPlane

@@ -4,7 +4,7 @@ import asyncio
 import functools
 from contextlib import asynccontextmanager
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.api.registry import Registry
 from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.local_client import LocalClient

@@ -8,7 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from harness.cluster import Cluster
+from tools.harness.cluster import Cluster
 
 TEXT = "x" * 20_000
 

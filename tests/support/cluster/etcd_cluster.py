@@ -5,10 +5,10 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
-from harness.cluster import Wait
-from harness.ports import free_port
 from kajitori.storage.factory import open_storage
 from kajitori.storage.interface import Unavailable
+from tools.harness.cluster import Wait
+from tools.harness.ports import free_port
 
 
 class EtcdCluster:

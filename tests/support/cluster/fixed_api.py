@@ -6,10 +6,10 @@ import subprocess
 from collections.abc import AsyncIterator, Callable
 from typing import Any
 
-from harness.cluster import Wait
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.client.interface import ObjectList, WatchEvent, WatchEventType
+from tools.harness.cluster import Wait
 
 
 def sh(command: str, stdin: str = "", **environment: str) -> str:

@@ -2,11 +2,11 @@
 
 import asyncio
 
-from harness.cluster import LIMIT_S
 from kajitori.client.cache import Cache
 from kajitori.kit.clock import SystemClock
 from kajitori.network.ingress.controller import IngressConfig, IngressController
 from tests.support.cluster.fixed_api import FixedApi
+from tools.harness.cluster import LIMIT_S
 
 
 def start_controller(

@@ -5,8 +5,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from harness.cluster import ROOT
-from harness.machines import BOOT_MOUNTS, CGROUPS, GROUP, Machine
+from tools.harness.cluster import ROOT
+from tools.harness.machines import BOOT_MOUNTS, CGROUPS, GROUP, Machine
 
 NOTHING = {"processes": [], "mounts": [], "links": [], "tables": [], "namespaces": [], "cgroups": []}
 

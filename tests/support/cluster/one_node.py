@@ -19,18 +19,17 @@ from typing import Any
 
 import uvloop
 
-from harness.cluster import ANSWER_S, LIMIT_S, Late, Wait, eventually
-from kajitori.api.authorization import SUBJECT_ACCESS_REVIEW
-from kajitori.api.core import NODE, POD
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.authorization import SUBJECT_ACCESS_REVIEW
+from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import Object, condition_is
 from kajitori.api.resource import Resource
 from kajitori.apiserver.authn.pki import create_authority, issue_client, issue_serving
 from kajitori.apiserver.local_client import LocalClient
-from kajitori.app.image.cache import cache_folder
-from kajitori.app.image.oci import Layer, write_archive
 from kajitori.client.cache import Cache
 from kajitori.client.interface import PatchType
+from kajitori.images.cache import cache_folder
+from kajitori.images.oci import Layer, write_archive
 from kajitori.kit import log
 from kajitori.kit.clock import SystemClock
 from kajitori.kubelet.config import KubeletConfig
@@ -40,6 +39,7 @@ from kajitori.kubelet.runtime.containerd import import_archive
 from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
 from kajitori.network.podnet.cni import PodNetwork, PodNetworkConfig
 from kajitori.testing.cluster import ControlPlane
+from tools.harness.cluster import ANSWER_S, LIMIT_S, Late, Wait, eventually
 
 CLONE_NEWNET, CLONE_NEWNS = 0x40000000, 0x00020000
 IMAGE = "busybox:test"

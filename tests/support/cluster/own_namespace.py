@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from subprocess import CompletedProcess
 from typing import Any
 
-from harness.cluster import TIMEOUT, Cluster, Wait, eventually
+from tools.harness.cluster import TIMEOUT, Cluster, Wait, eventually
 
 IMAGE = "notes-web:1"
 """Debian with node, perl, script and the core tools; it runs as user 1000."""

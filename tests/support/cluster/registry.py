@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from harness.cluster import eventually
-from harness.ports import free_port
 from kajitori.kubelet.runtime.host_containerd import CERTIFICATES
+from tools.harness.cluster import eventually
+from tools.harness.ports import free_port
 
 USER, PASSWORD = "alice", "secret"
 _HASH = "$2b$04$rfGQGoIc0aUQKWmpOEA0EuN6LVMP59Sb0X.YiKhuJNYxX4Dogr3sC"

@@ -5,9 +5,9 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from harness.cluster import ROOT
-from harness.machines import Machine
 from kajitori import __version__
+from tools.harness.cluster import ROOT
+from tools.harness.machines import Machine
 
 
 class Release:

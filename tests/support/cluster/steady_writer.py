@@ -11,8 +11,8 @@ import itertools
 import sys
 from pathlib import Path
 
-from kajitori.api import core
 from kajitori.api.errors import StatusError
+from kajitori.api.kinds import core
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import read_kubeconfig

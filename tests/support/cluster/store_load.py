@@ -12,18 +12,18 @@ import time
 from pathlib import Path
 from typing import Any
 
-from harness.cluster import Wait
-from harness.ports import free_port
-from kajitori.api import core
 from kajitori.api.errors import AlreadyExists, Conflict, Expired, StatusError
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord, write_record
-from kajitori.app.wiring.prepare import prepare
+from kajitori.api.kinds import core
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Disconnected, WatchEventType
 from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.client.transport import TransportSettings
+from kajitori.credentials.prepare import prepare
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord, write_record
 from kajitori.kit.clock import SystemClock
+from tools.harness.cluster import Wait
+from tools.harness.ports import free_port
 
 ROOT = Path(__file__).parents[3]
 NAMESPACE = "default"

@@ -7,10 +7,10 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from harness.cluster import TIMEOUT
-from harness.machines import Laboratory, laboratory
 from tests.support.cluster.one_node import IMAGE, busybox_archive
 from tests.support.cluster.own_namespace import obj
+from tools.harness.cluster import TIMEOUT
+from tools.harness.machines import Laboratory, laboratory
 
 NODES = {"a1": "node-1", "a2": "a2", "b1": "b1"}
 LARGE_BYTES = 20 << 20

@@ -5,9 +5,9 @@ from urllib.parse import parse_qs, urlsplit
 
 import orjson
 
-from kajitori.api.apps import DEPLOYMENT
-from kajitori.api.autoscaling import HORIZONTAL_POD_AUTOSCALER
-from kajitori.api.core import POD
+from kajitori.api.kinds.apps import DEPLOYMENT
+from kajitori.api.kinds.autoscaling import HORIZONTAL_POD_AUTOSCALER
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import condition_of
 from kajitori.api.times import timestamp
 from kajitori.controllers.autoscaling.controller import HorizontalPodAutoscalerController

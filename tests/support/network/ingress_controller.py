@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from kajitori.api.core import EVENT
+from kajitori.api.kinds.core import EVENT
 from kajitori.client.cache import Cache
 from kajitori.network.ingress.controller import IngressConfig, IngressController
 from kajitori.testing.cluster import ControlPlane

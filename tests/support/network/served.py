@@ -11,8 +11,8 @@ from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.ingress.compiler import compile_ingress
 from tests.support.network.ingresses import ingress
-from verify.differential.echo import LOOPBACK, Response, ask, echo_server
-from verify.differential.envoy import LocalEnvoy, local_envoy
+from tools.compare.envoy import LocalEnvoy, local_envoy
+from tools.harness.echo import LOOPBACK, Response, ask, echo_server
 
 
 def site(

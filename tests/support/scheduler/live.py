@@ -3,7 +3,7 @@
 import asyncio
 from contextlib import asynccontextmanager
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.apiserver.extension import Extension
 from kajitori.apiserver.pods.bindings import Bindings
 from kajitori.client.cache import Cache

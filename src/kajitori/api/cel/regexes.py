@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from kajitori.api import regexes
 from kajitori.api.cel.errors import EvaluationError
+from kajitori.api.values import regexes
 
 
 def compiled(pattern: str) -> Any:

@@ -6,7 +6,7 @@ from zoneinfo import ZoneInfo
 
 from kajitori.api.cel.errors import EvaluationError
 from kajitori.api.cel.values import INT_MAX, INT_MIN, Duration, Timestamp
-from kajitori.api.go_durations import duration_ns
+from kajitori.api.values.go_durations import duration_ns
 
 _SECOND = 10**9
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)

@@ -3,11 +3,11 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
-from kajitori.api.durations import time_since
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object
 from kajitori.api.resource import Column
 from kajitori.api.selectors import from_label_selector
+from kajitori.api.values.durations import time_since
 
 NONE = "<none>"
 UNSET = "<unset>"

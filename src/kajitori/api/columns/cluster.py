@@ -1,9 +1,9 @@
 """Table columns of nodes, namespaces, configuration, events, RBAC and scheduling."""
 
 from kajitori.api.columns.cells import AGE, NAME, NONE, UNKNOWN, at, column, joined
-from kajitori.api.durations import human_duration, time_since
 from kajitori.api.meta import Object, condition_of, is_deleting
 from kajitori.api.resource import Column
+from kajitori.api.values.durations import human_duration, time_since
 
 _ROLE_PREFIX = "node-role.kubernetes.io/"
 _ROLE_LABEL = "kubernetes.io/role"

@@ -14,8 +14,8 @@ from kajitori.api.columns.cells import (
     labels,
     selector,
 )
-from kajitori.api.default_classes import OF_INGRESS, is_default
 from kajitori.api.meta import Object
+from kajitori.api.objects.default_classes import OF_INGRESS, is_default
 from kajitori.api.resource import Column
 
 

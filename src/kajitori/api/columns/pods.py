@@ -3,10 +3,10 @@
 from collections.abc import Mapping
 
 from kajitori.api.columns.cells import AGE, NAME, NONE, at, column
-from kajitori.api.durations import time_since
 from kajitori.api.meta import Object, condition_is, is_deleting
-from kajitori.api.pods import is_sidecar, is_terminal
+from kajitori.api.objects.pods import is_sidecar, is_terminal
 from kajitori.api.resource import Column
+from kajitori.api.values.durations import time_since
 
 
 def _spec_by_name(pod: Object, field: str) -> Mapping[str, Object]:

@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 
 from kajitori.api.columns.cells import AGE, NAME, UNSET, at, column, joined
-from kajitori.api.default_classes import OF_STORAGE, is_default
 from kajitori.api.meta import Object, is_deleting
+from kajitori.api.objects.default_classes import OF_STORAGE, is_default
 from kajitori.api.resource import Column
 
 _ACCESS_MODES = {

@@ -15,10 +15,10 @@ from kajitori.api.columns.cells import (
     since,
 )
 from kajitori.api.conversions.autoscaling import to_v2
-from kajitori.api.durations import human_duration, time_since
 from kajitori.api.meta import Object, condition_is, controller_of, is_deleting
 from kajitori.api.resource import Column
 from kajitori.api.times import parse_timestamp
+from kajitori.api.values.durations import human_duration, time_since
 
 
 def _ready_of_desired(obj: Object) -> str:

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from kajitori.api.meta import Object
-from kajitori.api.quantity import round_up
+from kajitori.api.values.quantity import round_up
 
 
 def fill(obj: Object, **values: Any) -> None:

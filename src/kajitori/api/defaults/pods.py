@@ -5,9 +5,9 @@ from collections.abc import Callable
 from kajitori.api.defaults.filling import each, fill, fill_zero, part, round_amounts
 from kajitori.api.defaults.status import keep_status
 from kajitori.api.defaults.volumes import default_field_reference, default_volume
-from kajitori.api.images import default_pull_policy
 from kajitori.api.meta import Object
-from kajitori.api.pods import containers_of, needed_together, qos_class
+from kajitori.api.objects.pods import containers_of, needed_together, qos_class
+from kajitori.api.values.images import default_pull_policy
 
 _CONTAINER_LISTS = ("initContainers", "containers")
 _POD_LEVEL, _HUGE_PAGES = ("cpu", "memory"), "hugepages-"

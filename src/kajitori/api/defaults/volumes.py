@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from kajitori.api.defaults.filling import each, fill, fill_zero, null_if_empty, part, round_amounts
-from kajitori.api.images import default_pull_policy
 from kajitori.api.meta import Object
+from kajitori.api.values.images import default_pull_policy
 
 FILE_MODE = 0o644
 

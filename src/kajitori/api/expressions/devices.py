@@ -18,7 +18,7 @@ from kajitori.api.cel.program import Program, compile
 from kajitori.api.cel.types import Declared, Field, Type, map_of, opaque
 from kajitori.api.field_errors import FieldError, forbidden, invalid, too_long
 from kajitori.api.meta import Object
-from kajitori.api.quantity import parse
+from kajitori.api.values.quantity import parse
 
 _EXPRESSION_BYTES_MAX, _COST_MAX = 10 * 1024, 1_000_000
 _ENTRIES_MAX, _DOMAIN_BYTES_MAX, _NAME_BYTES_MAX, _VALUE_BYTES_MAX = 32, 63, 32, 64

@@ -12,9 +12,9 @@ from typing import Any
 import orjson
 
 from kajitori.api.errors import BadRequest, Invalid, RequestEntityTooLarge
-from kajitori.api.go_text import quoted
 from kajitori.api.meta import Object
 from kajitori.api.patch.refusals import not_applicable
+from kajitori.api.values.go_text import quoted
 
 OPERATIONS_MAX = 10_000
 COPIED_BYTES_MAX = 3 * 1024 * 1024

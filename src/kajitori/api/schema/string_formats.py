@@ -9,9 +9,9 @@ import unicodedata
 from collections.abc import Callable
 from typing import Any
 
-from kajitori.api import urls
 from kajitori.api.meta import Object
 from kajitori.api.schema.scalars import timestamp
+from kajitori.api.values import urls
 
 _OF_TEXTS = frozenset({
     "bsonobjectid", "uri", "email", "hostname", "ipv4", "ipv6", "cidr", "mac", "uuid", "uuid3", "uuid4", "uuid5",

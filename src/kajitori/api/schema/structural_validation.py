@@ -17,8 +17,8 @@ from kajitori.api.field_errors import (
     too_many,
 )
 from kajitori.api.meta import Object
-from kajitori.api.regexes import BadPattern, matches
 from kajitori.api.schema.string_formats import FORMATS, known_format
+from kajitori.api.values.regexes import BadPattern, matches
 
 ERRORS_MAX = 250
 """The most errors that are returned. Without a limit, an enum of a thousand values that is violated a hundred thousand

@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 
-from kajitori.api import urls
 from kajitori.api.field_errors import FieldError, duplicate, first_errors, invalid, required
 from kajitori.api.formats import PORT_RANGE, dns_1035_errors, subdomain_errors
 from kajitori.api.meta import Object
@@ -15,6 +14,7 @@ from kajitori.api.validation.checks import (
     one_of,
     optional_one_of,
 )
+from kajitori.api.values import urls
 
 _OPERATIONS = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")
 _SCOPES = ("*", "Cluster", "Namespaced")

@@ -17,7 +17,6 @@ from kajitori.api.field_errors import (
 )
 from kajitori.api.formats import cidr_errors, config_key_errors
 from kajitori.api.meta import Object
-from kajitori.api.quantity import compare, parse
 from kajitori.api.selectors import label_key_errors, label_value_errors
 from kajitori.api.validation.checks import Errors, each, must, not_negative, positive, same_as_before, unsupported
 from kajitori.api.validation.resources import (
@@ -27,6 +26,7 @@ from kajitori.api.validation.resources import (
     resource_amount,
     resource_name,
 )
+from kajitori.api.values.quantity import compare, parse
 from kajitori.kit.syntax_errors import json_error
 
 SIZE_BYTES_MAX = 1024 * 1024

@@ -5,9 +5,9 @@ from collections.abc import Sequence
 
 from kajitori.api.field_errors import invalid, required
 from kajitori.api.meta import Object
-from kajitori.api.quantity import parse
 from kajitori.api.selectors import label_key_errors
 from kajitori.api.validation.checks import Errors, must, unsupported
+from kajitori.api.values.quantity import parse
 
 _SUBSCRIPT = re.compile(r"(?P<path>metadata\.(?:annotations|labels)|[^\[]+)\['(?P<key>.*)'\]")
 

@@ -1,9 +1,9 @@
 """Jobs whose pods have an index each: the limits of such Jobs, and the indexes that decide about their success."""
 
 from kajitori.api.field_errors import InOrder, invalid, required, too_long, too_many
-from kajitori.api.job_indexes import index_ranges
 from kajitori.api.meta import Object
 from kajitori.api.validation.checks import Errors, each, not_negative, one_of
+from kajitori.api.values.job_indexes import index_ranges
 
 _PARALLELISM_MAX = _FAILED_MAX = _MANY = 100_000
 _OF_MANY_MAX = 10_000

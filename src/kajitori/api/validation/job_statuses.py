@@ -7,9 +7,9 @@ Most rules apply only if their fields have changed, so that a Job that already v
 from dataclasses import dataclass
 
 from kajitori.api.field_errors import OMITTED, FieldError, InOrder, duplicate, invalid, required
-from kajitori.api.job_indexes import index_ranges
 from kajitori.api.meta import Object
 from kajitori.api.validation.checks import Errors, not_negative
+from kajitori.api.values.job_indexes import index_ranges
 
 _COUNTS = ("active", "succeeded", "failed", "ready", "terminating")
 _COMPLETE, _FAILED, _FAILING, _SUCCEEDING = "Complete", "Failed", "FailureTarget", "SuccessCriteriaMet"

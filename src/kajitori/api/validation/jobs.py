@@ -1,6 +1,5 @@
 """Jobs and cron jobs."""
 
-from kajitori.api.cron import InvalidSchedule, parse_cron
 from kajitori.api.field_errors import (
     OMITTED,
     FieldError,
@@ -31,6 +30,7 @@ from kajitori.api.validation.immutability import unchanged
 from kajitori.api.validation.indexed_jobs import changes_indexes, completion_mode, index_limits, success_policy
 from kajitori.api.validation.pods import pod_template
 from kajitori.api.validation.workloads import labels_match, parsed_selector
+from kajitori.api.values.cron import InvalidSchedule, parse_cron
 
 _PREFIX = "batch.kubernetes.io/"
 _CRON_JOB_NAME_MAX = 52

@@ -5,7 +5,7 @@ from typing import Any
 
 from kajitori.api.field_errors import FieldError, first_errors, forbidden, invalid, required
 from kajitori.api.meta import Object
-from kajitori.api.pods import MIRROR, qos_class
+from kajitori.api.objects.pods import MIRROR, qos_class
 from kajitori.api.schema.internal_shapes import as_shown, difference, list_as_shown
 from kajitori.api.validation.checks import Errors
 from kajitori.api.validation.immutability import same

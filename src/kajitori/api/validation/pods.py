@@ -13,7 +13,7 @@ from kajitori.api.field_errors import (
 )
 from kajitori.api.formats import ip_errors, label_errors, search_path_errors, subdomain_errors
 from kajitori.api.meta import Object
-from kajitori.api.pods import MIRROR
+from kajitori.api.objects.pods import MIRROR
 from kajitori.api.remembering import remembering_valid
 from kajitori.api.selectors import label_key_errors
 from kajitori.api.validation.checks import (

@@ -9,12 +9,12 @@ from typing import Any
 from kajitori.api.field_errors import FieldError, duplicate, first_errors, forbidden, invalid, required, too_long
 from kajitori.api.formats import label_errors, subdomain_errors
 from kajitori.api.meta import Object
-from kajitori.api.quantity import compare, parse
-from kajitori.api.quantity import value as whole_value
 from kajitori.api.selectors import label_key_errors, label_value_errors
 from kajitori.api.validation.checks import Errors, driver_name, limited, must, must_be_given, one_of
 from kajitori.api.validation.dynamic_resources import TAINT_EFFECTS, each_of, qualified_name
 from kajitori.api.validation.placement import node_selector
+from kajitori.api.values.quantity import compare, parse
+from kajitori.api.values.quantity import value as whole_value
 
 _POOL_NAME_BYTES_MAX, _VALUE_BYTES_MAX, _KEY_SHOWN_MAX = 253, 64, 63 + 1 + 32
 _DEVICES_MAX, _ADVANCED_DEVICES_MAX, _TAINTS_MAX, _CONDITIONS_MAX = 128, 64, 16, 4

@@ -5,10 +5,10 @@ from collections.abc import Mapping
 from kajitori.api.field_errors import FieldError, duplicate, forbidden, invalid, required
 from kajitori.api.formats import label_errors
 from kajitori.api.meta import Object
-from kajitori.api.pods import needed_together
-from kajitori.api.quantity import compare, parse
+from kajitori.api.objects.pods import needed_together
 from kajitori.api.selectors import label_key_errors
 from kajitori.api.validation.checks import Errors, each, must, unsupported
+from kajitori.api.values.quantity import compare, parse
 
 _HUGE_PAGES = "hugepages-"
 _CONTAINER_RESOURCES = ("cpu", "memory", "ephemeral-storage")

@@ -4,7 +4,6 @@ from kajitori.api.conversions.autoscaling import to_v2
 from kajitori.api.field_errors import FieldError, InOrder, duplicate, first_errors, forbidden, invalid, required
 from kajitori.api.formats import label_errors, path_segment_errors, qualified_name_errors
 from kajitori.api.meta import Object
-from kajitori.api.quantity import parse
 from kajitori.api.validation.checks import (
     Errors,
     amount_or_percent,
@@ -20,6 +19,7 @@ from kajitori.api.validation.checks import (
 )
 from kajitori.api.validation.placement import tolerations
 from kajitori.api.validation.resources import container_resource_name, resource_amount
+from kajitori.api.values.quantity import parse
 
 _METRICS = {
     "ContainerResource": "containerResource",

@@ -4,12 +4,12 @@ import base64
 from functools import partial
 from typing import Any
 
-from kajitori.api import pem
 from kajitori.api.field_errors import FieldError, duplicate, first_errors, forbidden, invalid, required, too_long
 from kajitori.api.formats import label_errors, subdomain_errors
-from kajitori.api.go_text import quoted
 from kajitori.api.meta import Object
 from kajitori.api.validation.checks import Errors, one_of
+from kajitori.api.values import pem
+from kajitori.api.values.go_text import quoted
 
 APPROVED, DENIED, FAILED = "Approved", "Denied", "Failed"
 _EXPIRATION_SECONDS_MIN = 600

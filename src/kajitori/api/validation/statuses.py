@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from kajitori.api.field_errors import FieldError, duplicate, first_errors, forbidden, invalid, required, too_long
 from kajitori.api.formats import ip_errors, is_ip, subdomain_errors
 from kajitori.api.meta import Object
-from kajitori.api.pods import may_restart_all
+from kajitori.api.objects.pods import may_restart_all
 from kajitori.api.selectors import label_key_errors
 from kajitori.api.validation.checks import Errors, each, must, unsupported
 

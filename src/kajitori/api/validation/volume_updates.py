@@ -4,11 +4,11 @@ from copy import deepcopy
 
 from kajitori.api.field_errors import FieldError, first_errors, forbidden, invalid
 from kajitori.api.meta import Object
-from kajitori.api.quantity import parse
 from kajitori.api.schema.internal_shapes import as_shown, difference
 from kajitori.api.validation.checks import Errors
 from kajitori.api.validation.immutability import same
 from kajitori.api.validation.volumes import validate_volume_of_cluster
+from kajitori.api.values.quantity import parse
 
 _OF_VOLUME = (
     "capacity",

@@ -15,7 +15,6 @@ from kajitori.api.field_errors import (
 )
 from kajitori.api.formats import label_errors, subdomain_errors
 from kajitori.api.meta import Object
-from kajitori.api.quantity import parse
 from kajitori.api.validation.checks import (
     Errors,
     annotations,
@@ -41,6 +40,7 @@ from kajitori.api.validation.volume_sources import (
     needs,
     secret_of_cluster,
 )
+from kajitori.api.values.quantity import parse
 
 ACCESS_MODES = ("ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod")
 _HOST_PATH_TYPES = (

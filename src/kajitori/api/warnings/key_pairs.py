@@ -8,7 +8,7 @@ import re
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
-from kajitori.api.private_keys import public_key_of
+from kajitori.api.values.private_keys import public_key_of
 
 _BLOCK = re.compile(rb"-----BEGIN ([A-Z0-9 ]+)-----\r?\n.*?\r?\n-----END \1-----", re.DOTALL)
 

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator
 
-from kajitori.api import quantity
 from kajitori.api.meta import Object
+from kajitori.api.values import quantity
 from kajitori.api.warnings.placement import deprecated_label, selector_warnings, term_warnings
 
 GONE = {

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterator
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of
-from kajitori.api.pods import amount, node_name, pod_requests
+from kajitori.api.objects.pods import amount, node_name, pod_requests
 from kajitori.apiserver.admission.plugin import PODS, Plugin, RestsOn, refusal, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 

@@ -1,8 +1,8 @@
 """Assigns default classes: a StorageClass to claims and an IngressClass to Ingresses that name none."""
 
-from kajitori.api import networking, storage
-from kajitori.api.default_classes import OF_INGRESS, OF_STORAGE, default_class
+from kajitori.api.kinds import networking, storage
 from kajitori.api.meta import annotations_of
+from kajitori.api.objects.default_classes import OF_INGRESS, OF_STORAGE, default_class
 from kajitori.apiserver.admission.plugin import Plugin, subject
 from kajitori.apiserver.admission.volumes import CLAIMS, class_of
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation

@@ -5,10 +5,11 @@ Source: the "Limit Ranges" page, and the field documentation of LimitRangeItem.
 
 from collections.abc import Callable, Iterable, Iterator
 
-from kajitori.api import core, quantity
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, is_deleting
-from kajitori.api.pods import is_sidecar
-from kajitori.api.quantity import Quantity
+from kajitori.api.objects.pods import is_sidecar
+from kajitori.api.values import quantity
+from kajitori.api.values.quantity import Quantity
 from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, RestsOn, kind_of, refusal, subject
 from kajitori.apiserver.authz.rbac import aggregated
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation

@@ -7,8 +7,8 @@ that machine.
 from collections.abc import Sequence
 from ipaddress import ip_address
 
-from kajitori.api.machines import machine_addresses
 from kajitori.api.meta import Object
+from kajitori.api.objects.machines import machine_addresses
 from kajitori.kit.addresses import LOOPBACK_RANGES, is_here, is_within, plain
 
 

@@ -4,8 +4,8 @@ Source: "Create static Pods", and the admission controllers reference, "NodeRest
 """
 
 from kajitori.api.meta import Object
-from kajitori.api.pod_references import kinds_named
-from kajitori.api.pods import MIRROR
+from kajitori.api.objects.pod_references import kinds_named
+from kajitori.api.objects.pods import MIRROR
 
 
 def is_mirror(pod: Object) -> bool:

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from kajitori.api import admissionregistration
+from kajitori.api.kinds import admissionregistration
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies, EvaluationContext
 from kajitori.apiserver.admission.plugin import Configured, RestsOn, refusal

@@ -5,8 +5,8 @@ Objects cannot be created in a namespace that does not exist or is being deleted
 
 from contextlib import suppress
 
-from kajitori.api import core
 from kajitori.api.errors import AlreadyExists, NotFound
+from kajitori.api.kinds import core
 from kajitori.api.meta import is_deleting
 from kajitori.apiserver.admission.plugin import Plugin, RestsOn, refusal
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation

@@ -2,12 +2,13 @@
 
 from collections.abc import Sequence
 
-from kajitori.api import core, local_path
 from kajitori.api.errors import NotFound
-from kajitori.api.machines import MACHINE_IP
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of, labels_of, name_of, uid_of
-from kajitori.api.pod_references import kind_referenced
-from kajitori.api.pods import MIRROR
+from kajitori.api.objects import local_path
+from kajitori.api.objects.machines import MACHINE_IP
+from kajitori.api.objects.pod_references import kind_referenced
+from kajitori.api.objects.pods import MIRROR
 from kajitori.apiserver.admission.certificates import common_name_of
 from kajitori.apiserver.admission.machine_addresses import unseen_address
 from kajitori.apiserver.admission.mirror_pods import is_mirror

@@ -5,10 +5,10 @@ from collections.abc import Mapping, Sequence
 
 import orjson
 
-from kajitori.api import core
 from kajitori.api.errors import StatusError
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of
-from kajitori.api.pods import BEST_EFFORT, qos_class
+from kajitori.api.objects.pods import BEST_EFFORT, qos_class
 from kajitori.api.validation.resources import is_extended
 from kajitori.apiserver.admission.plugin import PODS, Plugin, refusal, subject
 from kajitori.apiserver.admission.plugin_settings import DEFAULT_SELECTOR, Tolerations, labels_of_selector

@@ -1,8 +1,8 @@
 """Admission for Workloads, PodGroups, and the field `schedulingGroup` of pods."""
 
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.pod_groups import FINALIZER, POD_GROUP, WORKLOAD
 from kajitori.api.meta import Object, is_deleting
-from kajitori.api.pod_groups import FINALIZER, POD_GROUP, WORKLOAD
 from kajitori.apiserver.admission.plugin import Plugin, RestsOn, kind_of, refusal, subject
 from kajitori.apiserver.admission.pod_templates import SPECS, spec_at
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation

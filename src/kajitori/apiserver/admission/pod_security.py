@@ -3,9 +3,9 @@
 import re
 from collections.abc import Mapping
 
-from kajitori.api import core
 from kajitori.api.errors import Invalid
 from kajitori.api.field_errors import FieldError, invalid
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.apiserver.admission.metrics import AdmissionFigures
 from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, kind_of, refusal, subject

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
 from kajitori.api.meta import Object
-from kajitori.api.pods import SAFE_SYSCTLS
+from kajitori.api.objects.pods import SAFE_SYSCTLS
 
 LATEST = 1 << 30
 """A minor version that no release will reach."""

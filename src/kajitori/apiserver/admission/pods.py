@@ -1,6 +1,6 @@
 """Small plugins for pods: priority and default tolerations."""
 
-from kajitori.api import scheduling
+from kajitori.api.kinds import scheduling
 from kajitori.api.meta import Object, name_of
 from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, RestsOn, kind_of, refusal, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation

@@ -5,7 +5,7 @@ Users can write such claims too, so the pod's requests cover at most one of them
 """
 
 from kajitori.api.meta import Object, name_of, uid_of
-from kajitori.api.resource_claims import extended_claim_owner
+from kajitori.api.objects.resource_claims import extended_claim_owner
 
 
 class ExtendedClaims:

@@ -4,9 +4,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from kajitori.api.meta import Object, namespace_of, uid_of
-from kajitori.api.quantity import Quantity
 from kajitori.api.quota_usage import Usage
 from kajitori.api.resource import Resource
+from kajitori.api.values.quantity import Quantity
 from kajitori.apiserver.admission.plugin import Kind
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.kit.clock import Clock

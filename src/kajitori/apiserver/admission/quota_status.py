@@ -4,8 +4,8 @@ import asyncio
 import logging
 from collections.abc import Callable
 
-from kajitori.api import core
 from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.quota_usage import DEVICE_CLAIMS, DEVICE_CLASSES, kinds_counted
 from kajitori.apiserver.admission.plugin import Kind

@@ -8,8 +8,9 @@ import heapq
 from collections.abc import Callable
 from typing import NamedTuple
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, controller_of, name_of, namespace_of, uid_of
+from kajitori.api.objects.resource_claims import extended_claim_owner
 from kajitori.api.quota_usage import (
     DEVICE_CLAIMS,
     DEVICE_CLASSES,
@@ -22,7 +23,6 @@ from kajitori.api.quota_usage import (
     usage_of,
 )
 from kajitori.api.resource import Resource
-from kajitori.api.resource_claims import extended_claim_owner
 from kajitori.apiserver.admission.plugin import PODS, Kind
 from kajitori.apiserver.admission.quota_claims import ExtendedClaims
 from kajitori.apiserver.requests.interfaces import Objects

@@ -7,9 +7,10 @@ take the last free place. If other processes share the store, the reservations a
 
 from collections.abc import Collection
 
-from kajitori.api import core
 from kajitori.api.errors import Forbidden
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, uid_of
+from kajitori.api.objects.resource_claims import extended_claim_owner
 from kajitori.api.quota_usage import (
     DEVICE_CLAIMS,
     Usage,
@@ -22,7 +23,6 @@ from kajitori.api.quota_usage import (
 )
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
-from kajitori.api.resource_claims import extended_claim_owner
 from kajitori.apiserver.admission.plugin import PODS, Kind, Plugin, kind_of, refusal, subject
 from kajitori.apiserver.admission.quota_reservations import Reservation, Reservations
 from kajitori.apiserver.admission.quota_sharing import QUOTA_RESERVATIONS, Decide, SharedReservations

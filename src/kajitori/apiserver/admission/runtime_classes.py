@@ -3,10 +3,10 @@
 
 from collections.abc import Mapping
 
-from kajitori.api import node
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds import node
 from kajitori.api.meta import Object
-from kajitori.api.quantity import parse
+from kajitori.api.values.quantity import parse
 from kajitori.apiserver.admission.placement import merged
 from kajitori.apiserver.admission.plugin import PODS, Plugin, RestsOn, refusal, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation

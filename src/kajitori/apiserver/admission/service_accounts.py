@@ -7,8 +7,8 @@ Source: "Configure Service Accounts for Pods", and KEP-1205 for the projected vo
 import random
 from collections.abc import Iterator, Mapping
 
-from kajitori.api import core
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, annotations_of
 from kajitori.apiserver.admission.mirror_pods import is_mirror, names_secrets
 from kajitori.apiserver.admission.plugin import PODS, Plugin, RestsOn, refusal, subject

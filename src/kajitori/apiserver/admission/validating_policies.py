@@ -5,8 +5,8 @@ from typing import TYPE_CHECKING
 
 import orjson
 
-from kajitori.api import admissionregistration
 from kajitori.api.errors import StatusError
+from kajitori.api.kinds import admissionregistration
 from kajitori.apiserver.admission.evaluation_context import AdmissionDependencies
 from kajitori.apiserver.admission.metrics import AdmissionFigures
 from kajitori.apiserver.admission.plugin import Configured, RestsOn, refusal

@@ -1,7 +1,8 @@
 """Plugins for storage: protection of volumes in use, and expansion of claims."""
 
-from kajitori.api import quantity, storage
+from kajitori.api.kinds import storage
 from kajitori.api.meta import Object, annotations_of
+from kajitori.api.values import quantity
 from kajitori.apiserver.admission.plugin import Kind, Plugin, kind_of, refusal, subject
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Objects, Operation
 

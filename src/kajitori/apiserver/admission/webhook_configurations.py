@@ -4,7 +4,7 @@ from collections import Counter
 from dataclasses import dataclass
 from itertools import chain
 
-from kajitori.api import admissionregistration
+from kajitori.api.kinds import admissionregistration
 from kajitori.api.meta import Object, name_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.admission.conditions import Conditions

@@ -9,10 +9,10 @@ import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 
-from kajitori.api import core, discovery
-from kajitori.api.apiextensions import CUSTOM_RESOURCE_DEFINITION
-from kajitori.api.apiregistration import API_SERVICE
 from kajitori.api.errors import AlreadyExists, NotFound, StatusError
+from kajitori.api.kinds import core, discovery
+from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
+from kajitori.api.kinds.apiregistration import API_SERVICE
 from kajitori.api.meta import Object, condition_is, condition_of, name_of, namespace_of, set_condition
 from kajitori.api.registry import Registry
 from kajitori.api.times import timestamp

@@ -3,7 +3,7 @@
 Source: kube-apiserver's priorities of its groups (v1.36); the API reference of apiregistration.k8s.io/v1.
 """
 
-from kajitori.api.apiregistration import API_SERVICE
+from kajitori.api.kinds.apiregistration import API_SERVICE
 from kajitori.api.meta import Object
 
 MANAGED = "kube-aggregator.kubernetes.io/automanaged"

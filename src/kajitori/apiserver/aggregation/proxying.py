@@ -3,8 +3,8 @@ unchanged: watches stream, upgraded connections are passed through."""
 
 from urllib.parse import quote
 
-from kajitori.api.apiregistration import API_SERVICE
 from kajitori.api.errors import ServiceUnavailable, StatusError
+from kajitori.api.kinds.apiregistration import API_SERVICE
 from kajitori.api.meta import Object, condition_is
 from kajitori.apiserver.aggregation.identity import AGGREGATOR, identity_headers, without_identity
 from kajitori.apiserver.requests.interfaces import Objects

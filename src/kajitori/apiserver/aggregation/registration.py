@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping
 from enum import StrEnum
 from typing import NamedTuple
 
-from kajitori.api.apiregistration import API_SERVICE
+from kajitori.api.kinds.apiregistration import API_SERVICE
 from kajitori.api.meta import Object, is_deleting
 from kajitori.apiserver.aggregation.priorities import (
     ALWAYS,

@@ -13,7 +13,7 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
 
-from kajitori.api.private_keys import public_key_of
+from kajitori.api.values.private_keys import public_key_of
 from kajitori.apiserver.authn.pki import (
     NewKey,
     Pair,

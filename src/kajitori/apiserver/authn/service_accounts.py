@@ -13,8 +13,8 @@ from typing import Any, NamedTuple
 
 import jwt
 
-from kajitori.api import core
 from kajitori.api.errors import NotFound, Unauthorized
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, is_deleting, name_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.api.times import parse_timestamp

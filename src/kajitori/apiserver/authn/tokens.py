@@ -4,7 +4,7 @@ import base64
 import hmac
 import re
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, is_deleting
 from kajitori.api.times import parse_timestamp
 from kajitori.apiserver.requests.interfaces import Objects, User

@@ -3,8 +3,8 @@
 import asyncio
 import logging
 
-from kajitori.api import rbac
 from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.kinds import rbac
 from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.api.selectors import from_label_selector
 from kajitori.apiserver.requests.interfaces import Objects

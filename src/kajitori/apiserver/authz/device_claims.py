@@ -7,9 +7,9 @@ access, which includes devices in use by others, depends on a label of the names
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from kajitori.api import core
 from kajitori.api.errors import Invalid
 from kajitori.api.field_errors import FieldError, forbidden
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of, namespace_of
 from kajitori.apiserver.authn.service_accounts import NODE_NAME
 from kajitori.apiserver.authz.impersonation_modes import account_name

@@ -3,8 +3,8 @@
 Source: RBAC reference, "Privilege escalation prevention and bootstrapping".
 """
 
-from kajitori.api import rbac
 from kajitori.api.errors import Forbidden, NotFound
+from kajitori.api.kinds import rbac
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.authz.rbac import RbacAuthorizer

@@ -8,11 +8,12 @@ namespace counts only while a ReferenceGrant lets it refer to the object.
 from collections import Counter
 from collections.abc import Iterable
 
-from kajitori.api import ingresses, networking
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.grants import ReferenceGrants
 from kajitori.api.gateway.named import named_by
+from kajitori.api.kinds import networking
 from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.api.objects import ingresses
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
 from kajitori.apiserver.authz.node import node_of

@@ -10,11 +10,12 @@ from collections import Counter
 from collections.abc import Iterator
 from functools import lru_cache, partial
 
-from kajitori.api import core, local_path
-from kajitori.api.dynamic_resources import RESOURCE_SLICE
+from kajitori.api.kinds import core
+from kajitori.api.kinds.dynamic_resources import RESOURCE_SLICE
+from kajitori.api.kinds.storage import VOLUME_ATTACHMENT
 from kajitori.api.meta import Object, name_of, namespace_of
-from kajitori.api.pod_references import Target, targets_of_pod
-from kajitori.api.storage import VOLUME_ATTACHMENT
+from kajitori.api.objects import local_path
+from kajitori.api.objects.pod_references import Target, targets_of_pod
 from kajitori.apiserver.requests.interfaces import Objects
 
 

@@ -1,8 +1,8 @@
 """Only administrators may mark a node for removal: the mark makes its machine delete its keys and stop."""
 
 from kajitori.api.errors import Forbidden
-from kajitori.api.machines import ASKED, REMOVED
 from kajitori.api.meta import Object, annotations_of, name_of
+from kajitori.api.objects.machines import ASKED, REMOVED
 from kajitori.apiserver.requests.hooks import RestHooks, WriteContext
 from kajitori.apiserver.requests.interfaces import Attributes, Authorizer, Verdict, decided
 

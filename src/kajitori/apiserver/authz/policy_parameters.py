@@ -5,14 +5,14 @@ The server reads the parameters with its own permissions, and a policy's message
 
 from collections.abc import Sequence
 
-from kajitori.api.admissionregistration import (
+from kajitori.api.errors import Invalid, NotFound
+from kajitori.api.field_errors import forbidden
+from kajitori.api.kinds.admissionregistration import (
     MUTATING_ADMISSION_POLICY,
     MUTATING_ADMISSION_POLICY_BINDING,
     VALIDATING_ADMISSION_POLICY,
     VALIDATING_ADMISSION_POLICY_BINDING,
 )
-from kajitori.api.errors import Invalid, NotFound
-from kajitori.api.field_errors import forbidden
 from kajitori.api.meta import Object, name_of
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource

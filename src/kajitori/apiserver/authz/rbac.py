@@ -7,7 +7,7 @@ that most requests cost a single lookup.
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from kajitori.api import rbac
+from kajitori.api.kinds import rbac
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.apiserver.authz.rules import Rule, rules_of
 from kajitori.apiserver.requests.interfaces import Attributes, Objects, User, Verdict

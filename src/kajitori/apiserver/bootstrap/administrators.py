@@ -2,8 +2,8 @@
 
 from contextlib import suppress
 
-from kajitori.api import core, rbac
 from kajitori.api.errors import AlreadyExists
+from kajitori.api.kinds import core, rbac
 from kajitori.api.meta import Object, annotations_of
 from kajitori.apiserver.requests.interfaces import Objects
 

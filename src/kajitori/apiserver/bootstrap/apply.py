@@ -6,9 +6,9 @@ from contextlib import suppress
 from ipaddress import ip_address
 
 from kajitori.api.errors import AlreadyExists, NotFound
+from kajitori.api.kinds.storage import STORAGE_CLASS
 from kajitori.api.meta import Object, name_of, namespace_of
 from kajitori.api.resource import Resource
-from kajitori.api.storage import STORAGE_CLASS
 from kajitori.apiserver.bootstrap import cluster, flowcontrol, policy
 from kajitori.apiserver.bootstrap.administrators import bind_administrators
 from kajitori.apiserver.bootstrap.cluster import ClusterFacts

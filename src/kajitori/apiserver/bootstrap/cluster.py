@@ -4,8 +4,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from ipaddress import ip_address
 
-from kajitori.api import core, local_path, networking, scheduling, storage
+from kajitori.api.kinds import core, networking, scheduling, storage
 from kajitori.api.meta import Object
+from kajitori.api.objects import local_path
 from kajitori.api.resource import Resource
 from kajitori.apiserver.bootstrap.joining import JoiningFacts, joining
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from kajitori.api import core, discovery
+from kajitori.api.kinds import core, discovery
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from kajitori.api import flowcontrol
+from kajitori.api.kinds import flowcontrol
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 

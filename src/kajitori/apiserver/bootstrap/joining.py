@@ -9,8 +9,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from kajitori.api import core
 from kajitori.api.gateway import kinds as gateway
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.yaml_documents import dump_yaml

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import orjson
 
-from kajitori.api import rbac
 from kajitori.api.gateway import kinds as gateway
+from kajitori.api.kinds import rbac
 from kajitori.api.meta import Object, annotations_of
 from kajitori.api.resource import Resource
 from kajitori.apiserver.authz.aggregation import aggregate

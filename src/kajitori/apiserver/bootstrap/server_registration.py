@@ -16,9 +16,9 @@ import uuid
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from kajitori.api import core
-from kajitori.api.coordination import LEASE
 from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.kinds import core
+from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.meta import Object, annotations_of, name_of, namespace_of
 from kajitori.api.times import micro_timestamp, parse_timestamp
 from kajitori.apiserver.bootstrap.apply import content, ensure

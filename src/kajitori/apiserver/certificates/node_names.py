@@ -6,10 +6,10 @@ kubeadm on the joining machine.
 
 from dataclasses import dataclass
 
-from kajitori.api import core
-from kajitori.api.coordination import LEASE
-from kajitori.api.machines import CONTROL_PLANE_LABEL, NODE_IS_ALIVE, OF_FIRST_MACHINE, machine_addresses
+from kajitori.api.kinds import core
+from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.meta import Object, condition_is, labels_of
+from kajitori.api.objects.machines import CONTROL_PLANE_LABEL, NODE_IS_ALIVE, OF_FIRST_MACHINE, machine_addresses
 from kajitori.api.times import parse_timestamp
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.client.servers import NAMESPACE, host_and_port, servers_of

@@ -11,8 +11,8 @@ from collections.abc import Collection, Iterable
 from cryptography import x509
 
 from kajitori.api.formats import subdomain_errors
-from kajitori.api.machines import CONTROL_PLANE_LABEL, machine_addresses
 from kajitori.api.meta import Object, annotations_of, labels_of, name_of
+from kajitori.api.objects.machines import CONTROL_PLANE_LABEL, machine_addresses
 from kajitori.apiserver.authn.pki import names_of
 from kajitori.client.servers import SERVER, host_and_port, is_address
 from kajitori.kit.addresses import plain

@@ -13,11 +13,11 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID, ObjectIdentifier
 
-from kajitori.api import certificates, core
-from kajitori.api.coordination import LEASE
 from kajitori.api.errors import NotFound
-from kajitori.api.machines import SEEN_AT
+from kajitori.api.kinds import certificates, core
+from kajitori.api.kinds.coordination import LEASE
 from kajitori.api.meta import Object, annotations_of, condition_is, name_of, set_condition
+from kajitori.api.objects.machines import SEEN_AT
 from kajitori.api.times import timestamp
 from kajitori.apiserver.authn.pki import Pair, names_of
 from kajitori.apiserver.certificates.node_names import Denial, denial_for

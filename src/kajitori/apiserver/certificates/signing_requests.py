@@ -1,7 +1,7 @@
 """CertificateSigningRequests: the server records the authenticated user; what the request claims is overwritten."""
 
-from kajitori.api.machines import SEEN_AT
 from kajitori.api.meta import Object
+from kajitori.api.objects.machines import SEEN_AT
 from kajitori.apiserver.authn.user_info import user_info
 from kajitori.apiserver.certificates.signer import KUBELET_SERVING
 from kajitori.apiserver.requests.hooks import RestHooks, WriteContext

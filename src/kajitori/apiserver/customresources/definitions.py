@@ -6,10 +6,10 @@ import logging
 import random
 from collections.abc import Callable, Iterable
 
-from kajitori.api import apiextensions
 from kajitori.api import resource as kept_names
 from kajitori.api.defaults.extensions import CLEANUP_FINALIZER
 from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.kinds import apiextensions
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting, name_of, namespace_of, set_condition
 from kajitori.api.patch import reset_fields
 from kajitori.api.registry import Registry

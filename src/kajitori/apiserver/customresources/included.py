@@ -9,8 +9,8 @@ import json
 import logging
 from collections.abc import Callable, Iterable
 
-from kajitori.api.apiextensions import CUSTOM_RESOURCE_DEFINITION
 from kajitori.api.errors import AlreadyExists, StatusError
+from kajitori.api.kinds.apiextensions import CUSTOM_RESOURCE_DEFINITION
 from kajitori.api.meta import Object, annotations_of, name_of
 from kajitori.apiserver.requests.interfaces import Objects
 

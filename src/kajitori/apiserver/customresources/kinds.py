@@ -13,15 +13,15 @@ from typing import Any, overload
 import orjson
 
 from kajitori.api.columns.descriptions import AGE_HELP, NAME_HELP
-from kajitori.api.durations import time_since
 from kajitori.api.field_errors import FieldError, escaped
-from kajitori.api.go_text import go_text
 from kajitori.api.meta import Object
 from kajitori.api.resource import ALL_VERBS, Column, Conversion, Resource, ScalePaths
 from kajitori.api.schema import structural
 from kajitori.api.schema.scalars import timestamp
 from kajitori.api.schema.structural_defaults import Defaults, has_default
 from kajitori.api.subresource import Subresource, custom_status, scale
+from kajitori.api.values.durations import time_since
+from kajitori.api.values.go_text import go_text
 from kajitori.api.warnings.extensions import custom_object_warnings
 from kajitori.apiserver.customresources.conversion_cache import Memory, Shown, ShownDocuments
 from kajitori.apiserver.customresources.json_path import compile_path

@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from typing import Any
 
 from kajitori.api.field_errors import FieldError, invalid
-from kajitori.api.go_text import TYPES, go_text
 from kajitori.api.meta import Object
 from kajitori.api.resource import ScalePaths
+from kajitori.api.values.go_text import TYPES, go_text
 
 _INT32_MAX = 2**31 - 1
 

@@ -5,8 +5,8 @@ Deprecated since v1.19, served as upstream serves it: never stored, never watche
 
 from collections.abc import Mapping
 
-from kajitori.api.core import COMPONENT_STATUS
 from kajitori.api.errors import BadRequest, MethodNotAllowed, NotFound
+from kajitori.api.kinds.core import COMPONENT_STATUS
 from kajitori.api.meta import Object
 from kajitori.api.selectors import parse_field_selector, parse_label_selector
 from kajitori.apiserver.requests.negotiation import Form, accepted, encode_document

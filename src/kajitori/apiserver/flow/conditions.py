@@ -6,7 +6,7 @@ from collections.abc import Callable
 from functools import partial
 
 from kajitori.api.errors import NotFound, StatusError
-from kajitori.api.flowcontrol import FLOW_SCHEMA, PRIORITY_LEVEL_CONFIGURATION
+from kajitori.api.kinds.flowcontrol import FLOW_SCHEMA, PRIORITY_LEVEL_CONFIGURATION
 from kajitori.api.meta import Object, name_of
 from kajitori.api.times import timestamp
 from kajitori.apiserver.flow.configuration import level_name

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from kajitori.api.flowcontrol import FLOW_SCHEMA, PRIORITY_LEVEL_CONFIGURATION
+from kajitori.api.kinds.flowcontrol import FLOW_SCHEMA, PRIORITY_LEVEL_CONFIGURATION
 from kajitori.api.meta import Object, name_of
 from kajitori.apiserver.bootstrap.flowcontrol import flow_control
 from kajitori.apiserver.flow.level import Level

@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 from dataclasses import replace
 
-from kajitori.api import core
 from kajitori.api.errors import Forbidden
+from kajitori.api.kinds import core
 from kajitori.apiserver.authz.impersonation import impersonated
 from kajitori.apiserver.authz.node import node_of
 from kajitori.apiserver.journal.blocks import Lane, Scope

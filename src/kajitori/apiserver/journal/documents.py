@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 import orjson
 
 from kajitori.api.difference import difference
-from kajitori.api.journal import actor_of
+from kajitori.api.kinds.journal import actor_of
 from kajitori.api.meta import Object
 from kajitori.api.redaction import redacted
 from kajitori.api.times import micro_timestamp

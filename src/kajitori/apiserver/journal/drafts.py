@@ -5,7 +5,7 @@ from collections import defaultdict
 
 import orjson
 
-from kajitori.api import scheduler_queries
+from kajitori.api.kinds import scheduler_queries
 from kajitori.api.redaction import redacted
 from kajitori.apiserver.journal.blocks import Block, Lane
 from kajitori.apiserver.store.documents import ROOT

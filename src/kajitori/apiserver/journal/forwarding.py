@@ -5,7 +5,7 @@ from dataclasses import fields
 from typing import Any
 
 from kajitori.api.errors import ServiceUnavailable, StatusError
-from kajitori.api.journal import CHANGE, GROUP, SNAPSHOT
+from kajitori.api.kinds.journal import CHANGE, GROUP, SNAPSHOT
 from kajitori.apiserver.requests.interfaces import Attributes, User
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response

@@ -6,7 +6,7 @@ from functools import partial
 from typing import TypeVar
 
 from kajitori.api.errors import BadRequest, TooManyRequests
-from kajitori.api.journal import ACTOR_TYPES, CHANGE, GROUP, LIMIT_MAX, SNAPSHOT, VERSION
+from kajitori.api.kinds.journal import ACTOR_TYPES, CHANGE, GROUP, LIMIT_MAX, SNAPSHOT, VERSION
 from kajitori.api.times import parse_timestamp
 from kajitori.apiserver.journal import lookup
 from kajitori.apiserver.journal.access import Access

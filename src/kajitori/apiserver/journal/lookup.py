@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 import apsw
 import orjson
 
-from kajitori.api.journal import actor_of
+from kajitori.api.kinds.journal import actor_of
 from kajitori.apiserver.journal.blocks import Entry, Gap, Line, Scope
 from kajitori.apiserver.journal.file import JournalFile
 from kajitori.apiserver.requests.origin import read_note

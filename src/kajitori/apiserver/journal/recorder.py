@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import ParamSpec, Protocol, TypeVar
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.api.meta import uid_of
 from kajitori.apiserver.journal.blocks import Block, Gap, Lane, Reason
 from kajitori.apiserver.journal.config import JournalConfig

@@ -2,9 +2,9 @@
 
 from collections.abc import Mapping
 
-from kajitori.api import core
 from kajitori.api.errors import BadRequest, Conflict, Invalid
 from kajitori.api.field_errors import not_supported, required
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, is_deleting, labels_of, name_of, set_condition, uid_of
 from kajitori.api.times import timestamp
 from kajitori.apiserver.admission.assigned_pods import shared_labels

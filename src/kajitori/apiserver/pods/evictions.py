@@ -2,10 +2,10 @@
 
 from collections.abc import Mapping
 
-from kajitori.api import core, policy
 from kajitori.api.errors import BadRequest, Forbidden, InternalError, TooManyRequests
+from kajitori.api.kinds import core, policy
 from kajitori.api.meta import Object, is_deleting, labels_of, name_of, set_condition, uid_of
-from kajitori.api.pods import is_ready, phase
+from kajitori.api.objects.pods import is_ready, phase
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import from_label_selector
 from kajitori.api.times import timestamp

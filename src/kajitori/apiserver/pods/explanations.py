@@ -4,12 +4,12 @@ from collections.abc import Mapping
 
 import orjson
 
-from kajitori.api import core
 from kajitori.api.defaults.pods import default_pod
 from kajitori.api.errors import BadRequest, Invalid, RequestEntityTooLarge
+from kajitori.api.kinds import core
+from kajitori.api.kinds.scheduler_queries import ANSWER, EXPLANATION, GROUP, QUERY, TRIAL_WORKLOADS_MAX
 from kajitori.api.meta import Object, uid_of
 from kajitori.api.metadata import validate_labels
-from kajitori.api.scheduler_queries import ANSWER, EXPLANATION, GROUP, QUERY, TRIAL_WORKLOADS_MAX
 from kajitori.api.schema.conform import conform_definition
 from kajitori.api.validation.pods import validate_new_pod
 from kajitori.apiserver.offload import Aside

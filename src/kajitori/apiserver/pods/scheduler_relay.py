@@ -15,8 +15,8 @@ from functools import partial
 import orjson
 
 from kajitori.api.errors import NotFound, ServiceUnavailable, StatusError, TooManyRequests
+from kajitori.api.kinds.scheduler_queries import QUERY
 from kajitori.api.meta import Object, name_of
-from kajitori.api.scheduler_queries import QUERY
 from kajitori.api.times import parse_timestamp
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.requests.response import Sink, Source

@@ -1,7 +1,7 @@
 """`?timeout=` of a request: how long its client waits. A bad duration is rejected before anything is done."""
 
 from kajitori.api.errors import BadRequest
-from kajitori.api.go_durations import duration_ns
+from kajitori.api.values.go_durations import duration_ns
 from kajitori.apiserver.requests.query import Query
 
 

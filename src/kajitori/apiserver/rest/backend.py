@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 import orjson
 
 from kajitori.api.errors import BadRequest, NotFound, StatusError
-from kajitori.api.go_text import quoted
 from kajitori.api.meta import Object
 from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
+from kajitori.api.values.go_text import quoted
 from kajitori.apiserver.memory_budget import MemoryBudget
 from kajitori.apiserver.offload import Aside
 from kajitori.apiserver.requests.hooks import RestHooks

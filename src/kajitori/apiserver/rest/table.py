@@ -4,11 +4,11 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from kajitori.api.columns.descriptions import AGE_HELP, NAME_HELP, description_of
-from kajitori.api.durations import time_since
 from kajitori.api.errors import BadRequest
-from kajitori.api.go_text import quoted
 from kajitori.api.meta import Object
 from kajitori.api.resource import Column, Resource
+from kajitori.api.values.durations import time_since
+from kajitori.api.values.go_text import quoted
 
 
 def _age(obj: Object, now_s: float) -> str:

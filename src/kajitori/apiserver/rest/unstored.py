@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.api.patch import managed_fields
 from kajitori.api.resource import Resource

@@ -2,8 +2,8 @@
 
 from collections.abc import Callable, Mapping, Sequence
 
-from kajitori.api import authorization
 from kajitori.api.errors import BadRequest, Invalid, StatusError
+from kajitori.api.kinds import authorization
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import FieldRequirement, parse_field_selector, parse_label_selector

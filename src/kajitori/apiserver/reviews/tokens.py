@@ -2,8 +2,8 @@
 
 from collections.abc import Mapping
 
-from kajitori.api import authentication
 from kajitori.api.errors import BadRequest, Unauthorized
+from kajitori.api.kinds import authentication
 from kajitori.api.meta import Object
 from kajitori.api.times import timestamp
 from kajitori.apiserver.authn.chain import AuthenticatorChain

@@ -8,8 +8,8 @@ import base64
 import logging
 from collections.abc import Callable
 
-from kajitori.api import core
 from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of, name_of, uid_of
 from kajitori.apiserver.authn.service_accounts import TokenIssuer
 from kajitori.apiserver.requests.interfaces import Objects

@@ -5,10 +5,10 @@ Source: the admission controllers reference, "NodeRestriction"; KEP-4412 for aud
 
 from collections.abc import Iterator
 
-from kajitori.api import core
 from kajitori.api.errors import Forbidden
+from kajitori.api.kinds import core
+from kajitori.api.kinds.storage import CSI_DRIVER
 from kajitori.api.meta import Object, name_of, uid_of
-from kajitori.api.storage import CSI_DRIVER
 from kajitori.apiserver.authz.node import node_of
 from kajitori.apiserver.requests.interfaces import Attributes, Authorizer, Objects, Verdict, decided
 from kajitori.apiserver.requests.types import RequestContext

@@ -4,9 +4,9 @@ import uuid
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from kajitori.api import core
 from kajitori.api.errors import BadRequest, Conflict, Invalid, NotFound
 from kajitori.api.field_errors import FieldError, invalid
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp

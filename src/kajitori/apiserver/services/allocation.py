@@ -10,9 +10,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 
-from kajitori.api import core
 from kajitori.api.errors import InternalError, Invalid, StatusError
 from kajitori.api.field_errors import FieldError, invalid
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, name_of, uid_of
 from kajitori.api.services import node_ports, wants_node_ports
 from kajitori.apiserver.requests.hooks import RestHooks, WriteContext

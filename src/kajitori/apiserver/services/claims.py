@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from functools import partial
 from ipaddress import ip_address
 
-from kajitori.api import core, networking
 from kajitori.api.errors import AlreadyExists, Conflict, NotFound, StatusError
+from kajitori.api.kinds import core, networking
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.api.times import parse_timestamp

@@ -7,8 +7,8 @@ because the controller that sets it may not be running.
 from collections.abc import Callable, Iterable
 from ipaddress import ip_network
 
+from kajitori.api.kinds.networking import SERVICE_CIDR
 from kajitori.api.meta import Object, condition_of, is_deleting, name_of
-from kajitori.api.networking import SERVICE_CIDR
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.kit.addresses import Network
 

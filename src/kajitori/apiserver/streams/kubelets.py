@@ -6,10 +6,10 @@ from pathlib import Path
 
 import orjson
 
-from kajitori.api import core
 from kajitori.api.errors import BadRequest, NotFound
-from kajitori.api.machines import SIMULATED
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of
+from kajitori.api.objects.machines import SIMULATED
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.streams.relay import fetch
 from kajitori.client.authorities import trusting

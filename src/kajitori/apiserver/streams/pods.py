@@ -7,10 +7,10 @@ from operator import itemgetter
 from typing import Protocol
 from urllib.parse import urlencode
 
-from kajitori.api import core
 from kajitori.api.errors import BadRequest, Forbidden, InternalError, NotFound, ServiceUnavailable, StatusError
-from kajitori.api.machines import SIMULATED
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of
+from kajitori.api.objects.machines import SIMULATED
 from kajitori.apiserver.requests.interfaces import Authorizer, Objects, Verdict, decided
 from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.refusals import forbidden

@@ -10,8 +10,8 @@ from ipaddress import ip_address
 from typing import NamedTuple
 from urllib.parse import quote
 
-from kajitori.api import core
 from kajitori.api.errors import BadRequest, NotFound, ServiceUnavailable
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.requests.response import Response

@@ -8,8 +8,8 @@ from typing import Protocol
 
 import orjson
 
-from kajitori.api import core
 from kajitori.api.errors import NotFound, ServiceUnavailable, StatusError
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, labels_of, name_of
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_label_selector

@@ -5,8 +5,8 @@ from base64 import b64decode
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from kajitori.api import core
 from kajitori.api.errors import ServiceUnavailable
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.streams.service_endpoints import ServiceEndpoints

@@ -3,8 +3,8 @@
 import random
 from collections.abc import Iterable
 
-from kajitori.api import core, discovery
 from kajitori.api.errors import NotFound, ServiceUnavailable
+from kajitori.api.kinds import core, discovery
 from kajitori.api.meta import Object, name_of
 from kajitori.apiserver.requests.interfaces import Objects
 

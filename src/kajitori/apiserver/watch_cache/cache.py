@@ -20,8 +20,8 @@ import logging
 from collections.abc import AsyncIterator, Callable
 from typing import Protocol
 
-from kajitori.api.core import POD
 from kajitori.api.errors import Timeout
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.apiserver.store.documents import ROOT, prefix_of, stored_resource

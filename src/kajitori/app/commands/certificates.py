@@ -3,11 +3,11 @@
 import time
 from pathlib import Path
 
-from kajitori.app.certificates.inventory import Certificate, certificates_of
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.locks import is_running
-from kajitori.app.state.record import require_record
+from kajitori.certificates.inventory import Certificate, certificates_of
 from kajitori.cli.reports import CertificateStatus
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.locks import is_running
+from kajitori.datadir.record import require_record
 
 
 def list_certificates(data_dir: Path) -> list[CertificateStatus]:

@@ -13,7 +13,6 @@ import uvloop
 
 from kajitori.api.errors import StatusError
 from kajitori.app.commands.why import kubeconfig_files
-from kajitori.app.host.kubectl import kubectl_path
 from kajitori.cli.console import progress, warn
 from kajitori.cli.interface import CommandError, WhyOptions
 from kajitori.client.interface import Disconnected
@@ -28,6 +27,7 @@ from kajitori.dashboard.cluster import Cluster
 from kajitori.dashboard.components import ping
 from kajitori.dashboard.params import Params
 from kajitori.dashboard.server import Dashboard, Settings
+from kajitori.host.kubectl import kubectl_path
 from kajitori.kit.clock import SystemClock
 
 _ADDRESS = "127.0.0.1"

@@ -8,12 +8,13 @@ import os
 import time
 from pathlib import Path
 
-from kajitori.app.host.processes import STOP_LIMIT_S, end_orphans, end_process, stop_limit_s
-from kajitori.app.host.service_unit import Service
-from kajitori.app.state import data_dir
-from kajitori.app.state.failure import one_line
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.locks import (
+from kajitori.cli.console import confirm, progress
+from kajitori.cli.interface import CommandError
+from kajitori.cli.reports import Stopped
+from kajitori.datadir import data_dir
+from kajitori.datadir.failure import one_line
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.locks import (
     hold_host,
     host_holder,
     is_running,
@@ -22,10 +23,9 @@ from kajitori.app.state.locks import (
     remove_host_lock,
     supervisor_of,
 )
-from kajitori.app.state.record import BrokenRecord, ClusterRecord, read_record
-from kajitori.cli.console import confirm, progress
-from kajitori.cli.interface import CommandError
-from kajitori.cli.reports import Stopped
+from kajitori.datadir.record import BrokenRecord, ClusterRecord, read_record
+from kajitori.host.processes import STOP_LIMIT_S, end_orphans, end_process, stop_limit_s
+from kajitori.host.service_unit import Service
 
 
 def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, keep_volumes: bool = False) -> Stopped:
@@ -39,19 +39,19 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
     if nodes and os.geteuid() != 0:
         raise CommandError(f"only root can stop the nodes of {root}: sudo kajitori down --data-dir {root}")
     if purge and nodes:
-        from kajitori.app.nodes.teardown import check_purgeable
+        from kajitori.nodes.teardown import check_purgeable
 
         for node in nodes:
             check_purgeable(layout, node)
     if purge and not keep_volumes:
         _confirm_loss_of_volumes(layout, yes=yes)
     if purge and record.runs_etcd:
-        from kajitori.app.etcd.member_removal import leave
+        from kajitori.etcd.member_removal import leave
 
         leave(layout, record, force=force)
     leaves = purge and record.role.has_joined
     if leaves and is_running(layout):
-        from kajitori.app.nodes.self_removal import drain_itself
+        from kajitori.nodes.self_removal import drain_itself
 
         drain_itself(layout, record)
     stop_supervisor(layout, record)
@@ -63,7 +63,7 @@ def down(root: Path, purge: bool, *, force: bool = False, yes: bool = False, kee
         # A failure on the host must not leave keys on the disk. The record is kept for another attempt.
         failure = _stop_nodes(layout, record, nodes, purge=purge) if nodes else ""
         if leaves:
-            from kajitori.app.nodes.self_removal import delete_itself
+            from kajitori.nodes.self_removal import delete_itself
 
             delete_itself(layout, record)
         if purge and layout.merged_kubeconfigs.exists():
@@ -93,7 +93,7 @@ def _confirm_loss_of_volumes(layout: Layout, *, yes: bool) -> None:
     # A purge removes only the link to a directory elsewhere.
     if layout.volumes.is_symlink() or not data_dir.volume_directories(layout):
         return
-    from kajitori.app.commands.volume_data import describe_volumes
+    from kajitori.backup.volume_data import describe_volumes
 
     warning = "--purge deletes the data of these PersistentVolumes (--keep-volumes keeps it):"
     confirm("\n  ".join((warning, *describe_volumes(layout))), "Delete this data?", yes=yes)
@@ -112,7 +112,7 @@ def _record_of_folders(layout: Layout) -> ClusterRecord:
     """A record that fits the names of the nodes' directories, for stopping them."""
     if not (nodes := layout.node_folders()):
         return ClusterRecord(nodes=0)
-    from kajitori.app.nodes.teardown import record_of_nodes
+    from kajitori.nodes.teardown import record_of_nodes
 
     return record_of_nodes(nodes)
 
@@ -145,8 +145,8 @@ def _end_supervisor(pid: int, limit_s: float) -> None:
 def _stop_nodes(layout: Layout, record: ClusterRecord, nodes: list[str], *, purge: bool) -> str:
     """Stop all nodes, even if one fails. Returns the errors in one line, empty when all are stopped."""
     # Imported here, because a control plane without nodes needs nothing of this.
-    from kajitori.app.nodes.host_nodes import HostNode, nodes_on_host
-    from kajitori.app.nodes.teardown import node_is_running, stop_nodes
+    from kajitori.nodes.host_nodes import HostNode, nodes_on_host
+    from kajitori.nodes.teardown import node_is_running, stop_nodes
 
     own = {HostNode(layout.root, name) for name in nodes}
     with hold_host() as is_held:

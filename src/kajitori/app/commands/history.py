@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlencode
 
-from kajitori.api import journal
+from kajitori.api.kinds import journal
 from kajitori.api.redaction import redacted
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.cli.console import warn

@@ -5,12 +5,12 @@ from urllib.parse import urlsplit
 
 import yaml
 
-from kajitori.app.state.addresses import reached_at
-from kajitori.app.state.known_servers import read_servers
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import require_server
-from kajitori.app.wiring.prepare import alternative_names
 from kajitori.cli.interface import CommandError
+from kajitori.credentials.prepare import alternative_names
+from kajitori.datadir.addresses import reached_at
+from kajitori.datadir.known_servers import read_servers
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import require_server
 
 
 def kubeconfig_text(data_dir: Path, server: str) -> str:

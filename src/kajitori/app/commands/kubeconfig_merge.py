@@ -14,14 +14,14 @@ from typing import Any
 
 from kajitori.api.yaml_documents import load_yaml
 from kajitori.app.commands.kubeconfig import kubeconfig_text
-from kajitori.app.host.service_unit import USUAL
-from kajitori.app.host.user import User, acting_as, invoking_user
-from kajitori.app.host.user_kubeconfig import LISTS, Document, editing, read_document
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import require_server
 from kajitori.cli.console import progress, warn
 from kajitori.cli.interface import CommandError
 from kajitori.cli.reports import MergedContext
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import require_server
+from kajitori.host.service_unit import USUAL
+from kajitori.host.user import User, acting_as, invoking_user
+from kajitori.host.user_kubeconfig import LISTS, Document, editing, read_document
 from kajitori.kit.files import replace_file
 
 EXTENSION = "kajitori.io/cluster"

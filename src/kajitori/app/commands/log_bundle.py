@@ -16,16 +16,16 @@ from dataclasses import asdict
 from pathlib import Path
 
 from kajitori.api.redaction import HIDDEN
-from kajitori.app.commands.backup import as_command_error
 from kajitori.app.commands.certificates import list_certificates
 from kajitori.app.commands.logs import LogReader, component_logs, program_logs
 from kajitori.app.commands.status import cluster_status
-from kajitori.app.host.doctor import node_findings
-from kajitori.app.state.failure import one_line
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import require_record
+from kajitori.backup.save import as_command_error
 from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
+from kajitori.datadir.failure import one_line
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import require_record
+from kajitori.host.doctor import node_findings
 from kajitori.kit.files import draft_of
 from kajitori.kit.version import program_versions
 

@@ -2,14 +2,14 @@
 
 from pathlib import Path
 
-from kajitori.api.core import NODE
-from kajitori.api.machines import SIMULATED
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, condition_is, labels_of, name_of
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.locks import require_running
-from kajitori.app.state.record import ClusterRecord, require_server
-from kajitori.app.wiring.administrator import ask
+from kajitori.api.objects.machines import SIMULATED
 from kajitori.cli.reports import NodeSummary
+from kajitori.credentials.administrator import ask
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.locks import require_running
+from kajitori.datadir.record import ClusterRecord, require_server
 
 _ROLE = "node-role.kubernetes.io/"
 

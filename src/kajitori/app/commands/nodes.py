@@ -9,33 +9,33 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
-from kajitori.api.core import NODE
 from kajitori.api.errors import NotFound
-from kajitori.api.machines import MACHINE_IP
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import annotations_of, condition_is, name_of
+from kajitori.api.objects.machines import MACHINE_IP
 from kajitori.app.commands.status import ask_api
-from kajitori.app.etcd.member_removal import forget
-from kajitori.app.host.doctor import refuse_missing
-from kajitori.app.host.processes import READ_AGAIN, handles, read_state
-from kajitori.app.nodes.deregistration import forget_server, let_go
-from kajitori.app.nodes.drain import drain_node
-from kajitori.app.nodes.removal_request import RESPONSE_LIMIT_S, request_removal
-from kajitori.app.nodes.teardown import remove_node_traces, stop_node
-from kajitori.app.state.cluster_network import cluster_network
-from kajitori.app.state.failure import last_words, one_line
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.locks import is_running, supervisor_of
-from kajitori.app.state.record import ClusterRecord, require_record, require_server, write_record
-from kajitori.app.wiring.administrator import ask
-from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import read_kubeconfig
+from kajitori.credentials.administrator import ask
+from kajitori.credentials.prepare import prepare
+from kajitori.datadir.cluster_network import cluster_network
+from kajitori.datadir.failure import last_words, one_line
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.locks import is_running, supervisor_of
+from kajitori.datadir.record import ClusterRecord, require_record, require_server, write_record
+from kajitori.etcd.member_removal import forget
+from kajitori.host.doctor import refuse_missing
+from kajitori.host.processes import READ_AGAIN, handles, read_state
 from kajitori.kit.clock import SystemClock, within
 from kajitori.kit.linux import process_exit
 from kajitori.network.errors import NetworkError
 from kajitori.network.podnet.host import prepare_host
+from kajitori.nodes.deregistration import forget_server, let_go
+from kajitori.nodes.drain import drain_node
+from kajitori.nodes.removal_request import RESPONSE_LIMIT_S, request_removal
+from kajitori.nodes.teardown import remove_node_traces, stop_node
 from kajitori.sim.node import NAME_PREFIX
 
 READY_LIMIT_S, READY_LOOK_S = 120.0, 0.2

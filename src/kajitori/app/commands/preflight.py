@@ -4,19 +4,19 @@ import asyncio
 import os
 from pathlib import Path
 
-from kajitori.app.etcd.member import program
-from kajitori.app.host.doctor import refuse_missing
-from kajitori.app.host.processes import end_orphans
 from kajitori.app.settings.apiserver_processes import check_processes
 from kajitori.app.settings.secure_defaults import kubelet_settings_file, placed
-from kajitori.app.state import data_dir
-from kajitori.app.state.cluster_network import cluster_network, refuse_missing_family, refuse_wrong_network
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.locks import is_running, refuse_taken_host
-from kajitori.app.state.record import ETCD, ClusterRecord, read_record
 from kajitori.app.wiring.ports import claims, refuse_taken_ports
 from kajitori.cli.console import warn
 from kajitori.cli.interface import CommandError
+from kajitori.datadir import data_dir
+from kajitori.datadir.cluster_network import cluster_network, refuse_missing_family, refuse_wrong_network
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.locks import is_running, refuse_taken_host
+from kajitori.datadir.record import ETCD, ClusterRecord, read_record
+from kajitori.etcd.member import program
+from kajitori.host.doctor import refuse_missing
+from kajitori.host.processes import end_orphans
 from kajitori.kit.clock import SystemClock
 
 
@@ -54,15 +54,15 @@ def check_settings(layout: Layout, record: ClusterRecord) -> None:
 
         read_controllers_settings(record.controllers, cluster_network(record).pod_cidrs)
     if record.proxy:
-        from kajitori.app.settings.proxy import read_settings as read_proxy_settings
+        from kajitori.nodes.proxy_settings import read_settings as read_proxy_settings
 
         read_proxy_settings(record.proxy)
 
 
 def _check_kubelet_config(layout: Layout, record: ClusterRecord, *, in_use: bool) -> None:
-    from kajitori.app.nodes.configurations import kubelet_config
     from kajitori.app.settings.kubelet import read_settings, refuse_impossible
     from kajitori.kubelet.node.machine import read_machine
+    from kajitori.nodes.configurations import kubelet_config
 
     file = kubelet_settings_file(layout, record)
     settings = read_settings(file, in_use=in_use)
@@ -92,7 +92,7 @@ def check_start(layout: Layout, record: ClusterRecord) -> None:
     if before:
         end_orphans(layout)
     if record.nodes:
-        from kajitori.app.nodes.leftovers import clear_leftovers
+        from kajitori.nodes.leftovers import clear_leftovers
 
         clear_leftovers(layout, record, adopted=record.node_names if before else ())
     refuse_taken_ports(claims(record, ingress=not _ingress_runs(layout, record)))
@@ -119,8 +119,8 @@ def check_servers(layout: Layout, record: ClusterRecord) -> None:
     """Check the version skew to the cluster's servers, and warn of clock skew."""
     if not record.has_switch:
         return
-    from kajitori.app.host.clock_skew import skewed_clocks
     from kajitori.app.wiring.version_skew import refuse_skew
+    from kajitori.host.clock_skew import skewed_clocks
 
     refuse_skew(layout, record)
     for server, skew in asyncio.run(skewed_clocks(layout, SystemClock())).items():
@@ -131,6 +131,6 @@ def _ingress_runs(layout: Layout, record: ClusterRecord) -> bool:
     """Whether the Envoy of an earlier run still holds the Ingress ports."""
     if not record.nodes:
         return False
-    from kajitori.app.nodes.daemons import envoy_runs
+    from kajitori.nodes.daemons import envoy_runs
 
     return envoy_runs(layout, record.node_names[0])

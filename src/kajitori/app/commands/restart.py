@@ -11,12 +11,12 @@ from kajitori import __version__
 from kajitori.app.commands.down import stop_supervisor
 from kajitori.app.commands.preflight import check_host, check_settings
 from kajitori.app.commands.up import up
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.locks import is_running, supervisor_of
-from kajitori.app.state.record import require_record
 from kajitori.app.wiring.version_skew import refuse_skew
 from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError, UpOptions
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.locks import is_running, supervisor_of
+from kajitori.datadir.record import require_record
 
 
 def restart(data_dir: Path, given: Mapping[str, Any]) -> None:

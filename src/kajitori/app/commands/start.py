@@ -3,17 +3,17 @@
 import asyncio
 import os
 
-from kajitori.app.etcd.member import known_members
-from kajitori.app.host.service_unit import WITHIN_SERVICE, Service
-from kajitori.app.state.cluster_network import cluster_network
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord
-from kajitori.app.supervisor.background import start_in_background
-from kajitori.app.supervisor.forking import become, can_fork, execute_command, fork_command
-from kajitori.app.supervisor.progress import next_steps
 from kajitori.cli.console import progress, warn
 from kajitori.cli.interface import CommandError
+from kajitori.datadir.cluster_network import cluster_network
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord
+from kajitori.etcd.member import known_members
+from kajitori.host.service_unit import WITHIN_SERVICE, Service
 from kajitori.kit.interpreter import module_command
+from kajitori.supervisor.background import start_in_background
+from kajitori.supervisor.forking import become, can_fork, execute_command, fork_command
+from kajitori.supervisor.progress import next_steps
 
 
 def start(
@@ -32,7 +32,7 @@ def start(
         unit.start()
         progress(f"{unit.name} runs the cluster; kubeconfig: {layout.kubeconfig}\n{next_steps(layout, record)}")
         return
-    command = module_command("kajitori.app.supervisor", str(layout.root))
+    command = module_command("kajitori.supervisor", str(layout.root))
     if wait:
         command.append("--wait")
     _halt_dropped(layout, record)
@@ -59,7 +59,7 @@ def start(
 def _halt_dropped(layout: Layout, record: ClusterRecord) -> None:
     """Stop the containers that a killed cluster left on nodes that are no longer wanted. Their data is kept."""
     if dropped := sorted(set(layout.node_folders()) - set(record.node_names)):
-        from kajitori.app.nodes.teardown import stop_node
+        from kajitori.nodes.teardown import stop_node
 
         async def stop() -> None:
             await asyncio.gather(*(stop_node(layout, record, name, purge=False) for name in dropped))
@@ -83,7 +83,7 @@ def _prepare_network(record: ClusterRecord) -> None:
 
 def _containers_run(layout: Layout, record: ClusterRecord) -> bool:
     """Whether a containerd of an earlier run is still alive, which the node agents will take over."""
-    from kajitori.app.nodes.daemons import containerd_config
     from kajitori.kit.process_identity import read_running
+    from kajitori.nodes.daemons import containerd_config
 
     return any(read_running(containerd_config(layout, name).pid_file) for name in record.node_names)

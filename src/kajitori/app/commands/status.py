@@ -3,19 +3,19 @@
 import asyncio
 from pathlib import Path
 
-from kajitori.api import core
 from kajitori.api.errors import StatusError
+from kajitori.api.kinds import core
 from kajitori.api.meta import condition_is, name_of
-from kajitori.app.host.clock_skew import skewed_clocks
-from kajitori.app.host.processes import is_part, parts_of, read_state, workers_of
-from kajitori.app.state.data_dir import full_disk
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.locks import is_running
-from kajitori.app.state.record import SWITCH_PORT, require_record
 from kajitori.cli.reports import ClusterStatus, ComponentStatus
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
+from kajitori.datadir.data_dir import full_disk
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.locks import is_running
+from kajitori.datadir.record import SWITCH_PORT, require_record
+from kajitori.host.clock_skew import skewed_clocks
+from kajitori.host.processes import is_part, parts_of, read_state, workers_of
 from kajitori.kit.clock import SystemClock
 
 ANSWER_LIMIT_S = 5.0
@@ -35,7 +35,7 @@ def cluster_status(data_dir: Path) -> ClusterStatus:
         nodes.setdefault(name, "unknown")
     members = {}
     if running and record.runs_etcd:
-        from kajitori.app.etcd.health import read_members
+        from kajitori.etcd.health import read_members
 
         members = read_members(layout)
     server = f"127.0.0.1:{record.port if record.role.is_server else SWITCH_PORT}"

@@ -10,18 +10,18 @@ from kajitori.apiserver.authn.pki import NewKey, new_person_key
 from kajitori.app.commands.down import stop_supervisor
 from kajitori.app.commands.preflight import check_servers, check_settings, check_start, stored_record
 from kajitori.app.commands.start import start
-from kajitori.app.etcd.member import member_address, member_name, peer_url, permit_birth
-from kajitori.app.host.service_unit import Service
 from kajitori.app.settings.secure_defaults import making_room, secured, still_readable
-from kajitori.app.state import data_dir, restore_commit
-from kajitori.app.state.failure import about_file
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.locks import is_running
-from kajitori.app.state.record import ETCD, ClusterRecord, Role, require_record, write_record
-from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError, UpOptions
 from kajitori.cli.options.cluster import FLAG_FIELDS, STORES, Scope, in_scope
 from kajitori.cli.options.option import renewed
+from kajitori.credentials.prepare import prepare
+from kajitori.datadir import data_dir, restore_commit
+from kajitori.datadir.failure import about_file
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.locks import is_running
+from kajitori.datadir.record import ETCD, ClusterRecord, Role, require_record, write_record
+from kajitori.etcd.member import member_address, member_name, peer_url, permit_birth
+from kajitori.host.service_unit import Service
 
 
 def up(options: UpOptions, *, in_place: bool = False) -> None:
@@ -72,7 +72,7 @@ def _prepare(
             write_record(layout, record)
         prepare(layout, record, time.time(), admin_key)
         if ETCD in (record.store, before.store if before else ""):
-            from kajitori.app.etcd.move import keep_store
+            from kajitori.etcd.move import keep_store
 
             keep_store(layout, before, record)
         layout.logs.mkdir(parents=True, exist_ok=True)
@@ -100,7 +100,7 @@ def _wanted_record(layout: Layout, before: ClusterRecord | None, options: UpOpti
     record = record_of(options, before or ClusterRecord())
     if not record.role.has_joined:
         return record
-    from kajitori.app.certificates.machine_identity import at_present_address
+    from kajitori.certificates.machine_identity import at_present_address
 
     return at_present_address(layout, record)
 

@@ -12,11 +12,11 @@ from kajitori.api.errors import StatusError, Unauthorized
 from kajitori.api.manifests import objects_in
 from kajitori.api.meta import Object
 from kajitori.api.yaml_documents import YamlError
-from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import CommandError, WhyOptions
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import Impersonation, KubeconfigError, read_user_kubeconfig
+from kajitori.datadir.layout import Layout
 from kajitori.kit.clock import SystemClock
 from kajitori.why.explanation import Explanation, WhyError
 from kajitori.why.manifests import explain_manifests

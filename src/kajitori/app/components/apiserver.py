@@ -6,7 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlencode
 
-from kajitori.api import pod_groups
+from kajitori.api.kinds import pod_groups
 from kajitori.api.registry import Registry
 from kajitori.apiserver import wiring
 from kajitori.apiserver.audit.settings import build_auditor
@@ -24,25 +24,25 @@ from kajitori.app.components.encrypted_store import encrypted_storage
 from kajitori.app.components.reloads import Reloads
 from kajitori.app.components.server_address import place_of
 from kajitori.app.components.signing import signing_authorities
-from kajitori.app.etcd.member import store_url
-from kajitori.app.host.processes import is_part, process_end, read_state
-from kajitori.app.host.readiness import notify_ready
-from kajitori.app.host.worker import this_worker
 from kajitori.app.settings.apiserver import ServerSettings, read_settings
 from kajitori.app.settings.apiserver_processes import memory_per_process
 from kajitori.app.settings.audit_policy import upgrade_audit_policy
 from kajitori.app.settings.controllers_choice import server_loops
 from kajitori.app.settings.secure_defaults import ENCRYPTION, options_of
-from kajitori.app.state.addresses import reached_at
-from kajitori.app.state.cluster_network import cluster_network
-from kajitori.app.state.flags import Flags
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ETCD, MASTERS, ClusterRecord, require_record
 from kajitori.app.wiring.component_status import component_checks
-from kajitori.app.wiring.prepare import alternative_names
 from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.configuration.feature_gates import GENERIC_WORKLOAD, enabled_gates
 from kajitori.configuration.section import BadConfiguration
+from kajitori.credentials.prepare import alternative_names
+from kajitori.datadir.addresses import reached_at
+from kajitori.datadir.cluster_network import cluster_network
+from kajitori.datadir.flags import Flags
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ETCD, MASTERS, ClusterRecord, require_record
+from kajitori.etcd.member import store_url
+from kajitori.host.processes import is_part, process_end, read_state
+from kajitori.host.readiness import notify_ready
+from kajitori.host.worker import this_worker
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.storage.factory import open_storage
 from kajitori.storage.interface import Storage, StorageError, Unavailable
@@ -100,7 +100,7 @@ def _where(layout: Layout, record: ClusterRecord, options: ComponentOptions) -> 
 
 
 def _start_etcd_maintenance(layout: Layout, storage: Storage, clock: Clock) -> asyncio.Task[None]:
-    from kajitori.app.etcd.upkeep import Maintenance
+    from kajitori.etcd.upkeep import Maintenance
     from kajitori.storage.etcd import EtcdStorage
 
     assert isinstance(storage, EtcdStorage)

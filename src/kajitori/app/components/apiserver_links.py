@@ -9,9 +9,9 @@ from typing import cast
 from kajitori import __version__
 from kajitori.apiserver.worker_group import PING, WorkerGroup, committed, respond_to_ping
 from kajitori.apiserver.workers.barrier import AnnouncingStorage
-from kajitori.app.host.worker import Worker
-from kajitori.app.state.flags import Flags
 from kajitori.cli.interface import CommandError
+from kajitori.datadir.flags import Flags
+from kajitori.host.worker import Worker
 from kajitori.kit.clock import Clock
 from kajitori.kit.link import Link, notice
 from kajitori.kit.shared_numbers import SharedNumbers

@@ -2,9 +2,9 @@
 
 import logging
 
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord
 from kajitori.kit.addresses import with_port
 
 log = logging.getLogger("kajitori.app")

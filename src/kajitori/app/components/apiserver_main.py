@@ -12,12 +12,12 @@ from kajitori.apiserver.http.sockets import own_socket, tcp_socket
 from kajitori.apiserver.workers.acceptor import Acceptor
 from kajitori.app.components.apiserver_listening import cannot_listen, log_missing_socket
 from kajitori.app.components.apiserver_pool import Pool
-from kajitori.app.host.processes import stop_limit_s
-from kajitori.app.host.readiness import notify_ready
 from kajitori.app.settings.apiserver_processes import check_processes
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord, require_record
 from kajitori.cli.interface import CommandError, ComponentOptions
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord, require_record
+from kajitori.host.processes import stop_limit_s
+from kajitori.host.readiness import notify_ready
 from kajitori.kit.clock import SystemClock
 from kajitori.storage.interface import StorageError
 from kajitori.storage.replica_host import ReplicaHost

@@ -14,11 +14,11 @@ from pathlib import Path
 from kajitori.apiserver.worker_group import end_all_loops, seat_table
 from kajitori.apiserver.workers.acceptor import Acceptor
 from kajitori.apiserver.workers.call_router import CallRouter
-from kajitori.app.host.processes import NOTIFY, Part, command_of, process_end, started_now, worker_name, write_state
-from kajitori.app.host.worker import Worker
-from kajitori.app.state.failure import last_words, one_line
-from kajitori.app.state.layout import Layout
 from kajitori.cli.interface import ComponentOptions
+from kajitori.datadir.failure import last_words, one_line
+from kajitori.datadir.layout import Layout
+from kajitori.host.processes import NOTIFY, Part, command_of, process_end, started_now, worker_name, write_state
+from kajitori.host.worker import Worker
 from kajitori.kit import process_metrics
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock

@@ -5,8 +5,8 @@ Most fields of upstream's type have no name for JSON but Go's own. Those without
 
 from collections.abc import Mapping
 
-from kajitori.api.go_durations import go_duration
 from kajitori.api.meta import Object
+from kajitori.api.values.go_durations import go_duration
 from kajitori.app.settings.controllers import ControllersSettings
 from kajitori.controllers.settings import Settings
 

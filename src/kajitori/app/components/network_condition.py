@@ -6,8 +6,8 @@ A node without failures does not get this condition, so that it has the same con
 import logging
 from collections.abc import Mapping
 
-from kajitori.api.core import NODE
 from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, condition_of
 from kajitori.api.times import timestamp
 from kajitori.client.interface import Client, Disconnected, PatchType

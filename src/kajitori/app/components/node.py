@@ -6,36 +6,31 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, cast
 
-from kajitori.api.core import NODE
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, condition_of
 from kajitori.api.times import parse_timestamp
-from kajitori.app.certificates.ca_followers import follow_servers
 from kajitori.app.components.isolation import Parts
 from kajitori.app.components.network_condition import NetworkCondition
-from kajitori.app.host.readiness import notify_ready
-from kajitori.app.image.distribution import take_over_images
-from kajitori.app.nodes.configurations import gateway_config, ingress_config, kubelet_config, pod_network_config
-from kajitori.app.nodes.host_servers import host_loopback
-from kajitori.app.nodes.name_conflict import refuse_namesake
-from kajitori.app.nodes.proxy_ports import serve_figures, serve_health
-from kajitori.app.nodes.removal_request import NodeRemoved, leave, watch_for_dismissal
+from kajitori.app.components.proxy_ports import serve_figures, serve_health
 from kajitori.app.settings.kubelet import read_settings
-from kajitori.app.settings.proxy import read_settings as read_proxy_settings
 from kajitori.app.settings.secure_defaults import kubelet_settings_file
-from kajitori.app.state.cluster_network import cluster_network
-from kajitori.app.state.failure import leaves
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord, require_record, update_format
-from kajitori.app.wiring.access import access_of, client_of
-from kajitori.app.wiring.identities import DNS, INGRESS, PROXY
-from kajitori.app.wiring.services import run_until
+from kajitori.certificates.ca_followers import follow_servers
 from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.client.cache import Cache
 from kajitori.client.events import WARNING, EventRecorder
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import WatchEventType
+from kajitori.credentials.access import access_of, client_of
+from kajitori.credentials.identities import DNS, INGRESS, PROXY
+from kajitori.datadir.cluster_network import cluster_network
+from kajitori.datadir.failure import leaves
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord, require_record, update_format
+from kajitori.host.readiness import notify_ready
+from kajitori.images.distribution import take_over_images
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.kit.health import Health
+from kajitori.kit.services import run_until
 from kajitori.kubelet.images.peer_images import PeerImages
 from kajitori.kubelet.kubelet import Kubelet
 from kajitori.kubelet.node.machine import outlive_pods
@@ -64,6 +59,11 @@ from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.proxy import Proxy, ProxyConfig, Reports
 from kajitori.network.proxy.rules import RuleConfig
 from kajitori.network.proxy.table import TableConfig
+from kajitori.nodes.configurations import gateway_config, ingress_config, kubelet_config, pod_network_config
+from kajitori.nodes.host_servers import host_loopback
+from kajitori.nodes.name_conflict import refuse_namesake
+from kajitori.nodes.proxy_settings import read_settings as read_proxy_settings
+from kajitori.nodes.removal_request import NodeRemoved, leave, watch_for_dismissal
 from kajitori.serving.port import StatusPort
 
 IMAGES_LIMIT_S = 60.0

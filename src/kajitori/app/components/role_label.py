@@ -3,10 +3,10 @@
 import asyncio
 import logging
 
-from kajitori.api.core import NODE
 from kajitori.api.errors import NotFound, StatusError
-from kajitori.api.machines import CONTROL_PLANE_LABEL
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import labels_of
+from kajitori.api.objects.machines import CONTROL_PLANE_LABEL
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock

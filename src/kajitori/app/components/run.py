@@ -7,14 +7,14 @@ import sys
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
-from kajitori.app.host.open_files import open_as_many_files_as_allowed
-from kajitori.app.host.processes import worker_name
-from kajitori.app.host.readiness import die_with_parent
-from kajitori.app.host.worker import this_worker
-from kajitori.app.state.failure import about_file, one_line
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import require_record
 from kajitori.cli.interface import CommandError, ComponentOptions
+from kajitori.datadir.failure import about_file, one_line
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import require_record
+from kajitori.host.open_files import open_as_many_files_as_allowed
+from kajitori.host.processes import worker_name
+from kajitori.host.readiness import die_with_parent
+from kajitori.host.worker import this_worker
 from kajitori.kit import log
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.gc_pauses import short_collections
@@ -103,7 +103,7 @@ def _runner(part: str, layout: Layout) -> Run:
 
         return run_node
     if part == "etcd":
-        from kajitori.app.etcd.process import run_etcd
+        from kajitori.etcd.process import run_etcd
 
         return run_etcd
     if part == "simulator":
@@ -111,7 +111,7 @@ def _runner(part: str, layout: Layout) -> Run:
 
         return run_simulator
     if part == "switch":
-        from kajitori.app.api_balancer.balancer import run_switch
+        from kajitori.api_balancer.balancer import run_switch
 
         return run_switch
     from kajitori.app.components.controllers import run_controllers, run_scheduler

@@ -16,13 +16,13 @@ from kajitori.app.settings.scheduler import (
     warn_about_ignored,
     whole_configuration,
 )
-from kajitori.app.state.flags import Flags
-from kajitori.app.wiring.access import client_of
-from kajitori.app.wiring.identities import SCHEDULER
 from kajitori.app.wiring.status_port import Status, configuration_page
 from kajitori.cli.interface import ComponentOptions
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
+from kajitori.credentials.access import client_of
+from kajitori.credentials.identities import SCHEDULER
+from kajitori.datadir.flags import Flags
 from kajitori.kit.clock import Clock
 from kajitori.scheduler.scheduler import Scheduler, scores_log
 

@@ -3,16 +3,16 @@
 import asyncio
 import json
 
-from kajitori.app.host.readiness import notify_ready
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import require_record
-from kajitori.app.wiring.access import client_of
-from kajitori.app.wiring.identities import SIMULATOR
-from kajitori.app.wiring.services import run_until
 from kajitori.cli.interface import ComponentOptions
 from kajitori.client.cache import Cache
 from kajitori.client.compaction import Compactor
+from kajitori.credentials.access import client_of
+from kajitori.credentials.identities import SIMULATOR
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import require_record
+from kajitori.host.readiness import notify_ready
 from kajitori.kit.clock import SystemClock
+from kajitori.kit.services import run_until
 from kajitori.sim.groups import shapes_of
 from kajitori.sim.nodes import WORKERS_OF_PROCESS, SimConfig, SimulatedNodes
 

@@ -1,8 +1,8 @@
 """The options of an API server with several processes: those that are divided, and those that cannot work."""
 
-from kajitori.app.state.flags import Flags
-from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
+from kajitori.datadir.flags import Flags
+from kajitori.datadir.record import ClusterRecord
 
 _MEMORY_MIB_MIN = 64
 

@@ -4,11 +4,11 @@ import logging
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
-from kajitori.app.state.flags import Flags
 from kajitori.app.wiring.leader_election import LeaseSettings
 from kajitori.app.wiring.status_port import PortSettings
 from kajitori.client.leader import LeaseTiming
 from kajitori.configuration.section import BadConfiguration
+from kajitori.datadir.flags import Flags
 from kajitori.serving.guard import OPEN_PATHS
 
 log = logging.getLogger("kajitori.app")

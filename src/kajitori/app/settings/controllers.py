@@ -7,8 +7,6 @@ from dataclasses import dataclass
 from kajitori.app.settings.component import lease_of, port_of
 from kajitori.app.settings.controllers_choice import choice_of, server_loops
 from kajitori.app.settings.pod_networks import cluster_cidrs, prefix_lengths
-from kajitori.app.state.flags import Flags
-from kajitori.app.wiring.component_status import CONTROLLERS_PORT
 from kajitori.app.wiring.leader_election import CONTROLLER_MANAGER, LeaseSettings
 from kajitori.app.wiring.status_port import PortSettings
 from kajitori.cli.interface import CommandError
@@ -17,6 +15,8 @@ from kajitori.configuration.feature_gates import GENERIC_WORKLOAD, HPA_TOLERANCE
 from kajitori.configuration.section import BadConfiguration
 from kajitori.controllers.names import Choice
 from kajitori.controllers.settings import AutoscalingSettings, EvictionRates, Settings, Starting
+from kajitori.datadir.flags import Flags
+from kajitori.host.component_ports import CONTROLLERS_PORT
 
 log = logging.getLogger("kajitori.app")
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from kajitori.api.quantity import parse, value
+from kajitori.api.values.quantity import parse, value
 from kajitori.app.settings.kubelet_fields import IGNORED_SIGNALS, RESERVABLE
 from kajitori.app.settings.kubelet_table import DEFAULTS, FIELDS, SETTINGS, ZERO_COUNTS
 from kajitori.cli.interface import CommandError

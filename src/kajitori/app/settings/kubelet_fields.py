@@ -7,8 +7,8 @@ from collections.abc import Callable
 from ipaddress import ip_address
 from pathlib import Path
 
-from kajitori.api.images import parse_image
-from kajitori.api.quantity import parse, value
+from kajitori.api.values.images import parse_image
+from kajitori.api.values.quantity import parse, value
 from kajitori.configuration.section import Section
 from kajitori.kubelet.config import Verification
 from kajitori.kubelet.devices.cpu_topology import parse_cpus

@@ -5,14 +5,10 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from kajitori.api.go_durations import duration_text, go_duration
 from kajitori.api.meta import Object
+from kajitori.api.values.go_durations import duration_text, go_duration
 from kajitori.api.yaml_documents import dump_yaml
 from kajitori.app.settings.component import lease_of, port_of, warn_of_ignored_flags
-from kajitori.app.state.flags import Flags
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord, read_record
-from kajitori.app.wiring.component_status import SCHEDULER_PORT
 from kajitori.app.wiring.leader_election import LeaseSettings, has_equals, scheduler_lease
 from kajitori.app.wiring.status_port import PortSettings
 from kajitori.cli.interface import CommandError, ComponentOptions
@@ -21,12 +17,16 @@ from kajitori.cli.options.scheduler import WITHOUT_EFFECT
 from kajitori.client.leader import LeaseTiming
 from kajitori.configuration.feature_gates import enabled_gates, ignored_gates
 from kajitori.configuration.section import BadConfiguration, Section
+from kajitori.datadir.flags import Flags
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord, read_record
+from kajitori.host.component_ports import SCHEDULER_PORT
 from kajitori.kit.clock import Clock
 from kajitori.scheduler.configuration.arguments import GATED
 from kajitori.scheduler.configuration.document import SchedulerConfiguration, read_document
 from kajitori.scheduler.configuration.fields import ignored_fields
 from kajitori.scheduler.configuration.whole import whole
-from kajitori.scheduler.decision_log import DecisionLog
+from kajitori.scheduler.results.decision_log import DecisionLog
 
 logger = logging.getLogger(__name__)
 

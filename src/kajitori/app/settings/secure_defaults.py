@@ -12,11 +12,11 @@ from pathlib import Path
 
 from kajitori.app.settings import audit_policy
 from kajitori.app.settings.secure_files import ANONYMOUS, KUBELET, encryption
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ADMINISTRATORS, ETCD, ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.cli.options.option import renewed
 from kajitori.configuration.section import BadConfiguration
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ADMINISTRATORS, ETCD, ClusterRecord
 from kajitori.kit.files import replace_file
 
 _HERE = "{data-dir}"

@@ -7,9 +7,9 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from kajitori.api.core import SERVICE_ACCOUNT
 from kajitori.api.errors import NotFound
-from kajitori.api.journal import CONTROLLER_MANAGER, SCHEDULER, SIMULATOR
+from kajitori.api.kinds.core import SERVICE_ACCOUNT
+from kajitori.api.kinds.journal import CONTROLLER_MANAGER, SCHEDULER, SIMULATOR
 from kajitori.api.registry import BUILTIN, Registry
 from kajitori.apiserver import wiring
 from kajitori.apiserver.audit.settings import build_auditor
@@ -20,7 +20,6 @@ from kajitori.apiserver.journal.config import JournalConfig
 from kajitori.apiserver.local_client import LocalClient
 from kajitori.apiserver.server import ApiServer
 from kajitori.app.settings.apiserver import read_settings
-from kajitori.app.state.record import MASTERS
 from kajitori.app.test_cluster.faults import Faults
 from kajitori.app.test_cluster.kubelets import SimulatedKubelets
 from kajitori.app.test_cluster.requests import UNDISTURBED_KUBECONFIG
@@ -30,6 +29,7 @@ from kajitori.client.kubeconfig import ClusterAccess, write_kubeconfig
 from kajitori.configuration.section import BadConfiguration
 from kajitori.controllers.run import ControllerManager
 from kajitori.controllers.settings import Settings
+from kajitori.datadir.record import MASTERS
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.sim.groups import Nodes, shapes_of

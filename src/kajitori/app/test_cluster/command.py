@@ -12,13 +12,13 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from kajitori.app.host.readiness import end_with_parent
 from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
 from kajitori.app.test_cluster.environment import KUBECONFIG, environment_for
 from kajitori.app.test_cluster.server_flags import for_test_cluster
 from kajitori.app.test_cluster.signal_witness import signal_witness
 from kajitori.cli.interface import CannotRun, CommandError
 from kajitori.configuration.section import BadConfiguration
+from kajitori.host.readiness import end_with_parent
 from kajitori.sim.groups import Nodes, checked_nodes
 from kajitori.storage.memory import MemoryStorage
 

@@ -39,8 +39,8 @@ _OF_ETCD = ("advertise-client-urls", "data-dir", "listen-client-urls", "listen-p
 
 def write_programs() -> Path:
     """Write the directory for KUBEBUILDER_ASSETS, with a kubectl, and return it."""
-    from kajitori.app.host.kubectl import kubectl_path
-    from kajitori.app.image.cache import cache_folder
+    from kajitori.host.kubectl import kubectl_path
+    from kajitori.images.cache import cache_folder
 
     # Each installation has its own, so that a removed one does not leave programs behind that cannot start.
     folder = cache_folder().parent / "envtest" / hashlib.sha256(sys.prefix.encode()).hexdigest()[:8]
@@ -86,8 +86,8 @@ def run_etcd(flags: Mapping[str, Sequence[str]]) -> None:
 def run_apiserver(flags: Mapping[str, Sequence[str]]) -> None:
     """Run the API server with upstream's flags; its clients are warned about those that it ignores."""
     from kajitori.app.components.run import run_component
-    from kajitori.app.state.layout import Layout
-    from kajitori.app.state.record import ClusterRecord, write_record
+    from kajitori.datadir.layout import Layout
+    from kajitori.datadir.record import ClusterRecord, write_record
 
     implemented, others = checked(flags)
     ignored = [name for name in others if name not in _OWN]

@@ -25,10 +25,10 @@ from typing import Any
 
 import uvloop
 
-from kajitori.app.host.readiness import end_with_parent
-from kajitori.app.state.failure import one_line
 from kajitori.app.test_cluster.cluster import Keys, scratch_cluster
 from kajitori.app.test_cluster.environment import KUBECONFIG
+from kajitori.datadir.failure import one_line
+from kajitori.host.readiness import end_with_parent
 from kajitori.kit import log
 from kajitori.sim.groups import Nodes
 from kajitori.storage.memory import MemoryStorage

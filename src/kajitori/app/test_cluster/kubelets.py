@@ -3,11 +3,11 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from kajitori.api.core import CONFIG_MAP, NODE, POD
 from kajitori.api.errors import BadRequest, Invalid, ServiceUnavailable
 from kajitori.api.field_errors import forbidden
+from kajitori.api.kinds.core import CONFIG_MAP, NODE, POD
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
-from kajitori.api.pods import node_name
+from kajitori.api.objects.pods import node_name
 from kajitori.apiserver.requests.hooks import RestHooks
 from kajitori.apiserver.requests.interfaces import Objects
 from kajitori.apiserver.requests.query import Query

@@ -1,1 +1,1 @@
-"""Connects the components of a cluster: credentials, API clients, ports, leader election and version checks."""
+"""Connects the components of a cluster: ports, health endpoints, leader election and version checks."""

@@ -5,14 +5,14 @@ upstream's components use.
 import asyncio
 import ssl
 
-from kajitori.app.host.processes import is_part, read_state
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord
+from kajitori.host.component_ports import CONTROLLERS_PORT, SCHEDULER_PORT
+from kajitori.host.processes import is_part, read_state
 from kajitori.kit.clock import Clock, within
 from kajitori.kit.health import Check
 from kajitori.kit.http_parser import BadMessage, fetch
 
-SCHEDULER_PORT, CONTROLLERS_PORT = 10259, 10257
 _PATIENCE_S = 2.0
 _PROCESS = "controllers"
 """The process that runs the controllers, and also the scheduler."""

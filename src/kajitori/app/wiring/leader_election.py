@@ -10,14 +10,14 @@ import uuid
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import read_record
 from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.client.interface import Client
 from kajitori.client.leader import LeaderElection, LeadershipLost, LeaseTiming
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import read_record
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Figures
-from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER
+from kajitori.scheduler.model.pod_view import DEFAULT_SCHEDULER
 
 log = logging.getLogger("kajitori.app")
 

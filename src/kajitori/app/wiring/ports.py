@@ -5,16 +5,16 @@ import socket
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from kajitori.app.etcd.member import CLIENT_PORT, METRICS_PORT, PEER_PORT
-from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
+from kajitori.datadir.record import ClusterRecord
+from kajitori.etcd.member import CLIENT_PORT, METRICS_PORT, PEER_PORT
+from kajitori.host.component_ports import KUBELET_PORT
 from kajitori.network.family import IPV6, family_of
 
 EVERY_ADDRESS = "0.0.0.0"  # noqa: S104
 IP_FREEBIND = 15
 """A Linux option missing in `socket`: bind an address before an interface has it (ip(7)). The bridge is made later."""
 
-KUBELET_PORT = 10250
 _OTHER_ETCD = "stop that process (for Debian's etcd service: `systemctl disable --now etcd`)"
 
 

@@ -10,14 +10,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from kajitori.api.meta import Object
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import read_record
-from kajitori.app.wiring.access import access_of
 from kajitori.app.wiring.self_signed import certificate_with_key
 from kajitori.cli.interface import CommandError, ComponentOptions
 from kajitori.client.events import DROPPED
 from kajitori.client.http import HttpClient
 from kajitori.client.kubeconfig import ClusterAccess
+from kajitori.credentials.access import access_of
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import read_record
 from kajitori.kit import process_metrics
 from kajitori.kit.clock import Clock
 from kajitori.kit.exposition import Figures

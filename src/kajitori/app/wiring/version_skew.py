@@ -11,16 +11,16 @@ from pathlib import Path
 
 import orjson
 
-from kajitori.app.state.addresses import outside_addresses
-from kajitori.app.state.known_servers import CERTIFIED, read_servers
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import KubeconfigError, read_kubeconfig
 from kajitori.client.servers import host_and_port
 from kajitori.client.transport import TransportSettings
+from kajitori.datadir.addresses import outside_addresses
+from kajitori.datadir.known_servers import CERTIFIED, read_servers
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord
 from kajitori.kit.clock import SystemClock
 from kajitori.kit.version import VERSION, release_of
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from kajitori.api.go_durations import duration_ns
+from kajitori.api.values.go_durations import duration_ns
 from kajitori.cli.console import is_interactive, progress, warn
 from kajitori.cli.help import Command, Group
 from kajitori.cli.interface import Application, JoinOptions

@@ -1,4 +1,4 @@
-"""The flags of kube-proxy, for `kajitori up`. `app/settings/proxy.py` reads them."""
+"""The flags of kube-proxy, for `kajitori up`. `nodes/proxy_settings.py` reads them."""
 
 from kajitori.cli.options.option import Option
 from kajitori.cli.options.table import OptionTable

@@ -4,8 +4,8 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from kajitori.api import quantity
 from kajitori.api.meta import Object
+from kajitori.api.values import quantity
 from kajitori.controllers.settings import STABILIZATION_S
 
 _UP: Object = {

@@ -3,9 +3,9 @@
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from kajitori.api.autoscaling import HORIZONTAL_POD_AUTOSCALER
-from kajitori.api.core import POD
 from kajitori.api.errors import BadRequest, Conflict, StatusError
+from kajitori.api.kinds.autoscaling import HORIZONTAL_POD_AUTOSCALER
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, ObjectKey, labels_of, name_of, namespace_of, set_condition
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import parse_label_selector

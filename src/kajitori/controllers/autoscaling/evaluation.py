@@ -3,11 +3,11 @@
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
-from kajitori.api import quantity
 from kajitori.api.errors import BadRequest
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.api.selectors import from_label_selector
+from kajitori.api.values import quantity
 from kajitori.controllers.autoscaling.replicas import (
     NoMetrics,
     Proposal,

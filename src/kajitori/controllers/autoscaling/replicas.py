@@ -8,10 +8,10 @@ import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from kajitori.api import quantity
 from kajitori.api.meta import Object, condition_of, is_deleting, name_of
-from kajitori.api.pods import is_ready, is_sidecar, phase
+from kajitori.api.objects.pods import is_ready, is_sidecar, phase
 from kajitori.api.times import parse_timestamp
+from kajitori.api.values import quantity
 from kajitori.controllers.settings import Starting
 
 REPLICAS_MAX = (1 << 31) - 1

@@ -7,11 +7,11 @@ from urllib.parse import quote, unquote, urlencode
 
 import orjson
 
-from kajitori.api import quantity
 from kajitori.api.errors import StatusError
-from kajitori.api.go_durations import duration_ns
 from kajitori.api.meta import Object
 from kajitori.api.times import parse_timestamp
+from kajitori.api.values import quantity
+from kajitori.api.values.go_durations import duration_ns
 from kajitori.client.interface import Client, Disconnected
 from kajitori.controllers.autoscaling.replicas import NoMetrics, Sample
 from kajitori.kit.clock import Clock

@@ -3,9 +3,8 @@
 from collections.abc import Iterable
 from zoneinfo import ZoneInfo
 
-from kajitori.api.batch import CRON_JOB, JOB
-from kajitori.api.cron import InvalidSchedule, Schedule, parse_cron
 from kajitori.api.errors import AlreadyExists, NotFound
+from kajitori.api.kinds.batch import CRON_JOB, JOB
 from kajitori.api.meta import (
     Object,
     ObjectKey,
@@ -19,6 +18,7 @@ from kajitori.api.meta import (
     uid_of,
 )
 from kajitori.api.times import timestamp
+from kajitori.api.values.cron import InvalidSchedule, Schedule, parse_cron
 from kajitori.controllers.context import BY_CONTROLLER, Context
 from kajitori.controllers.controller import Controller, Source, is_namespace_terminating, own, owned
 from kajitori.controllers.cronjob.plan import make_job, plan, surplus_history

@@ -6,9 +6,9 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from zoneinfo import ZoneInfo
 
-from kajitori.api.cron import CronSchedule, Interval, Schedule
 from kajitori.api.meta import Object, condition_is, name_of, namespace_of, owner_reference
 from kajitori.api.times import parse_timestamp
+from kajitori.api.values.cron import CronSchedule, Interval, Schedule
 from kajitori.controllers.cronjob.schedule import next_after
 
 SCHEDULED_ANNOTATION = "batch.kubernetes.io/cronjob-scheduled-timestamp"

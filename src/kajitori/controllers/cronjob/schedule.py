@@ -7,7 +7,7 @@ once although that time comes twice, but a repeating one (`*/15 * * * *`) runs i
 from datetime import UTC, datetime
 from zoneinfo import ZoneInfo
 
-from kajitori.api.cron import CronSchedule, Interval, Schedule
+from kajitori.api.values.cron import CronSchedule, Interval, Schedule
 
 _MINUTE_S = 60
 _LOOK_AHEAD_S = 3 * 3600

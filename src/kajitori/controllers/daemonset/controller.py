@@ -3,11 +3,11 @@
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from kajitori.api.apps import CONTROLLER_REVISION, DAEMON_SET
-from kajitori.api.core import NODE, POD
+from kajitori.api.kinds.apps import CONTROLLER_REVISION, DAEMON_SET
+from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, labels_of, name_of
-from kajitori.api.node_fit import taints_of
-from kajitori.api.pods import phase
+from kajitori.api.objects.node_fit import taints_of
+from kajitori.api.objects.pods import phase
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.controllers.batches import all_at_once, in_growing_batches
 from kajitori.controllers.context import Context

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from kajitori.api.meta import Object, name_of
-from kajitori.api.node_fit import daemon_spec, matches_affinity, taints_of, untolerated
+from kajitori.api.objects.node_fit import daemon_spec, matches_affinity, taints_of, untolerated
 from kajitori.controllers.pods import pod_from_template
 
 

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from kajitori.api.meta import Object, is_deleting, labels_of, name_of
-from kajitori.api.pods import is_ready, is_terminal, phase
+from kajitori.api.objects.pods import is_ready, is_terminal, phase
 from kajitori.controllers.daemonset.placement import by_node, fit
 from kajitori.controllers.history import POD_HASH_LABEL
 from kajitori.controllers.pods import is_available

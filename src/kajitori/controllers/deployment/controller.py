@@ -2,9 +2,9 @@
 
 from collections.abc import Iterable, Sequence
 
-from kajitori.api.apps import DEPLOYMENT, REPLICA_SET
-from kajitori.api.core import POD
 from kajitori.api.errors import AlreadyExists
+from kajitori.api.kinds.apps import DEPLOYMENT, REPLICA_SET
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import (
     Object,
     ObjectKey,
@@ -17,7 +17,7 @@ from kajitori.api.meta import (
     namespace_of,
     uid_of,
 )
-from kajitori.api.pods import is_terminal
+from kajitori.api.objects.pods import is_terminal
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.context import BY_CONTROLLER, Context

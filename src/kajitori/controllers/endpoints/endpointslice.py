@@ -2,10 +2,10 @@
 
 from collections.abc import Iterable
 
-from kajitori.api.core import NODE, POD, SERVICE
-from kajitori.api.discovery import ENDPOINT_SLICE
+from kajitori.api.kinds.core import NODE, POD, SERVICE
+from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of, namespace_of, uid_of
-from kajitori.api.pods import node_name
+from kajitori.api.objects.pods import node_name
 from kajitori.controllers.batches import all_at_once
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 import orjson
 
-from kajitori.api.core import ENDPOINTS, POD, SERVICE
+from kajitori.api.kinds.core import ENDPOINTS, POD, SERVICE
 from kajitori.api.meta import (
     Object,
     ObjectKey,
@@ -16,7 +16,7 @@ from kajitori.api.meta import (
     namespace_of,
     uid_of,
 )
-from kajitori.api.pods import is_ready, node_name
+from kajitori.api.objects.pods import is_ready, node_name
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own
 from kajitori.controllers.endpoints.service_pods import (

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterable
 
-from kajitori.api.core import ENDPOINTS, SERVICE
-from kajitori.api.discovery import ENDPOINT_SLICE
+from kajitori.api.kinds.core import ENDPOINTS, SERVICE
+from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, labels_of, name_of, namespace_of
 from kajitori.controllers.batches import all_at_once
 from kajitori.controllers.context import Context

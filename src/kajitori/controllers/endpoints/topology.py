@@ -7,9 +7,9 @@ Either all endpoints get hints or none does: where hints would overload a zone, 
 import math
 from collections.abc import Iterable, Mapping, Sequence
 
-from kajitori.api.machines import CONTROL_PLANE_LABEL
 from kajitori.api.meta import Object, annotations_of, condition_is, labels_of
-from kajitori.api.quantity import milli
+from kajitori.api.objects.machines import CONTROL_PLANE_LABEL
+from kajitori.api.values.quantity import milli
 from kajitori.controllers.endpoints.service_pods import ZONE_LABEL
 
 MODE = "service.kubernetes.io/topology-mode"

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterable
 
-from kajitori.api.batch import JOB
-from kajitori.api.core import POD
+from kajitori.api.kinds.batch import JOB
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, ObjectKey, condition_of, is_deleting, key_of, name_of, uid_of
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.api.times import parse_timestamp

@@ -6,9 +6,9 @@ whose owner reference someone removes.
 
 from collections.abc import Iterable
 
-from kajitori.api.batch import JOB
-from kajitori.api.core import POD
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.batch import JOB
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, ObjectKey, controller_of, is_deleting, key_of, namespace_of, uid_of
 from kajitori.controllers.context import BY_CONTROLLER, Context
 from kajitori.controllers.controller import Controller, Source, mapped

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from itertools import islice
 
 from kajitori.api.meta import Object, condition_is, condition_of, is_deleting
-from kajitori.api.pods import is_active, is_ready, is_terminal
+from kajitori.api.objects.pods import is_active, is_ready, is_terminal
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.job import indexes
 from kajitori.controllers.job.failures import Failures, wait_s

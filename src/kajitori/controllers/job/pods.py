@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from kajitori.api.meta import Object, annotations_of, condition_of, is_deleting, name_of
-from kajitori.api.pods import is_sidecar, is_terminal, phase
+from kajitori.api.objects.pods import is_sidecar, is_terminal, phase
 from kajitori.api.times import parse_timestamp
 from kajitori.controllers.job.policies import IGNORE, match_failure_policy
 from kajitori.controllers.pods import pod_from_template

@@ -4,8 +4,8 @@ from bisect import bisect_right
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from kajitori.api.job_indexes import index_ranges
 from kajitori.api.meta import Object, condition_of, key_of
+from kajitori.api.values.job_indexes import index_ranges
 
 COUNT, IGNORE, FAIL_JOB, FAIL_INDEX = "Count", "Ignore", "FailJob", "FailIndex"
 

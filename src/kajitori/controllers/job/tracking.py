@@ -24,7 +24,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from kajitori.api.meta import Object, uid_of
-from kajitori.api.pods import is_active, phase
+from kajitori.api.objects.pods import is_active, phase
 from kajitori.controllers.job import indexes
 from kajitori.controllers.job.failures import Failures
 from kajitori.controllers.job.pods import (

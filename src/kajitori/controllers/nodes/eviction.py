@@ -4,10 +4,10 @@ import math
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from kajitori.api.core import NODE, POD
+from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import Object, ObjectKey, controller_of, is_deleting, key_of, name_of, uid_of
-from kajitori.api.node_fit import taints_of, tolerates
-from kajitori.api.pods import node_name
+from kajitori.api.objects.node_fit import taints_of, tolerates
+from kajitori.api.objects.pods import node_name
 from kajitori.api.times import timestamp
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.context import Context

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterable
 from ipaddress import ip_network
 
-from kajitori.api.core import NODE
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, ObjectKey, name_of
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.context import Context

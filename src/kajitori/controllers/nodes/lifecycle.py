@@ -5,11 +5,11 @@ import asyncio
 import math
 from collections.abc import Iterable
 
-from kajitori.api.coordination import LEASE
-from kajitori.api.core import NODE, POD
 from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.kinds.coordination import LEASE
+from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import Object, ObjectKey, condition_of, labels_of, name_of, namespace_of
-from kajitori.api.pods import is_ready as is_pod_ready
+from kajitori.api.objects.pods import is_ready as is_pod_ready
 from kajitori.api.times import timestamp
 from kajitori.client.interface import Disconnected, WatchEventType
 from kajitori.controllers.context import Context

@@ -2,12 +2,12 @@
 
 from collections.abc import Iterable
 
-from kajitori.api.core import NODE, POD
-from kajitori.api.csi import OUT_OF_SERVICE
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import Object, ObjectKey, condition_is, is_deleting, key_of, name_of, namespace_of
-from kajitori.api.node_fit import taints_of
-from kajitori.api.pods import is_terminal, node_name
+from kajitori.api.objects.csi import OUT_OF_SERVICE
+from kajitori.api.objects.node_fit import taints_of
+from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.batches import all_at_once
 from kajitori.controllers.context import Context

@@ -5,9 +5,9 @@ A node may not give itself this label (NodeRestriction). These nodes get no tain
 
 from collections.abc import Iterable
 
-from kajitori.api.core import NODE
-from kajitori.api.machines import CONTROL_PLANE_LABEL
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import ObjectKey, labels_of
+from kajitori.api.objects.machines import CONTROL_PLANE_LABEL
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, own
 

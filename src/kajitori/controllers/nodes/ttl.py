@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from kajitori.api.core import NODE
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, ObjectKey, annotations_of, name_of
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.context import Context

@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 from typing import ClassVar
 
-from kajitori.api import local_path
 from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.api.objects import local_path
 from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp
 from kajitori.controllers.context import Context

@@ -2,11 +2,12 @@
 
 from collections.abc import Iterable
 
-from kajitori.api import local_path, snapshots
-from kajitori.api.core import PERSISTENT_VOLUME_CLAIM
+from kajitori.api.kinds import snapshots
+from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM
+from kajitori.api.kinds.snapshots import SNAPSHOT, SNAPSHOT_CLASS, SNAPSHOT_CONTENT
+from kajitori.api.kinds.storage import STORAGE_CLASS
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, name_of, namespace_of, uid_of
-from kajitori.api.snapshots import SNAPSHOT, SNAPSHOT_CLASS, SNAPSHOT_CONTENT
-from kajitori.api.storage import STORAGE_CLASS
+from kajitori.api.objects import local_path
 from kajitori.api.times import parse_timestamp, timestamp
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Source, mapped

@@ -2,10 +2,12 @@
 
 from collections.abc import Iterable
 
-from kajitori.api import local_path, quantity, snapshots
-from kajitori.api.core import NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
+from kajitori.api.kinds import snapshots
+from kajitori.api.kinds.core import NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
+from kajitori.api.kinds.snapshots import SNAPSHOT, SNAPSHOT_CLASS, SNAPSHOT_CONTENT
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, name_of
-from kajitori.api.snapshots import SNAPSHOT, SNAPSHOT_CLASS, SNAPSHOT_CONTENT
+from kajitori.api.objects import local_path
+from kajitori.api.values import quantity
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Source, mapped
 from kajitori.controllers.snapshots.base import FINALIZER, Problem, SnapshotLoop

@@ -2,11 +2,11 @@
 
 from collections.abc import Iterable, Sequence
 
-from kajitori.api.apps import CONTROLLER_REVISION, STATEFUL_SET
-from kajitori.api.core import PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.errors import AlreadyExists, Conflict
+from kajitori.api.kinds.apps import CONTROLLER_REVISION, STATEFUL_SET
+from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, labels_of, name_of, namespace_of
-from kajitori.api.pods import phase
+from kajitori.api.objects.pods import phase
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.controllers.batches import all_at_once, in_growing_batches
 from kajitori.controllers.context import Context

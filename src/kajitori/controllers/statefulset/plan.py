@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from kajitori.api.meta import Object, is_deleting, labels_of
-from kajitori.api.pods import is_ready, is_terminal, phase
+from kajitori.api.objects.pods import is_ready, is_terminal, phase
 from kajitori.controllers.history import POD_HASH_LABEL
 from kajitori.controllers.pods import is_available
 from kajitori.controllers.replicas import replicas_of, resolve

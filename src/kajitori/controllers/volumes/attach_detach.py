@@ -8,9 +8,8 @@ import asyncio
 from collections.abc import Iterable, Iterator, Sequence
 from weakref import WeakValueDictionary
 
-from kajitori.api import csi
-from kajitori.api.core import NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
-from kajitori.api.csi import VolumeId
+from kajitori.api.kinds.core import NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
+from kajitori.api.kinds.storage import CSI_DRIVER, VOLUME_ATTACHMENT
 from kajitori.api.meta import (
     Object,
     ObjectKey,
@@ -22,9 +21,10 @@ from kajitori.api.meta import (
     namespace_of,
     uid_of,
 )
-from kajitori.api.pod_claims import claims_of, used_volumes
-from kajitori.api.pods import is_terminal
-from kajitori.api.storage import CSI_DRIVER, VOLUME_ATTACHMENT
+from kajitori.api.objects import csi
+from kajitori.api.objects.csi import VolumeId
+from kajitori.api.objects.pod_claims import claims_of, used_volumes
+from kajitori.api.objects.pods import is_terminal
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, has_claims, mapped
 from kajitori.controllers.volumes.attach_events import AttachEvents

@@ -2,9 +2,9 @@
 
 from collections.abc import Mapping, Sequence
 
-from kajitori.api.csi import VolumeId
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
-from kajitori.api.pods import phase
+from kajitori.api.objects.csi import VolumeId
+from kajitori.api.objects.pods import phase
 from kajitori.api.times import parse_timestamp
 from kajitori.client.events import NORMAL, WARNING, EventRecorder
 from kajitori.controllers.volumes.attach_plan import Observed

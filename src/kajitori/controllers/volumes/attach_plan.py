@@ -3,8 +3,8 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from kajitori.api.csi import OUT_OF_SERVICE, VolumeId, names_in_use
 from kajitori.api.meta import Object, condition_is, is_deleting
+from kajitori.api.objects.csi import OUT_OF_SERVICE, VolumeId, names_in_use
 
 UNMOUNT_TIMEOUT_S = 360.0
 """How long an unhealthy node has to unmount a volume before it is detached anyway."""

@@ -2,11 +2,11 @@
 
 from collections.abc import Iterable
 
-from kajitori.api.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
-from kajitori.api.default_classes import OF_STORAGE, default_class, is_default
+from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
+from kajitori.api.kinds.storage import STORAGE_CLASS
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, key_of, name_of, namespace_of, uid_of
-from kajitori.api.pods import is_terminal, node_name
-from kajitori.api.storage import STORAGE_CLASS
+from kajitori.api.objects.default_classes import OF_STORAGE, default_class, is_default
+from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, has_claims, mapped, own

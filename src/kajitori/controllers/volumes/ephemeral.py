@@ -3,8 +3,8 @@
 import copy
 from collections.abc import Iterable
 
-from kajitori.api.core import PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.errors import AlreadyExists
+from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.meta import (
     Object,
     ObjectKey,

@@ -3,8 +3,8 @@
 from bisect import bisect_left, insort
 from collections.abc import Iterator
 
-from kajitori.api import quantity
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of
+from kajitori.api.values import quantity
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.volumes.matching import capacity, class_of, modes_of, requested, serves, suits
 

@@ -2,10 +2,9 @@
 
 from collections.abc import Iterable
 
-from kajitori.api import local_path, snapshots
-from kajitori.api.claim_resize import grown, stage_of, with_resize_pending, with_stage
-from kajitori.api.core import NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
-from kajitori.api.machines import SIMULATED
+from kajitori.api.kinds import snapshots
+from kajitori.api.kinds.core import NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
+from kajitori.api.kinds.storage import STORAGE_CLASS
 from kajitori.api.meta import (
     Object,
     ObjectKey,
@@ -15,8 +14,10 @@ from kajitori.api.meta import (
     name_of,
     namespace_of,
 )
-from kajitori.api.quantity import compare
-from kajitori.api.storage import STORAGE_CLASS
+from kajitori.api.objects import local_path
+from kajitori.api.objects.claim_resize import grown, stage_of, with_resize_pending, with_stage
+from kajitori.api.objects.machines import SIMULATED
+from kajitori.api.values.quantity import compare
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped
 from kajitori.controllers.volumes.claims import BY_CLASS, REMINDED_S, looking_in

@@ -2,9 +2,10 @@
 
 from collections.abc import Iterator, Mapping
 
-from kajitori.api import local_path, snapshots
+from kajitori.api.kinds import snapshots
 from kajitori.api.meta import Object, annotations_of
-from kajitori.api.quantity import compare
+from kajitori.api.objects import local_path
+from kajitori.api.values.quantity import compare
 from kajitori.controllers.volumes.matching import mode_of, requested
 
 CLAIM_IMPLEMENTED = frozenset(

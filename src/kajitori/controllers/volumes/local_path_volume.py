@@ -2,9 +2,10 @@
 
 from collections.abc import Iterable
 
-from kajitori.api import local_path, quantity
-from kajitori.api.machines import OF_FIRST_MACHINE, SIMULATED
 from kajitori.api.meta import Object, ObjectKey, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.objects import local_path
+from kajitori.api.objects.machines import OF_FIRST_MACHINE, SIMULATED
+from kajitori.api.values import quantity
 from kajitori.controllers.volumes.matching import modes_of, requested
 from kajitori.controllers.volumes.protection import VOLUME_FINALIZER
 

@@ -1,9 +1,9 @@
 """Decides which PersistentVolume suits a claim. Pure; follows upstream's `findMatchingVolume`."""
 
-from kajitori.api import quantity
-from kajitori.api.local_path import SELECTED_NODE_ANNOTATION
 from kajitori.api.meta import Object, annotations_of, is_deleting, labels_of, name_of, namespace_of, uid_of
+from kajitori.api.objects.local_path import SELECTED_NODE_ANNOTATION
 from kajitori.api.selectors import from_label_selector
+from kajitori.api.values import quantity
 
 BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
 BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"

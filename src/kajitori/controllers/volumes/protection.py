@@ -4,12 +4,12 @@ VolumeAttributesClasses that either of them names.
 
 from collections.abc import Iterable
 
-from kajitori.api import pod_claims
-from kajitori.api.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
+from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
+from kajitori.api.kinds.storage import VOLUME_ATTRIBUTES_CLASS
 from kajitori.api.meta import Object, ObjectKey, is_deleting, name_of, namespace_of
-from kajitori.api.pods import is_terminal, node_name
+from kajitori.api.objects import pod_claims
+from kajitori.api.objects.pods import is_terminal, node_name
 from kajitori.api.resource import Resource
-from kajitori.api.storage import VOLUME_ATTRIBUTES_CLASS
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import WITH_CLAIMS, Controller, Source, has_claims, mapped, own
 

@@ -4,8 +4,8 @@ import asyncio
 import shutil
 from pathlib import Path
 
-from kajitori.api import quantity
 from kajitori.api.meta import Object, ObjectKey, name_of
+from kajitori.api.values import quantity
 from kajitori.controllers.volumes.matching import capacity
 
 RECYCLER_NAMESPACE = "default"

@@ -2,11 +2,12 @@
 
 from collections.abc import Callable, Iterable, Sequence
 
-from kajitori.api import local_path, snapshots
-from kajitori.api.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
+from kajitori.api.kinds import snapshots
+from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
+from kajitori.api.kinds.snapshots import SNAPSHOT, SNAPSHOT_CONTENT
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, namespace_of, uid_of
+from kajitori.api.objects import local_path
 from kajitori.api.resource import Resource
-from kajitori.api.snapshots import SNAPSHOT, SNAPSHOT_CONTENT
 from kajitori.client.informer import Informer
 from kajitori.client.interface import WatchEventType
 from kajitori.controllers.context import Context

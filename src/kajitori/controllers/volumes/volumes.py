@@ -2,11 +2,11 @@
 
 from collections.abc import Iterable
 
-from kajitori.api.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.errors import NotFound
-from kajitori.api.local_path import PROVISIONED_BY_ANNOTATION
+from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD
 from kajitori.api.meta import Object, ObjectKey, annotations_of, is_deleting, name_of, namespace_of, uid_of
-from kajitori.api.pods import is_terminal, phase
+from kajitori.api.objects.local_path import PROVISIONED_BY_ANNOTATION
+from kajitori.api.objects.pods import is_terminal, phase
 from kajitori.api.times import timestamp
 from kajitori.controllers.context import Context
 from kajitori.controllers.controller import Controller, Source, mapped, own

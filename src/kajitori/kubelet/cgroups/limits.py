@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from kajitori.api.meta import Object
-from kajitori.api.pods import (
+from kajitori.api.objects.pods import (
     BEST_EFFORT,
     BURSTABLE,
     GUARANTEED,
@@ -17,7 +17,7 @@ from kajitori.api.pods import (
     pod_requests,
     qos_class,
 )
-from kajitori.api.quantity import milli, value
+from kajitori.api.values.quantity import milli, value
 from kajitori.kubelet.runtime.cgroup_names import child
 from kajitori.kubelet.runtime.interface import Resources
 

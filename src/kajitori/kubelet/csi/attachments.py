@@ -7,11 +7,11 @@ The kubelet adds a volume to `volumesInUse` and then reads `volumesAttached`; th
 import asyncio
 from collections.abc import Callable
 
-from kajitori.api.core import NODE
-from kajitori.api.csi import VolumeId, attached_names, names_in_use
 from kajitori.api.errors import Forbidden, NotFound
+from kajitori.api.kinds.core import NODE
+from kajitori.api.kinds.storage import VOLUME_ATTACHMENT
 from kajitori.api.meta import Object, is_deleting
-from kajitori.api.storage import VOLUME_ATTACHMENT
+from kajitori.api.objects.csi import VolumeId, attached_names, names_in_use
 from kajitori.client.interface import Client
 
 RESOURCE_EXHAUSTED = 8

@@ -10,8 +10,8 @@ import logging
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
-from kajitori.api.csi import VolumeId
 from kajitori.api.meta import uid_of
+from kajitori.api.objects.csi import VolumeId
 from kajitori.kit.files import replace_file
 from kajitori.kubelet.volumes.interface import VolumeUse
 

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.errors import StatusError
+from kajitori.api.kinds.storage import CSI_DRIVER
 from kajitori.api.meta import Object, ObjectKey, name_of, uid_of
-from kajitori.api.storage import CSI_DRIVER
 from kajitori.client.cache import Cache, Informer
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.clock import Clock, within

@@ -4,11 +4,11 @@ import asyncio
 import json
 from collections.abc import Callable, Collection
 
-from kajitori.api.core import NODE
-from kajitori.api.csi import new_csi_node
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.core import NODE
+from kajitori.api.kinds.storage import CSI_NODE
 from kajitori.api.meta import Object, annotations_of, labels_of, uid_of
-from kajitori.api.storage import CSI_NODE
+from kajitori.api.objects.csi import new_csi_node
 from kajitori.client.interface import Client
 from kajitori.kubelet.csi.client import NodeInfo
 from kajitori.kubelet.plugins.interface import PluginRejected

@@ -7,9 +7,9 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
-from kajitori.api.csi import PLUGIN, VolumeId, attached_names, requires_attachment
 from kajitori.api.errors import StatusError
 from kajitori.api.meta import Object, uid_of
+from kajitori.api.objects.csi import PLUGIN, VolumeId, attached_names, requires_attachment
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.clock import Clock, Timer, within

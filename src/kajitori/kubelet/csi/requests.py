@@ -4,10 +4,10 @@ import base64
 import hashlib
 import json
 
-from kajitori.api.core import SECRET
-from kajitori.api.csi import VolumeId
 from kajitori.api.errors import StatusError
+from kajitori.api.kinds.core import SECRET
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
+from kajitori.api.objects.csi import VolumeId
 from kajitori.api.times import timestamp
 from kajitori.client.interface import Client
 from kajitori.kubelet.csi.client import Access

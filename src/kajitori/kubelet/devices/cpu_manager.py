@@ -4,8 +4,8 @@ import logging
 from collections.abc import Callable, Iterable
 
 from kajitori.api.meta import Object, uid_of
-from kajitori.api.pods import GUARANTEED, containers_in_start_order, qos_class
-from kajitori.api.quantity import milli
+from kajitori.api.objects.pods import GUARANTEED, containers_in_start_order, qos_class
+from kajitori.api.values.quantity import milli
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.devices.checkpoint import Checkpoint
 from kajitori.kubelet.devices.cpu_topology import Topology, format_cpus, take_cpus

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 from weakref import WeakValueDictionary
 
 from kajitori.api.meta import Object, key_of, name_of, namespace_of, uid_of
-from kajitori.api.resource_claims import ClaimProblem, allocated_devices, allocation_of, claim_references
+from kajitori.api.objects.resource_claims import ClaimProblem, allocated_devices, allocation_of, claim_references
 from kajitori.client.interface import Client
 from kajitori.client.resource_claims import fetch_claims
 from kajitori.kubelet.devices.checkpoint import Checkpoint

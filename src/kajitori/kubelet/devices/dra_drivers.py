@@ -7,8 +7,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from kajitori.api.dynamic_resources import RESOURCE_SLICE
 from kajitori.api.errors import StatusError
+from kajitori.api.kinds.dynamic_resources import RESOURCE_SLICE
 from kajitori.client.interface import Client, Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock, Timer

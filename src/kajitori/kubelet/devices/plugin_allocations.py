@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Any
 
 from kajitori.api.meta import Object, uid_of
-from kajitori.api.pods import containers_in_start_order
-from kajitori.api.quantity import value
-from kajitori.api.resource_claims import claimed_resources
+from kajitori.api.objects.pods import containers_in_start_order
+from kajitori.api.objects.resource_claims import claimed_resources
+from kajitori.api.values.quantity import value
 from kajitori.kubelet.devices.checkpoint import Checkpoint
 from kajitori.kubelet.devices.device_plugins import ALLOCATION_TIMEOUT_S, DevicePlugins, PluginDevice
 from kajitori.kubelet.devices.edits import AllocationRejected, ContainerEdits, DeviceProblem

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
-from kajitori.api.pods import containers_in_start_order
+from kajitori.api.objects.pods import containers_in_start_order
 from kajitori.kubelet.devices.api import pod_resources_pb2 as pb
 from kajitori.kubelet.devices.manager import DeviceManager
 

@@ -5,7 +5,7 @@ import contextlib
 from collections.abc import AsyncGenerator
 from pathlib import Path
 
-from kajitori.api.images import parse_image
+from kajitori.api.values.images import parse_image
 from kajitori.kubelet.runtime.ctr import ctr_command
 
 PIECE_BYTES = 1 << 18

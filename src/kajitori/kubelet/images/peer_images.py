@@ -16,8 +16,8 @@ from threading import Timer
 from typing import IO, NamedTuple
 from urllib.parse import urlencode
 
-from kajitori.api.machines import CONTROL_PLANE_LABEL, MACHINE_IP
 from kajitori.api.meta import Object, annotations_of, condition_is, labels_of, name_of
+from kajitori.api.objects.machines import CONTROL_PLANE_LABEL, MACHINE_IP
 from kajitori.client.credentials import tls_context
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.kit.clock import Clock

@@ -5,10 +5,10 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.api.core import SECRET
 from kajitori.api.errors import StatusError
-from kajitori.api.images import default_pull_policy, full_repository, parse_image
+from kajitori.api.kinds.core import SECRET
 from kajitori.api.meta import Object, namespace_of, uid_of
+from kajitori.api.values.images import default_pull_policy, full_repository, parse_image
 from kajitori.client.interface import Disconnected
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 from kajitori.api.meta import Object
-from kajitori.api.quantity import value
+from kajitori.api.values.quantity import value
 
 STORAGE = "ephemeral-storage"
 

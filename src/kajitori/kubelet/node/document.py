@@ -2,12 +2,12 @@
 
 from collections.abc import Mapping, Sequence
 
-from kajitori.api.csi import MANAGED_ANNOTATION
 from kajitori.api.meta import Object, set_condition
-from kajitori.api.node_fit import DECLARED_FEATURES
-from kajitori.api.quantity import compare, from_value, milli, sub, value
+from kajitori.api.objects.csi import MANAGED_ANNOTATION
+from kajitori.api.objects.node_fit import DECLARED_FEATURES
 from kajitori.api.times import micro_timestamp, timestamp
 from kajitori.api.validation.resources import is_extended
+from kajitori.api.values.quantity import compare, from_value, milli, sub, value
 from kajitori.kubelet.cgroups.limits import HUGE_PAGES, huge_page_resource
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.node.eviction import Pressure

@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from kajitori.api.meta import Object, uid_of
-from kajitori.api.pods import BEST_EFFORT, is_critical, pod_requests, qos_class
-from kajitori.api.quantity import from_value, value
+from kajitori.api.objects.pods import BEST_EFFORT, is_critical, pod_requests, qos_class
+from kajitori.api.values.quantity import from_value, value
 
 
 class Signal(StrEnum):

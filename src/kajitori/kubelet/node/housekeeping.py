@@ -9,7 +9,7 @@ import logging
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 
 from kajitori.api.meta import name_of, namespace_of
-from kajitori.api.pods import is_terminal
+from kajitori.api.objects.pods import is_terminal
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.config import KubeletConfig
 from kajitori.kubelet.images.garbage_collection import ImageCollector, ImageLimits

@@ -1,14 +1,14 @@
-"""Removes the directories of local-path volumes that have been deleted (contract: `kajitori.api.local_path`)."""
+"""Removes the directories of deleted local-path volumes (contract: `kajitori.api.objects.local_path`)."""
 
 import asyncio
 import logging
 from collections.abc import Callable
 from pathlib import Path
 
-from kajitori.api import local_path
-from kajitori.api.core import PERSISTENT_VOLUME
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.core import PERSISTENT_VOLUME
 from kajitori.api.meta import Object, name_of
+from kajitori.api.objects import local_path
 from kajitori.client.interface import Client
 from kajitori.kit.mounts import remove_tree
 from kajitori.kubelet.volumes.local_directory import draft_of

@@ -1,5 +1,5 @@
 """Creates the local-path volumes that do not wait for their first pod: clones, snapshots, and those with an
-enforced size or several nodes (contract: `kajitori.api.local_path`)."""
+enforced size or several nodes (contract: `kajitori.api.objects.local_path`)."""
 
 import asyncio
 import logging
@@ -7,11 +7,11 @@ from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import asynccontextmanager, nullcontext, suppress
 from pathlib import Path
 
-from kajitori.api import local_path
-from kajitori.api.core import PERSISTENT_VOLUME
+from kajitori.api.kinds.core import PERSISTENT_VOLUME
 from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, namespace_of
-from kajitori.api.pod_claims import claims_of
-from kajitori.api.quantity import value
+from kajitori.api.objects import local_path
+from kajitori.api.objects.pod_claims import claims_of
+from kajitori.api.values.quantity import value
 from kajitori.client.events import WARNING, EventRecorder
 from kajitori.client.interface import Client
 from kajitori.kit.mounts import is_mount, remove_tree, unmount_under

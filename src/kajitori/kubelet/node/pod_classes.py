@@ -8,7 +8,7 @@ import logging
 from collections.abc import Callable, Iterable, Mapping
 
 from kajitori.api.meta import Object
-from kajitori.api.pods import GUARANTEED, is_terminal
+from kajitori.api.objects.pods import GUARANTEED, is_terminal
 from kajitori.kit.clock import Clock, within
 from kajitori.kubelet.cgroups.driver import fitting, set_cgroup
 from kajitori.kubelet.cgroups.files import is_unified, limits_huge_pages, limits_swap, make_cgroup

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 
 from kajitori.api.meta import Object
-from kajitori.api.pods import BEST_EFFORT, BURSTABLE, GUARANTEED, is_critical, qos_class
+from kajitori.api.objects.pods import BEST_EFFORT, BURSTABLE, GUARANTEED, is_critical, qos_class
 
 REASON = "Preempting"
 MESSAGE = "Preempted in order to admit critical pod"

@@ -5,9 +5,9 @@ import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from kajitori.api.coordination import LEASE
-from kajitori.api.core import NODE
 from kajitori.api.errors import AlreadyExists, Conflict, NotFound, StatusError
+from kajitori.api.kinds.coordination import LEASE
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, labels_of
 from kajitori.client.interface import Client, Disconnected, PatchType
 from kajitori.kit.backoff import Backoff

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from kajitori.api.meta import Object, condition_of
-from kajitori.api.pods import GUARANTEED, is_terminal, pod_requests, qos_class
+from kajitori.api.objects.pods import GUARANTEED, is_terminal, pod_requests, qos_class
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.devices.cpu_manager import exclusive_counts
 from kajitori.kubelet.node.preemption import to_push_out

@@ -8,7 +8,7 @@ import logging
 from collections import deque
 from collections.abc import Callable, Mapping
 
-from kajitori.api.go_durations import go_duration
+from kajitori.api.values.go_durations import go_duration
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.metrics import AgentFigures
 from kajitori.kubelet.node.orphans import Orphans

@@ -6,12 +6,12 @@ whose pods use the volume then asks its plugin to grow the file system, and upda
 
 from collections.abc import Iterable, Iterator, Mapping
 
-from kajitori.api.claim_resize import ON_NODE, grown, stage_of, with_resize_error, with_stage
-from kajitori.api.core import PERSISTENT_VOLUME_CLAIM
 from kajitori.api.errors import NotFound
-from kajitori.api.local_path import is_sized
+from kajitori.api.kinds.core import PERSISTENT_VOLUME_CLAIM
 from kajitori.api.meta import Object, annotations_of, name_of, uid_of
-from kajitori.api.quantity import compare, value
+from kajitori.api.objects.claim_resize import ON_NODE, grown, stage_of, with_resize_error, with_stage
+from kajitori.api.objects.local_path import is_sized
+from kajitori.api.values.quantity import compare, value
 from kajitori.client.events import NORMAL, WARNING, EventRecorder
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock

@@ -5,11 +5,11 @@ from collections.abc import Callable, Mapping
 from typing import Protocol
 from weakref import WeakValueDictionary
 
-from kajitori.api.core import PERSISTENT_VOLUME
 from kajitori.api.errors import StatusError
-from kajitori.api.local_path import FAILURE_ANNOTATION, being_cloned
+from kajitori.api.kinds.core import PERSISTENT_VOLUME
 from kajitori.api.meta import Object, ObjectKey, annotations_of, name_of, namespace_of
-from kajitori.api.pod_claims import claims_of
+from kajitori.api.objects.local_path import FAILURE_ANNOTATION, being_cloned
+from kajitori.api.objects.pod_claims import claims_of
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder
 from kajitori.client.interface import Client, Disconnected, WatchEventType

@@ -6,9 +6,9 @@ from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from kajitori.api.local_path import is_local_path, is_sized
 from kajitori.api.meta import Object, namespace_of
-from kajitori.api.pod_claims import CLAIMS, claim_name
+from kajitori.api.objects.local_path import is_local_path, is_sized
+from kajitori.api.objects.pod_claims import CLAIMS, claim_name
 from kajitori.api.times import timestamp
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.volumes.pod_volumes import MountedVolume

@@ -7,15 +7,15 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Protocol
 
-from kajitori.api.core import POD
 from kajitori.api.errors import Conflict, NotFound, StatusError
+from kajitori.api.kinds.core import POD
+from kajitori.api.kinds.node import RUNTIME_CLASS
 from kajitori.api.meta import Object, name_of, namespace_of
-from kajitori.api.node import RUNTIME_CLASS
-from kajitori.api.quantity import value
-from kajitori.api.resource_claims import (
+from kajitori.api.objects.resource_claims import (
     FAILED_PREPARE,
     failed_prepare_message,
 )
+from kajitori.api.values.quantity import value
 from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import within
 from kajitori.kit.mounts import remove_tree

@@ -3,7 +3,7 @@ only one runs at a time."""
 
 from dataclasses import dataclass
 
-from kajitori.api.pods import ContainerKind
+from kajitori.api.objects.pods import ContainerKind
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 
 from kajitori.api.meta import Object, labels_of
-from kajitori.api.node_fit import matches_affinity, taints_of, untolerated
-from kajitori.api.pods import SAFE_SYSCTLS, amount, containers_of, host_ports, host_ports_clash, pod_requests
-from kajitori.api.resource_claims import claimed_resources
+from kajitori.api.objects.node_fit import matches_affinity, taints_of, untolerated
+from kajitori.api.objects.pods import SAFE_SYSCTLS, amount, containers_of, host_ports, host_ports_clash, pod_requests
+from kajitori.api.objects.resource_claims import claimed_resources
 from kajitori.api.validation.resources import is_extended
 from kajitori.kubelet.pods.security import has_strict_groups
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import TypeVar
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
-from kajitori.api.pods import ContainerKind
+from kajitori.api.objects.pods import ContainerKind
 from kajitori.kubelet.devices.edits import ContainerEdits
 from kajitori.kubelet.pods.resizing import note
 from kajitori.kubelet.probes.expansion import expand

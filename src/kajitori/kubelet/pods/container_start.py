@@ -7,10 +7,10 @@ from collections.abc import Callable, Coroutine
 from pathlib import Path
 from typing import Any, TypeVar
 
-from kajitori.api.core import CONFIG_MAP, SECRET
 from kajitori.api.errors import StatusError
+from kajitori.api.kinds.core import CONFIG_MAP, SECRET
 from kajitori.api.meta import Object, namespace_of, uid_of
-from kajitori.api.pods import ContainerKind
+from kajitori.api.objects.pods import ContainerKind
 from kajitori.client.interface import Disconnected
 from kajitori.kubelet.cgroups.limits import container_limits, container_resources
 from kajitori.kubelet.devices.edits import DeviceProblem

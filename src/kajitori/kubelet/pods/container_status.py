@@ -1,7 +1,7 @@
 """One entry of status.containerStatuses, from the runtime's records and the agent's memory."""
 
 from kajitori.api.meta import Object
-from kajitori.api.pods import ContainerKind
+from kajitori.api.objects.pods import ContainerKind
 from kajitori.api.times import timestamp
 from kajitori.kubelet.pods.lifecycle import is_replaced, is_started
 from kajitori.kubelet.pods.resizing import applied, in_force

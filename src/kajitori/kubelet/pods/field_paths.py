@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping
 
 from kajitori.api.meta import Object, annotations_of, labels_of, name_of, namespace_of, uid_of
-from kajitori.api.quantity import milli, parse, value
+from kajitori.api.values.quantity import milli, parse, value
 
 _SUBSCRIPT = re.compile(r"metadata\.(labels|annotations)\['([^']*)'\]")
 _NANO = 10**9

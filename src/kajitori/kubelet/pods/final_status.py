@@ -1,7 +1,7 @@
 """The last status of a pod that has ended: nothing in it still waits (upstream's `TerminatePod`)."""
 
 from kajitori.api.meta import Object, annotations_of
-from kajitori.api.pods import SOURCE, TERMINAL, is_sidecar
+from kajitori.api.objects.pods import SOURCE, TERMINAL, is_sidecar
 from kajitori.kubelet.pods.state import LOST_EXIT_CODE, LOST_REASON
 
 NEVER_SEEN = "The container could not be located when the pod was terminated"

@@ -4,7 +4,7 @@ those that it was granted."""
 from collections.abc import Callable
 
 from kajitori.api.meta import Object, condition_of
-from kajitori.api.quantity import sub
+from kajitori.api.values.quantity import sub
 
 PENDING, IN_PROGRESS = "PodResizePending", "PodResizeInProgress"
 

@@ -4,9 +4,9 @@
 current state alone. Actions that are already running (`state.busy`) are not planned again.
 """
 
-from kajitori.api.go_durations import go_duration
 from kajitori.api.meta import Object
-from kajitori.api.pods import ContainerKind, is_sidecar, is_terminal
+from kajitori.api.objects.pods import ContainerKind, is_sidecar, is_terminal
+from kajitori.api.values.go_durations import go_duration
 from kajitori.kubelet.pods.actions import (
     Action,
     CreateSandbox,

@@ -7,8 +7,8 @@ object. Claims and volumes it may only get, and they are needed only when a pod 
 from collections.abc import Callable
 from typing import NamedTuple
 
-from kajitori.api.core import SERVICE_ACCOUNT
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.core import SERVICE_ACCOUNT
 from kajitori.api.meta import Object, ObjectKey, name_of, namespace_of, uid_of
 from kajitori.api.resource import Resource
 from kajitori.api.times import parse_timestamp

@@ -5,8 +5,8 @@ import json
 from collections.abc import Iterable, Mapping
 
 from kajitori.api.meta import Object
-from kajitori.api.pods import amount, pod_requests
-from kajitori.api.quantity import value
+from kajitori.api.objects.pods import amount, pod_requests
+from kajitori.api.values.quantity import value
 from kajitori.kubelet.pods.granted import as_reported
 from kajitori.kubelet.pods.state import PodState, container_named, reported_containers
 from kajitori.kubelet.runtime import labels

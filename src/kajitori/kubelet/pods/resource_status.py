@@ -2,8 +2,8 @@
 (KEP-5419)."""
 
 from kajitori.api.meta import Object
-from kajitori.api.pods import needed_together
-from kajitori.api.quantity import add
+from kajitori.api.objects.pods import needed_together
+from kajitori.api.values.quantity import add
 from kajitori.kubelet.cgroups.limits import container_limits
 from kajitori.kubelet.pods.granted import with_resources
 from kajitori.kubelet.pods.resizing import RESIZABLE, in_force, outdated_amounts

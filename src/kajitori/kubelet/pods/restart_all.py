@@ -7,7 +7,7 @@ restart was in progress.
 from collections.abc import Iterator
 
 from kajitori.api.meta import Object, condition_is
-from kajitori.api.pods import may_restart_all
+from kajitori.api.objects.pods import may_restart_all
 from kajitori.kubelet.pods.actions import RemoveContainer
 from kajitori.kubelet.pods.plan import Plan
 from kajitori.kubelet.pods.restart_policy import RESTART_ALL, next_turn, rule_action

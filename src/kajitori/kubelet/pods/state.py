@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from kajitori.api.meta import Object, is_deleting, name_of, namespace_of, uid_of
-from kajitori.api.pods import ContainerKind, is_sidecar, may_restart_all
+from kajitori.api.objects.pods import ContainerKind, is_sidecar, may_restart_all
 from kajitori.api.times import parse_timestamp
 from kajitori.kubelet.runtime.interface import ContainerRecord, ContainerState, SandboxRecord
 

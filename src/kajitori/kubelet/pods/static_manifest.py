@@ -4,10 +4,10 @@ import json
 from hashlib import sha256
 from pathlib import Path
 
-from kajitori.api.core import POD
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object
-from kajitori.api.pod_references import kind_referenced
-from kajitori.api.pods import SOURCE
+from kajitori.api.objects.pod_references import kind_referenced
+from kajitori.api.objects.pods import SOURCE
 from kajitori.api.yaml_documents import YamlError, load_yaml
 
 FILE_BYTES_MAX = 1024 * 1024

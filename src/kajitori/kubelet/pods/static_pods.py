@@ -13,10 +13,10 @@ import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 
-from kajitori.api.core import POD
 from kajitori.api.errors import AlreadyExists, NotFound, StatusError
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, annotations_of, is_deleting, name_of, namespace_of, uid_of
-from kajitori.api.pods import MIRROR
+from kajitori.api.objects.pods import MIRROR
 from kajitori.client.interface import Client, Disconnected, WatchEventType
 from kajitori.kit.clock import Clock, within
 from kajitori.kubelet.pods.manifest_url import ManifestUrl

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from operator import itemgetter
 
 from kajitori.api.meta import Object, condition_is, condition_of, set_condition
-from kajitori.api.pods import TERMINAL, is_sidecar, may_restart_all, qos_class
+from kajitori.api.objects.pods import TERMINAL, is_sidecar, may_restart_all, qos_class
 from kajitori.api.times import timestamp
 from kajitori.kubelet.pods.actions import TearDown
 from kajitori.kubelet.pods.container_status import container_status

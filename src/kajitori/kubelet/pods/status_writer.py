@@ -3,8 +3,8 @@
 import asyncio
 import logging
 
-from kajitori.api.core import POD
 from kajitori.api.errors import Conflict, Invalid, NotFound, StatusError
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
 from kajitori.client.interface import Client, Disconnected, PatchType
 from kajitori.kit.backoff import Backoff

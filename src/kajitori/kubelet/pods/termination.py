@@ -7,7 +7,7 @@ the sidecars that were started after them, until that period is over (KEP-753). 
 from collections.abc import Iterator
 
 from kajitori.api.meta import Object
-from kajitori.api.pods import ContainerKind
+from kajitori.api.objects.pods import ContainerKind
 from kajitori.kubelet.pods.actions import Finish, PreStop, Report, StopContainer, StopSandbox, TearDown
 from kajitori.kubelet.pods.plan import Plan
 from kajitori.kubelet.pods.state import PodState, container_named, kind_of

@@ -24,7 +24,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, uid_of
-from kajitori.api.pods import SOURCE, ContainerKind, containers_of
+from kajitori.api.objects.pods import SOURCE, ContainerKind, containers_of
 from kajitori.api.times import parse_timestamp
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Timer

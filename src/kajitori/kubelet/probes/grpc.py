@@ -2,8 +2,8 @@
 
 import asyncio
 
-from kajitori.api.go_durations import go_duration
 from kajitori.api.protobuf.wire import bytes_field
+from kajitori.api.values.go_durations import go_duration
 from kajitori.kit.addresses import with_port
 from kajitori.kit.rpc import Channel, RpcError
 from kajitori.kubelet.probes.http import PROBE_AGENT, Outcome, user_agent

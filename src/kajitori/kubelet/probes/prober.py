@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from enum import StrEnum
 from hashlib import sha256
 
-from kajitori.api.go_durations import go_duration
-from kajitori.api.go_text import quoted
 from kajitori.api.meta import Object
+from kajitori.api.values.go_durations import go_duration
+from kajitori.api.values.go_text import quoted
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock, within
 from kajitori.kubelet.probes.expansion import expand

@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from kajitori.api.core import SERVICE_ACCOUNT
 from kajitori.api.errors import StatusError
+from kajitori.api.kinds.core import SERVICE_ACCOUNT
 from kajitori.api.meta import Object, annotations_of, namespace_of, uid_of
 from kajitori.client.interface import Disconnected
 from kajitori.configuration.section import BadConfiguration, duration_s

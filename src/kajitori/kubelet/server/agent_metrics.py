@@ -7,7 +7,7 @@ from pathlib import Path
 from cryptography import x509
 
 from kajitori.api.meta import Object, annotations_of
-from kajitori.api.pods import SOURCE
+from kajitori.api.objects.pods import SOURCE
 from kajitori.client.events import DROPPED
 from kajitori.kit import process_metrics
 from kajitori.kit.exposition import Family, Labels, Sample

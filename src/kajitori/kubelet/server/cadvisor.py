@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.meta import Object, name_of, namespace_of
-from kajitori.api.pods import BEST_EFFORT, BURSTABLE, GUARANTEED
+from kajitori.api.objects.pods import BEST_EFFORT, BURSTABLE, GUARANTEED
 from kajitori.kit.exposition import Family, Labels, Sample, Timed
 from kajitori.kubelet.cgroups.limits import class_cgroup, pod_cgroup
 from kajitori.kubelet.cgroups.usage import CgroupFiles, Figure, network_figures

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from kajitori.api.core import CONFIG_MAP, SECRET
+from kajitori.api.kinds.core import CONFIG_MAP, SECRET
 from kajitori.api.meta import Object, namespace_of, uid_of
 from kajitori.kit.clock import Clock
 from kajitori.kubelet.object_source import ObjectSource, Token

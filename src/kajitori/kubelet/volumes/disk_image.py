@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator, Awaitable
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from kajitori.api.local_path import IMAGE_FILE, SIZE_FILE
+from kajitori.api.objects.local_path import IMAGE_FILE, SIZE_FILE
 from kajitori.kit import durability
 from kajitori.kit.files import replace_file
 from kajitori.kit.mounts import is_mount

@@ -7,7 +7,7 @@ agent is restarted. So a directory appears under its name only when it is comple
 from pathlib import Path
 
 from kajitori.api.meta import Object
-from kajitori.api.quantity import value
+from kajitori.api.values.quantity import value
 from kajitori.kit.mounts import is_mount, mount, mount_tmpfs
 from kajitori.kubelet.cgroups.limits import huge_pages, pod_level_resources
 from kajitori.kubelet.volumes.ownership import GROUP_DIRECTORY, own_by_group

@@ -1,13 +1,13 @@
-"""Creates the directory of a local-path volume, once (contract: `kajitori.api.local_path`)."""
+"""Creates the directory of a local-path volume, once (contract: `kajitori.api.objects.local_path`)."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
-from kajitori.api import local_path
-from kajitori.api.core import PERSISTENT_VOLUME
 from kajitori.api.errors import Forbidden
+from kajitori.api.kinds.core import PERSISTENT_VOLUME
 from kajitori.api.meta import Object, annotations_of, name_of
+from kajitori.api.objects import local_path
 from kajitori.client.interface import Client
 from kajitori.kit.durability import sync_path
 from kajitori.kit.mounts import remove_tree

@@ -1,11 +1,11 @@
-"""The plugin for volumes of the default StorageClass (contract: `kajitori.api.local_path`)."""
+"""The plugin for volumes of the default StorageClass (contract: `kajitori.api.objects.local_path`)."""
 
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
-from kajitori.api import local_path
 from kajitori.api.meta import Object, annotations_of
-from kajitori.api.quantity import value
+from kajitori.api.objects import local_path
+from kajitori.api.values.quantity import value
 from kajitori.kubelet.volumes.disk_image import grow_mounted_image, mount_image
 from kajitori.kubelet.volumes.interface import Placement, VolumePlugin, VolumeUse
 from kajitori.kubelet.volumes.local_directory import require_directory

@@ -7,7 +7,7 @@ from pathlib import Path
 from posixpath import normpath
 
 from kajitori.api.meta import Object
-from kajitori.api.pods import containers_of
+from kajitori.api.objects.pods import containers_of
 
 
 def nested_mount_points(pod: Object, name: str) -> set[str]:

@@ -1,9 +1,9 @@
 """Finds the PersistentVolume behind a claim, and checks that the pod may use it."""
 
-from kajitori.api.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
+from kajitori.api.kinds.core import PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM
 from kajitori.api.meta import Object, annotations_of, controller_of, is_deleting, namespace_of, uid_of
-from kajitori.api.node_fit import matches_terms
-from kajitori.api.pod_claims import claim_name
+from kajitori.api.objects.node_fit import matches_terms
+from kajitori.api.objects.pod_claims import claim_name
 from kajitori.kit.numbers import unsigned
 from kajitori.kubelet.object_source import ObjectSource
 from kajitori.kubelet.volumes.payload import MissingPart

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from kajitori.api.errors import StatusError
-from kajitori.api.local_path import is_local_path
 from kajitori.api.meta import Object, uid_of
-from kajitori.api.pod_claims import CLAIMS, used_volumes
+from kajitori.api.objects.local_path import is_local_path
+from kajitori.api.objects.pod_claims import CLAIMS, used_volumes
 from kajitori.client.interface import Disconnected
 from kajitori.kit.clock import Clock
 from kajitori.kit.mounts import remove_tree, unmount_under

@@ -5,8 +5,8 @@ import math
 from collections import Counter
 from collections.abc import Callable, Sequence
 
+from kajitori.api.kinds.pod_groups import min_count, pod_group_of
 from kajitori.api.meta import Object, ObjectKey, key_of, name_of, namespace_of
-from kajitori.api.pod_groups import min_count, pod_group_of
 from kajitori.kit.clock import VirtualClock
 from kajitori.lab.engine.backend import START_S, Backend
 from kajitori.lab.engine.ledger import EVICTED, PENDING, PREEMPTED, SUCCEEDED, Ledger, Record

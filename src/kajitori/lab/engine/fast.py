@@ -16,8 +16,8 @@ from kajitori.lab.inputs.arrivals import SYSTEM_PRIORITIES
 from kajitori.lab.inputs.objects import resource_of
 from kajitori.scheduler.core import SchedulingCore
 from kajitori.scheduler.decide import Profile
+from kajitori.scheduler.model.pod_view import DEFAULT_SCHEDULER
 from kajitori.scheduler.placements import Attempt
-from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER
 from kajitori.sim.groups import NodeShape
 from kajitori.sim.node import new_node, node_status
 

@@ -13,10 +13,10 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from kajitori.api.core import NODE, POD
 from kajitori.api.errors import AlreadyExists, NotFound
+from kajitori.api.kinds.core import NODE, POD
 from kajitori.api.meta import Object, condition_of, controller_of, is_deleting, name_of, namespace_of, uid_of
-from kajitori.api.pods import is_terminal, node_name, phase
+from kajitori.api.objects.pods import is_terminal, node_name, phase
 from kajitori.api.registry import Registry
 from kajitori.apiserver.in_process import secured_server
 from kajitori.apiserver.local_client import LocalClient
@@ -33,7 +33,7 @@ from kajitori.lab.engine.backend import START_S, devices_of
 from kajitori.lab.engine.ledger import DELETED, DROPPED, EVICTED, FAILED, PENDING, PREEMPTED, SUCCEEDED, Ledger
 from kajitori.lab.inputs.objects import KINDS, resource_of
 from kajitori.scheduler.decide import Profile
-from kajitori.scheduler.preemption import BY_SCHEDULER
+from kajitori.scheduler.feasibility.preemption import BY_SCHEDULER
 from kajitori.scheduler.scheduler import NAME, Scheduler
 from kajitori.sim.groups import NodeShape
 from kajitori.sim.node import UNREACHABLE, failure_patch

@@ -8,7 +8,7 @@ from kajitori.api.meta import Object, annotations_of, name_of, namespace_of
 from kajitori.kit.clock import Clock
 from kajitori.lab.demand import TRACE_NAME, Request, request_of, run_time_s, tenant_of
 from kajitori.lab.plugins.gpu_share import Devices
-from kajitori.scheduler.spec_view import needs_of
+from kajitori.scheduler.model.spec_view import needs_of
 
 PENDING, RUNNING, SUCCEEDED, FAILED = "pending", "running", "succeeded", "failed"
 DROPPED, PREEMPTED, EVICTED, DELETED = "dropped", "preempted", "evicted", "deleted"

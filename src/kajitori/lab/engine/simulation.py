@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, nullcontext
 
 from kajitori.api.errors import StatusError
-from kajitori.api.gpus import WHOLE
+from kajitori.api.objects.gpus import WHOLE
 from kajitori.kit.clock import VirtualClock
 from kajitori.lab.engine.backend import START_S, Backend
 from kajitori.lab.engine.driver import Driver, NodeEvent
@@ -21,7 +21,7 @@ from kajitori.lab.output.run_result import RunResult
 from kajitori.lab.plugins import Gpus, GpuShare, Prepared
 from kajitori.scheduler.decide import Profile
 from kajitori.scheduler.framework import PluginError
-from kajitori.scheduler.tie_break import TieBreak
+from kajitori.scheduler.model.tie_break import TieBreak
 
 
 class RunFailed(Exception):

@@ -10,8 +10,8 @@ from types import ModuleType
 from typing import Any
 
 from kajitori.api.formats import label_errors
-from kajitori.api.gpus import GPU_MILLI
-from kajitori.api.quantity import value
+from kajitori.api.objects.gpus import GPU_MILLI
+from kajitori.api.values.quantity import value
 from kajitori.configuration.lines import read_text, read_yaml, with_lines
 from kajitori.configuration.section import BadConfiguration, Section
 from kajitori.lab.inputs import values
@@ -22,7 +22,7 @@ from kajitori.lab.inputs.pods import PodSource
 from kajitori.lab.inputs.policies import DEFAULT, Policy, entry_of
 from kajitori.lab.inputs.snapshot import Snapshot
 from kajitori.scheduler.framework import Bind, Permit, PreBind
-from kajitori.scheduler.tie_break import Rule
+from kajitori.scheduler.model.tie_break import Rule
 from kajitori.sim.groups import NODES_MAX, NodeShape, read_groups
 
 FAST, FULL = MODES = ("fast", "full")

@@ -5,9 +5,9 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
 
-from kajitori.api.core import POD
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object, annotations_of, name_of, namespace_of, owner_reference
-from kajitori.api.pods import pod_requests
+from kajitori.api.objects.pods import pod_requests
 from kajitori.configuration.section import Section
 from kajitori.lab.demand import request_of
 from kajitori.lab.inputs import values
@@ -22,7 +22,7 @@ from kajitori.lab.inputs.arrivals import (
 )
 from kajitori.lab.inputs.objects import Complain, Manifest, checked, read_manifests, resource_of
 from kajitori.lab.inputs.pods import handling_of
-from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER
+from kajitori.scheduler.model.pod_view import DEFAULT_SCHEDULER
 from kajitori.sim import behaviour
 from kajitori.sim.behaviour import RUNS_FOR
 

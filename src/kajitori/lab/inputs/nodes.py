@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kajitori.api.formats import subdomain_errors
-from kajitori.api.gpus import GPU_MODEL, GPUS_MAX, WHOLE
+from kajitori.api.objects.gpus import GPU_MODEL, GPUS_MAX, WHOLE
 from kajitori.configuration.section import Section
 from kajitori.lab.inputs import traces, values
 from kajitori.lab.inputs.arrivals import generator, on_tick

@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from kajitori.api import pod_groups
 from kajitori.api.errors import StatusError
+from kajitori.api.kinds import pod_groups
 from kajitori.api.meta import Object
 from kajitori.api.metadata import validate_annotations, validate_labels
 from kajitori.api.registry import BUILTIN, Registry

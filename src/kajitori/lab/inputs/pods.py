@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from kajitori.api.core import POD
 from kajitori.api.formats import label_errors
-from kajitori.api.gpus import GPU, GPU_MILLI, GPU_MODEL, GPUS_MAX, WHOLE
+from kajitori.api.kinds.core import POD
 from kajitori.api.meta import Object
+from kajitori.api.objects.gpus import GPU, GPU_MILLI, GPU_MODEL, GPUS_MAX, WHOLE
 from kajitori.configuration.section import BadConfiguration, Section
 from kajitori.kit.cache import BoundedCache
 from kajitori.lab.demand import TENANT, TRACE_NAME, Request

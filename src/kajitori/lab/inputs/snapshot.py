@@ -9,11 +9,11 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from kajitori.api import core, storage
-from kajitori.api.gpus import GPU, WHOLE
+from kajitori.api.kinds import core, storage
 from kajitori.api.meta import Object, condition_is, controller_of, is_deleting, labels_of, name_of, namespace_of
-from kajitori.api.pods import is_terminal, node_name, pod_requests
-from kajitori.api.quantity import value
+from kajitori.api.objects.gpus import GPU, WHOLE
+from kajitori.api.objects.pods import is_terminal, node_name, pod_requests
+from kajitori.api.values.quantity import value
 from kajitori.configuration.section import BadConfiguration
 from kajitori.kit.terminal import printable
 from kajitori.lab.demand import TENANT, request_of

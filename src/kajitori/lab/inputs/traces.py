@@ -9,8 +9,8 @@ from typing import Any
 
 import numpy as np
 
-from kajitori.api.gpus import WHOLE
-from kajitori.api.quantity import milli
+from kajitori.api.objects.gpus import WHOLE
+from kajitori.api.values.quantity import milli
 from kajitori.configuration.section import Section
 from kajitori.lab.inputs import values
 from kajitori.lab.inputs.table import Table, read_table

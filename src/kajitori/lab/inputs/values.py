@@ -8,8 +8,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from kajitori.api.gpus import GPUS_MAX, WHOLE
-from kajitori.api.quantity import milli, value
+from kajitori.api.objects.gpus import GPUS_MAX, WHOLE
+from kajitori.api.values.quantity import milli, value
 from kajitori.configuration.section import Section, duration_s
 from kajitori.sim.groups import memory_quantity, quantity
 

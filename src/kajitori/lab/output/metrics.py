@@ -8,14 +8,14 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from kajitori.api.gpus import GPU, GPU_MILLI, GPU_MODEL, WHOLE
-from kajitori.api.pods import amounts
+from kajitori.api.objects.gpus import GPU, GPU_MILLI, GPU_MODEL, WHOLE
+from kajitori.api.objects.pods import amounts
 from kajitori.lab.demand import Mix
 from kajitori.lab.engine.ledger import DROPPED, EVICTED, PREEMPTED, SUCCEEDED, Record
 from kajitori.lab.output.run_result import Floats, RunResult
 from kajitori.lab.plugins.fragments import GpuFragments, typical
 from kajitori.lab.plugins.gpu_share import device_capacities
-from kajitori.scheduler.node_table import Mask
+from kajitori.scheduler.model.node_table import Mask
 from kajitori.sim.groups import NodeShape
 
 SAMPLES = 201

@@ -4,8 +4,8 @@ from collections import Counter
 from collections.abc import Sequence
 from html import escape
 
-from kajitori.api.gpus import GPU_MILLI, WHOLE
-from kajitori.api.pods import amounts
+from kajitori.api.objects.gpus import GPU_MILLI, WHOLE
+from kajitori.api.objects.pods import amounts
 from kajitori.kit.version import VERSION
 from kajitori.lab.inputs.experiment import Experiment
 from kajitori.lab.output.figures import Figure

@@ -3,10 +3,10 @@
 from collections import defaultdict
 from collections.abc import Hashable, Mapping
 
-from kajitori.api.gpus import GPU_MILLI
+from kajitori.api.objects.gpus import GPU_MILLI
 from kajitori.lab.demand import request_of, tenant_of
 from kajitori.scheduler.framework import Cluster, QueueSort, Tracker
-from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.model.pod_view import PodView
 
 _RESOURCES = ("cpu", "memory", GPU_MILLI)
 

@@ -6,17 +6,17 @@ from typing import Any
 
 import numpy as np
 
-from kajitori.api.gpus import GPU_MODEL, WHOLE
-from kajitori.api.quantity import milli
+from kajitori.api.objects.gpus import GPU_MODEL, WHOLE
+from kajitori.api.values.quantity import milli
 from kajitori.lab.demand import Mix, Request, gpu_milli_of
 from kajitori.lab.plugins.fragments import Floats, GpuFragments
 from kajitori.lab.plugins.gpu_scores import DeviceChoice, free_cpu
 from kajitori.lab.plugins.gpu_share import Gpus
 from kajitori.lab.plugins.preparation import Prepared
 from kajitori.scheduler.framework import SCORE_MAX, Cluster, Scores
-from kajitori.scheduler.node_table import Column, Mask
-from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.row_cache import Rows
+from kajitori.scheduler.model.node_table import Column, Mask
+from kajitori.scheduler.model.pod_view import PodView
+from kajitori.scheduler.model.row_cache import Rows
 
 
 class Fgd(DeviceChoice, Prepared):

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 import numpy as np
 from numpy.typing import NDArray
 
-from kajitori.api.gpus import WHOLE
+from kajitori.api.objects.gpus import WHOLE
 from kajitori.lab.demand import Mix, Request
 from kajitori.lab.plugins.gpu_share import split
-from kajitori.scheduler.node_table import Column, Mask
+from kajitori.scheduler.model.node_table import Column, Mask
 
 Floats = NDArray[np.float64]
 COVERED = 0.95

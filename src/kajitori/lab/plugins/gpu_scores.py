@@ -7,14 +7,14 @@ from zlib import crc32
 
 import numpy as np
 
-from kajitori.api.gpus import WHOLE
+from kajitori.api.objects.gpus import WHOLE
 from kajitori.lab.demand import Mix, gpu_milli_of
 from kajitori.lab.plugins.gpu_share import Gpus, split
 from kajitori.lab.plugins.preparation import Prepared
 from kajitori.scheduler.framework import SCORE_MAX, Cluster, Reserve, Score, Scores
-from kajitori.scheduler.node_table import Column, Mask
-from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.row_cache import Rows
+from kajitori.scheduler.model.node_table import Column, Mask
+from kajitori.scheduler.model.pod_view import PodView
+from kajitori.scheduler.model.row_cache import Rows
 
 
 def free_cpu(cluster: Cluster) -> Column:

@@ -5,11 +5,11 @@ from collections.abc import Hashable
 
 import numpy as np
 
-from kajitori.api.gpus import GPU, GPU_MILLI, GPUS_MAX, WHOLE
+from kajitori.api.objects.gpus import GPU, GPU_MILLI, GPUS_MAX, WHOLE
 from kajitori.lab.demand import gpu_milli_of
 from kajitori.scheduler.framework import Change, Cluster, Event, Filter, Reserve, Tracker, Unschedulable, passes_now
-from kajitori.scheduler.node_table import Column, Mask, read_only
-from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.model.node_table import Column, Mask, read_only
+from kajitori.scheduler.model.pod_view import PodView
 
 Devices = tuple[int, ...]
 

@@ -7,7 +7,7 @@ there is soon used for attacks on others.
 from ipaddress import ip_network
 from socket import AF_INET, AF_INET6, inet_pton
 
-from kajitori.api.core import NODE
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, name_of
 from kajitori.client.cache import Cache
 from kajitori.client.interface import WatchEventType

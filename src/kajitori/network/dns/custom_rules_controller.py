@@ -5,7 +5,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from kajitori.api.core import CONFIG_MAP
+from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.meta import Object
 from kajitori.client.cache import Cache
 from kajitori.client.events import WARNING, EventRecorder

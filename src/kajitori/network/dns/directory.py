@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from kajitori.api.core import SERVICE
+from kajitori.api.kinds.core import SERVICE
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.client.cache import Cache, Informer
 from kajitori.network.addresses import canonical

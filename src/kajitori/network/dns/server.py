@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
-from kajitori.api.core import NAMESPACE
+from kajitori.api.kinds.core import NAMESPACE
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, WatchEventType

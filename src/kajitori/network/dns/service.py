@@ -3,8 +3,8 @@
 import asyncio
 import logging
 
-from kajitori.api.discovery import ENDPOINT_SLICE
 from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import Object, ObjectKey, key_of, name_of, uid_of
 from kajitori.client.informer import Informer
 from kajitori.client.interface import Client, Disconnected, PatchType, WatchEventType

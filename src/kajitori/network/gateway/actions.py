@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from kajitori.api.go_durations import duration_ns
 from kajitori.api.meta import Object
+from kajitori.api.values.go_durations import duration_ns
 from kajitori.network.envoy.resources.clusters import SAFE_RETRIES, Upstream
 from kajitori.network.envoy.resources.filters import CORS, CORS_POLICY_TYPE
 from kajitori.network.envoy.resources.paths import REWRITES

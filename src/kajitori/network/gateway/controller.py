@@ -7,10 +7,10 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 
-from kajitori.api.core import CONFIG_MAP, NAMESPACE, SERVICE
 from kajitori.api.errors import AlreadyExists, Conflict, Invalid, NotFound, StatusError
 from kajitori.api.gateway import kinds
 from kajitori.api.gateway.definitions import GATEWAY_CLASS
+from kajitori.api.kinds.core import CONFIG_MAP, NAMESPACE, SERVICE
 from kajitori.api.meta import Object, ObjectKey, key_of
 from kajitori.api.times import timestamp
 from kajitori.client.cache import Cache

@@ -3,9 +3,9 @@ nothing happens, and no other message says why."""
 
 from collections.abc import Collection, Iterable, Iterator
 
-from kajitori.api.ingresses import class_names, class_of
+from kajitori.api.kinds.networking import INGRESS_CLASS
 from kajitori.api.meta import Object, key_of
-from kajitori.api.networking import INGRESS_CLASS
+from kajitori.api.objects.ingresses import class_names, class_of
 from kajitori.network.envoy.resources.notices import NO_CLASS, PARAMETERS, Notice
 
 

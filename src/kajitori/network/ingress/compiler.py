@@ -8,8 +8,8 @@ hosts that it touches, and in a large host on its paths.
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any, TypeVar
 
+from kajitori.api.kinds.networking import DEFAULT_CERTIFICATE
 from kajitori.api.meta import Object, ObjectKey, key_of
-from kajitori.api.networking import DEFAULT_CERTIFICATE
 from kajitori.network.envoy.resources.certificates import covers
 from kajitori.network.envoy.resources.clusters import Upstream
 from kajitori.network.envoy.resources.filters import AUTH_CLUSTER, auth_cluster

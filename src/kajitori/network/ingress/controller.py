@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from kajitori.api.core import CONFIG_MAP, SECRET, SERVICE
+from kajitori.api.kinds.core import CONFIG_MAP, SECRET, SERVICE
+from kajitori.api.kinds.networking import DEFAULT_CERTIFICATE, INGRESS, INGRESS_CLASS
 from kajitori.api.meta import Object, ObjectKey, key_of
-from kajitori.api.networking import DEFAULT_CERTIFICATE, INGRESS, INGRESS_CLASS
 from kajitori.api.resource import Resource
 from kajitori.client.cache import Cache
 from kajitori.client.events import EventRecorder

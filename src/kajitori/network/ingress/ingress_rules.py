@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from kajitori.api.ingresses import NGINX_PREFIX, class_of
 from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of
+from kajitori.api.objects.ingresses import NGINX_PREFIX, class_of
 from kajitori.network.envoy.resources.certificates import covers
 from kajitori.network.envoy.resources.clusters import Backend
 from kajitori.network.envoy.resources.notices import ANNOTATION, BAD_PATH, Notice, closed_notice

@@ -2,9 +2,9 @@
 
 from collections.abc import Callable
 
-from kajitori.api.ingresses import class_names
+from kajitori.api.kinds.networking import INGRESS, INGRESS_CLASS
 from kajitori.api.meta import Object, ObjectKey, annotations_of, key_of
-from kajitori.api.networking import INGRESS, INGRESS_CLASS
+from kajitori.api.objects.ingresses import class_names
 from kajitori.client.cache import Cache
 from kajitori.network.envoy.resources.table import Table
 from kajitori.network.ingress.ingress_rules import is_ours

@@ -4,9 +4,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from kajitori.api.core import SECRET
+from kajitori.api.kinds.core import SECRET
+from kajitori.api.kinds.networking import DEFAULT_CERTIFICATE
 from kajitori.api.meta import ObjectKey
-from kajitori.api.networking import DEFAULT_CERTIFICATE
 from kajitori.network.envoy.resources.certificates import Certificate, read_certificate
 from kajitori.network.envoy.resources.listeners import FALLBACK_CERTIFICATE, ListenConfig, listeners
 from kajitori.network.envoy.resources.model import Lookup

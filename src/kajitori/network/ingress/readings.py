@@ -5,8 +5,8 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, TypeVar
 
-from kajitori.api.ingresses import class_of
 from kajitori.api.meta import Object, ObjectKey, key_of
+from kajitori.api.objects.ingresses import class_of
 from kajitori.network.envoy.resources.clusters import ServiceAt, Upstream, find_upstream, why_unreachable
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import Lookup

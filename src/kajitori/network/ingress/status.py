@@ -4,8 +4,8 @@ import logging
 from collections.abc import Iterable
 
 from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.kinds.networking import INGRESS
 from kajitori.api.meta import Object, key_of, name_of, namespace_of
-from kajitori.api.networking import INGRESS
 from kajitori.client.interface import Client, Disconnected, PatchType
 
 logger = logging.getLogger(__name__)

@@ -8,7 +8,7 @@ import errno
 import socket
 from collections.abc import Callable, Iterable, Mapping
 
-from kajitori.api.core import CONFIG_MAP
+from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.meta import Object, ObjectKey, condition_is, key_of
 from kajitori.client.cache import Cache
 from kajitori.kit.clock import Clock

@@ -10,9 +10,9 @@ from dataclasses import dataclass, field, replace
 from itertools import islice
 from typing import Any
 
-from kajitori.api.core import CONFIG_MAP
-from kajitori.api.machines import STREAM_PORTS
+from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.meta import Object, ObjectKey
+from kajitori.api.objects.machines import STREAM_PORTS
 from kajitori.kit.numbers import unsigned
 from kajitori.network.envoy.resources.clusters import (
     Backend,

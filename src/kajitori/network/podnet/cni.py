@@ -10,7 +10,7 @@ from ipaddress import ip_network
 from pathlib import Path
 from typing import Any
 
-from kajitori.api.core import NODE
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.client.cache import Cache
 from kajitori.kit.backoff import Backoff

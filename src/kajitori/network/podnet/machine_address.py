@@ -3,10 +3,10 @@
 import logging
 from contextlib import ExitStack
 
-from kajitori.api.core import NODE
 from kajitori.api.errors import NotFound, StatusError
-from kajitori.api.machines import MACHINE_IP, SERVES_INGRESS
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, ObjectKey, annotations_of
+from kajitori.api.objects.machines import MACHINE_IP, SERVES_INGRESS
 from kajitori.client.cache import Cache
 from kajitori.client.interface import Client, Disconnected, PatchType
 from kajitori.kit.backoff import Backoff

@@ -12,9 +12,9 @@ from dataclasses import dataclass, field, replace
 from ipaddress import ip_network
 from typing import Any, Literal
 
-from kajitori.api.core import NODE
+from kajitori.api.kinds.core import NODE
+from kajitori.api.kinds.networking import SERVICE_CIDR
 from kajitori.api.meta import Object, ObjectKey, name_of
-from kajitori.api.networking import SERVICE_CIDR
 from kajitori.client.cache import Cache
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock

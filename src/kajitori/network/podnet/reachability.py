@@ -6,7 +6,7 @@ import logging
 from collections.abc import Awaitable, Callable, Mapping, MutableMapping
 from ipaddress import ip_network
 
-from kajitori.api.core import NODE
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, condition_of, name_of
 from kajitori.client.cache import Cache
 from kajitori.kit.clock import Clock, within

@@ -9,9 +9,9 @@ from collections.abc import Collection, Sequence
 from typing import TYPE_CHECKING
 
 from kajitori.api.errors import BadRequest, StatusError
+from kajitori.api.kinds.networking import NETWORK_POLICY
 from kajitori.api.meta import Object, annotations_of, key_of, labels_of, name_of, namespace_of
-from kajitori.api.networking import NETWORK_POLICY
-from kajitori.api.pods import SOURCE
+from kajitori.api.objects.pods import SOURCE
 from kajitori.api.selectors import LabelSelector, from_label_selector
 from kajitori.client.events import EventRecorder
 from kajitori.client.informer import Informer

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from itertools import islice
 
-from kajitori.api.core import NAMESPACE, POD
+from kajitori.api.kinds.core import NAMESPACE, POD
 from kajitori.api.meta import Object, ObjectKey, key_of, labels_of, name_of, namespace_of
 from kajitori.client.events import EventRecorder
 from kajitori.client.informer import Informer

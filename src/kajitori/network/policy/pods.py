@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from kajitori.api.meta import Object, annotations_of, labels_of, uid_of
-from kajitori.api.pods import MIRROR, is_terminal
+from kajitori.api.objects.pods import MIRROR, is_terminal
 from kajitori.network.family import IPV4, IPFamily
 from kajitori.network.policy.selections import Pod
 

@@ -6,9 +6,9 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 from ipaddress import ip_network
 
-from kajitori.api.core import NODE
+from kajitori.api.kinds.core import NODE
+from kajitori.api.kinds.networking import SERVICE_CIDR
 from kajitori.api.meta import Object, ObjectKey, key_of, labels_of, name_of
-from kajitori.api.networking import SERVICE_CIDR
 from kajitori.client.cache import Cache
 from kajitori.client.events import WARNING, EventRecorder
 from kajitori.client.interface import Client

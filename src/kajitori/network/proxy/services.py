@@ -4,7 +4,7 @@ import logging
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 
-from kajitori.api.core import SERVICE
+from kajitori.api.kinds.core import SERVICE
 from kajitori.api.meta import ObjectKey
 from kajitori.client.cache import Cache
 from kajitori.kit.addresses import Network

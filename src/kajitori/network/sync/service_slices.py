@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Iterable
 
-from kajitori.api.discovery import ENDPOINT_SLICE
+from kajitori.api.kinds.discovery import ENDPOINT_SLICE
 from kajitori.api.meta import Object, ObjectKey, labels_of, namespace_of
 from kajitori.client.cache import Cache, Informer
 

@@ -9,7 +9,9 @@ from typing import cast, get_args
 
 from kajitori.api.meta import Object
 from kajitori.configuration.section import Section
+from kajitori.scheduler.feasibility.preemption import CandidateLimit
 from kajitori.scheduler.framework import Plugin
+from kajitori.scheduler.model.tie_break import TieBreak
 from kajitori.scheduler.plugins import PLUGINS
 from kajitori.scheduler.plugins.devices import DynamicResources
 from kajitori.scheduler.plugins.gangs import GangScheduling, GenericWorkload
@@ -20,8 +22,6 @@ from kajitori.scheduler.plugins.resources import BalancedAllocation, ResourcesFi
 from kajitori.scheduler.plugins.spread import PodTopologySpread
 from kajitori.scheduler.plugins.strategies import CPU_AND_MEMORY, Resources, Shape, Strategy, StrategyType
 from kajitori.scheduler.plugins.volumes import VolumeBinding
-from kajitori.scheduler.preemption import CandidateLimit
-from kajitori.scheduler.tie_break import TieBreak
 
 GROUP_VERSION = "kubescheduler.config.k8s.io/v1"
 TIE_BREAK = "TieBreak"

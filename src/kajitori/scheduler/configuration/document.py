@@ -27,11 +27,11 @@ from kajitori.scheduler.configuration.plugin_sets import OTHER_POINTS, POINTS, a
 from kajitori.scheduler.decide import STEPS, Profile
 from kajitori.scheduler.extender import ExtenderSettings
 from kajitori.scheduler.framework import Bind, Filter, Plugin, QueueSort, Score
+from kajitori.scheduler.model.pod_view import DEFAULT_SCHEDULER
 from kajitori.scheduler.plugins import PLUGINS
 from kajitori.scheduler.plugins.binder import DefaultBinder
 from kajitori.scheduler.plugins.sorting import PrioritySort
-from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER
-from kajitori.scheduler.queue import BACKOFF
+from kajitori.scheduler.queueing.queue import BACKOFF
 
 _TOP = (
     "parallelism",

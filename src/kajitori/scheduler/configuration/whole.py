@@ -3,12 +3,12 @@
 from collections.abc import Mapping
 from typing import Any
 
-from kajitori.api.go_durations import duration_ns, duration_text
 from kajitori.api.meta import Object
+from kajitori.api.values.go_durations import duration_ns, duration_text
 from kajitori.configuration.section import Section
 from kajitori.scheduler.configuration.arguments import GROUP_VERSION
 from kajitori.scheduler.configuration.plugin_sets import OTHER_POINTS, POINTS, merged, read_set
-from kajitori.scheduler.pod_view import DEFAULT_SCHEDULER
+from kajitori.scheduler.model.pod_view import DEFAULT_SCHEDULER
 
 PLUGINS = {
     "SchedulingGates": 0,

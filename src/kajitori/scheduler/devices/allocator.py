@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from kajitori.api.cel.errors import CelError
-from kajitori.api.node_fit import tolerates
-from kajitori.api.quantity import Quantity, parse
+from kajitori.api.objects.node_fit import tolerates
+from kajitori.api.values.quantity import Quantity, parse
 from kajitori.scheduler.devices.capacity import consumption
 from kajitori.scheduler.devices.pools import CounterId, Device, DeviceId, Pool, Reach
 from kajitori.scheduler.devices.requests import Claim, Option

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from kajitori.api.meta import Object, name_of
-from kajitori.api.resource_claims import allocated_devices, allocation_of
+from kajitori.api.objects.resource_claims import allocated_devices, allocation_of
 from kajitori.api.times import parse_timestamp
 from kajitori.scheduler.devices.pools import device_of
 

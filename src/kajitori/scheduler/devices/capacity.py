@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from kajitori.api.meta import Object
-from kajitori.api.quantity import Quantity, from_value, parse, value
+from kajitori.api.values.quantity import Quantity, from_value, parse, value
 
 
 def consumption(requested: Mapping[str, str], capacities: Mapping[str, Object]) -> dict[str, Quantity] | None:

@@ -4,11 +4,11 @@ import asyncio
 import logging
 from contextlib import suppress
 
-from kajitori.api.core import POD
-from kajitori.api.dynamic_resources import RESOURCE_CLAIM
 from kajitori.api.errors import Conflict, NotFound, StatusError
+from kajitori.api.kinds.core import POD
+from kajitori.api.kinds.dynamic_resources import RESOURCE_CLAIM
 from kajitori.api.meta import Object, is_deleting, key_of, name_of, namespace_of, uid_of
-from kajitori.api.resource_claims import FINALIZER, ClaimProblem, allocation_of, as_consumer
+from kajitori.api.objects.resource_claims import FINALIZER, ClaimProblem, allocation_of, as_consumer
 from kajitori.api.times import timestamp
 from kajitori.client.interface import Disconnected, PatchType
 from kajitori.kit.clock import within
@@ -17,7 +17,7 @@ from kajitori.scheduler.devices.extended import ExtendedClaim
 from kajitori.scheduler.devices.inventory import DeviceInventory
 from kajitori.scheduler.devices.pod_claims import PodClaims
 from kajitori.scheduler.framework import Handle
-from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.model.pod_view import PodView
 
 logger = logging.getLogger("kajitori.scheduler")
 

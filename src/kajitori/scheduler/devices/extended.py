@@ -4,9 +4,9 @@ from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from kajitori.api.meta import Object, name_of, namespace_of, uid_of
-from kajitori.api.pods import is_sidecar
-from kajitori.api.quantity import value
-from kajitori.api.resource_claims import CLASS_RESOURCE_PREFIX, EXTENDED_CLAIM_ANNOTATION
+from kajitori.api.objects.pods import is_sidecar
+from kajitori.api.objects.resource_claims import CLASS_RESOURCE_PREFIX, EXTENDED_CLAIM_ANNOTATION
+from kajitori.api.values.quantity import value
 
 
 class ExtendedClaim(NamedTuple):

@@ -2,10 +2,10 @@
 
 from collections.abc import Iterable
 
-from kajitori.api.dynamic_resources import DEVICE_CLASS, RESOURCE_CLAIM, RESOURCE_SLICE
+from kajitori.api.kinds.dynamic_resources import DEVICE_CLASS, RESOURCE_CLAIM, RESOURCE_SLICE
 from kajitori.api.meta import Object, ObjectKey, key_of, uid_of
+from kajitori.api.objects.resource_claims import allocation_of, extended_claim_owner
 from kajitori.api.resource import Resource
-from kajitori.api.resource_claims import allocation_of, extended_claim_owner
 from kajitori.scheduler.devices.extended import classes_by_resource
 from kajitori.scheduler.devices.reachability import Reachability
 from kajitori.scheduler.devices.usage import Usage

@@ -7,8 +7,8 @@ from uuid import NAMESPACE_OID, uuid5
 import orjson
 
 from kajitori.api.meta import Object, ObjectKey, is_deleting, key_of, name_of, uid_of
-from kajitori.api.node_fit import matches_terms
-from kajitori.api.resource_claims import (
+from kajitori.api.objects.node_fit import matches_terms
+from kajitori.api.objects.resource_claims import (
     CONSUMERS_MAX,
     ClaimProblem,
     allocated_devices,
@@ -25,7 +25,7 @@ from kajitori.scheduler.devices.inventory import DeviceInventory
 from kajitori.scheduler.devices.reachability import Site, node_in
 from kajitori.scheduler.devices.requests import Claim, device_spec, read_claim
 from kajitori.scheduler.devices.results import allocation_result
-from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.model.pod_view import PodView
 
 UNAVAILABLE = "resourceclaim not available on the node"
 LEFTOVER = "cannot schedule extended resource claim"

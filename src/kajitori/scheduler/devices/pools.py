@@ -6,8 +6,8 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from kajitori.api.meta import Object, name_of
-from kajitori.api.node_fit import matches_terms
-from kajitori.api.quantity import parse
+from kajitori.api.objects.node_fit import matches_terms
+from kajitori.api.values.quantity import parse
 from kajitori.kit.cache import BoundedCache
 
 _SELECTORS_CACHED = 64

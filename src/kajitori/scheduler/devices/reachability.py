@@ -8,7 +8,7 @@ from kajitori.api.meta import Object, name_of
 from kajitori.kit.cache import BoundedCache
 from kajitori.scheduler.devices.allocator import Solution
 from kajitori.scheduler.devices.pools import Pool, PoolId, Reach, pool_of, reach_of
-from kajitori.scheduler.node_table import NodeTable
+from kajitori.scheduler.model.node_table import NodeTable
 
 RESULTS_MAX = 64
 """Per site; beyond that, all are dropped."""

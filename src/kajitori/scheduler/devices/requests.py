@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from kajitori.api.meta import Object, key_of, name_of
-from kajitori.api.resource_claims import ClaimProblem
+from kajitori.api.objects.resource_claims import ClaimProblem
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -5,8 +5,8 @@ from typing import TypeVar
 
 from kajitori.api.cel.errors import CelError
 from kajitori.api.meta import Object
-from kajitori.api.quantity import parse
-from kajitori.api.resource_claims import allocated_devices
+from kajitori.api.objects.resource_claims import allocated_devices
+from kajitori.api.values.quantity import parse
 from kajitori.scheduler.devices.pools import CounterId, DeviceId, Pool, PoolId, Reach, device_of
 
 Key = TypeVar("Key")

@@ -1,8 +1,8 @@
 """Writes the binding through the API server."""
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.scheduler.framework import Bind, Handle
-from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.model.pod_view import PodView
 
 
 class DefaultBinder(Bind):

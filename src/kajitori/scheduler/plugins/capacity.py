@@ -5,11 +5,11 @@ from collections import defaultdict
 import numpy as np
 
 from kajitori.api.meta import Object, ObjectKey
-from kajitori.api.quantity import value
 from kajitori.api.selectors import IN, from_label_selector
-from kajitori.scheduler import claims
+from kajitori.api.values.quantity import value
+from kajitori.scheduler.feasibility import claims
 from kajitori.scheduler.framework import Cluster
-from kajitori.scheduler.node_table import Mask
+from kajitori.scheduler.model.node_table import Mask
 from kajitori.scheduler.plugins.node import rows_of_selector
 
 

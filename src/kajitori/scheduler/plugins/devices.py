@@ -5,7 +5,7 @@ import random
 import numpy as np
 
 from kajitori.api.meta import key_of
-from kajitori.api.resource_claims import ClaimProblem, consumers_of
+from kajitori.api.objects.resource_claims import ClaimProblem, consumers_of
 from kajitori.scheduler.devices.allocator import NO_FIT, AllocationError
 from kajitori.scheduler.devices.claim_writes import ClaimWriter
 from kajitori.scheduler.devices.inventory import DeviceInventory
@@ -29,8 +29,8 @@ from kajitori.scheduler.framework import (
     Unschedulable,
     scaled,
 )
-from kajitori.scheduler.node_table import Mask
-from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.model.node_table import Mask
+from kajitori.scheduler.model.pod_view import PodView
 
 
 class DynamicResources(PreEnqueue, NodeFilter, PostFilter, Score, Reserve, PreBind):

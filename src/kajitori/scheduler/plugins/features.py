@@ -5,8 +5,8 @@ from collections.abc import Hashable
 import numpy as np
 
 from kajitori.scheduler.framework import Change, Cluster, Event, Filter, passes_now
-from kajitori.scheduler.node_table import Mask, NodeTable
-from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.model.node_table import Mask, NodeTable
+from kajitori.scheduler.model.pod_view import PodView
 
 
 def missing_features(pod: PodView, row: int, nodes: NodeTable) -> list[str]:

@@ -1,10 +1,10 @@
 """Pod groups and gang scheduling (KEP-4671). `scheduler.pod_groups` has the cycle that places a group at once."""
 
+from kajitori.api.kinds.pod_groups import POD_GROUP, min_count, pod_group_of
 from kajitori.api.meta import Object, ObjectKey
-from kajitori.api.pod_groups import POD_GROUP, min_count, pod_group_of
 from kajitori.api.resource import Resource
 from kajitori.scheduler.framework import Change, Cluster, Event, PreEnqueue, Tracker
-from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.model.pod_view import PodView
 
 
 class PodGroups(Tracker):

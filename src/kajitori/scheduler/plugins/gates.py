@@ -1,7 +1,7 @@
 """Pods whose scheduling gates must be removed by others first (KEP-3521)."""
 
 from kajitori.scheduler.framework import Change, Cluster, PreEnqueue
-from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.model.pod_view import PodView
 
 
 class SchedulingGates(PreEnqueue):

@@ -3,8 +3,8 @@
 import numpy as np
 
 from kajitori.scheduler.framework import SCORE_MAX, Cluster, Score, Scores
-from kajitori.scheduler.node_table import Mask, NodeTable
-from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.model.node_table import Mask, NodeTable
+from kajitori.scheduler.model.pod_view import PodView
 
 # Upstream's bounds: images below the first hardly matter, bytes above the second (for each container) add nothing.
 LEAST_BYTES, MOST_BYTES = 23 << 20, 1000 << 20

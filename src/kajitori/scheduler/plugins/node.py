@@ -19,8 +19,8 @@ from kajitori.scheduler.framework import (
     passes_now,
     scaled,
 )
-from kajitori.scheduler.node_table import ABSENT, Mask, NodeTable
-from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.model.node_table import ABSENT, Mask, NodeTable
+from kajitori.scheduler.model.pod_view import PodView
 
 _UNSCHEDULABLE_TAINT = ("node.kubernetes.io/unschedulable", "", "NoSchedule")
 

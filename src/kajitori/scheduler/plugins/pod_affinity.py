@@ -6,9 +6,9 @@ from collections.abc import Iterator
 import numpy as np
 
 from kajitori.scheduler.framework import SCORE_MAX, Change, Cluster, Event, Filter, Score, Scores, first_reasons
-from kajitori.scheduler.node_table import ABSENT, Column, Mask
-from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.terms import AllOf
+from kajitori.scheduler.model.node_table import ABSENT, Column, Mask
+from kajitori.scheduler.model.pod_view import PodView
+from kajitori.scheduler.model.terms import AllOf
 
 
 class InterPodAffinity(Filter, Score):

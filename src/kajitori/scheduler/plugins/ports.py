@@ -2,11 +2,11 @@
 
 import numpy as np
 
-from kajitori.api.pods import host_ports_clash
+from kajitori.api.objects.pods import host_ports_clash
 from kajitori.scheduler.framework import Change, Cluster, Event, Filter, passes_now
-from kajitori.scheduler.node_table import Mask
-from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.row_cache import Rows
+from kajitori.scheduler.model.node_table import Mask
+from kajitori.scheduler.model.pod_view import PodView
+from kajitori.scheduler.model.row_cache import Rows
 
 
 class NodePorts(Filter):

@@ -2,9 +2,9 @@
 
 import random
 
+from kajitori.scheduler.feasibility.preemption import CandidateLimit, preempt
 from kajitori.scheduler.framework import Cluster, Decision, Filtering, PostFilter, Remedy
-from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.preemption import CandidateLimit, preempt
+from kajitori.scheduler.model.pod_view import PodView
 
 
 class DefaultPreemption(PostFilter):

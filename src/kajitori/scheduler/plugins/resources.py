@@ -6,8 +6,11 @@ from functools import lru_cache
 import numpy as np
 
 from kajitori.scheduler.devices.inventory import DeviceInventory
+from kajitori.scheduler.feasibility.resource_fit import Amounts, ResourceFilter
 from kajitori.scheduler.framework import SCORE_MAX, Cluster, Score, Scores
-from kajitori.scheduler.node_table import BASIC_RESOURCES, Column, Mask, NodeTable
+from kajitori.scheduler.model.node_table import BASIC_RESOURCES, Column, Mask, NodeTable
+from kajitori.scheduler.model.pod_view import PodView
+from kajitori.scheduler.model.row_cache import ALL, Rows
 from kajitori.scheduler.plugins.strategies import (
     ARRAYS,
     CPU_AND_MEMORY,
@@ -17,9 +20,6 @@ from kajitori.scheduler.plugins.strategies import (
     Resources,
     Strategy,
 )
-from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.resource_fit import Amounts, ResourceFilter
-from kajitori.scheduler.row_cache import ALL, Rows
 
 _NODE_STATES_MAX = 1024
 """Cached scores of single nodes. Equal nodes that fill with equal pods pass through the same states."""

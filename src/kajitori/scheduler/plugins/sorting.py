@@ -1,7 +1,7 @@
 """Orders the queue by priority."""
 
 from kajitori.scheduler.framework import QueueSort
-from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.model.pod_view import PodView
 
 
 class PrioritySort(QueueSort):

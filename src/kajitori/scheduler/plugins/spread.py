@@ -11,11 +11,11 @@ from kajitori.api.meta import Object, labels_of
 from kajitori.api.selectors import LabelSelector
 from kajitori.kit.cache import BoundedCache
 from kajitori.scheduler.framework import SCORE_MAX, Change, Cluster, Event, Filter, Score, Scores, first_reasons
-from kajitori.scheduler.match_counts import per_domain
-from kajitori.scheduler.node_table import ABSENT, Column, Mask, NodeTable
+from kajitori.scheduler.model.match_counts import per_domain
+from kajitori.scheduler.model.node_table import ABSENT, Column, Mask, NodeTable
+from kajitori.scheduler.model.pod_view import PodView, SpreadConstraint
 from kajitori.scheduler.plugins.node import required_rows
 from kajitori.scheduler.plugins.taints import TaintToleration
-from kajitori.scheduler.pod_view import PodView, SpreadConstraint
 
 HOSTNAME = "kubernetes.io/hostname"
 SYSTEM_DEFAULTS: list[Object] = [

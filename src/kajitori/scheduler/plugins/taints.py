@@ -5,8 +5,8 @@ from collections.abc import Hashable
 import numpy as np
 
 from kajitori.scheduler.framework import Change, Cluster, Event, Filter, Score, Scores, passes_now, scaled
-from kajitori.scheduler.node_table import Mask, Taint
-from kajitori.scheduler.pod_view import PodView
+from kajitori.scheduler.model.node_table import Mask, Taint
+from kajitori.scheduler.model.pod_view import PodView
 
 _HARD = ("NoSchedule", "NoExecute")
 

@@ -5,13 +5,13 @@ from collections import Counter, defaultdict
 import numpy as np
 
 from kajitori.api.meta import Object, ObjectKey, key_of, labels_of, name_of
-from kajitori.scheduler import claims
-from kajitori.scheduler.csi import driver_of, handle_of
-from kajitori.scheduler.disks import clash
+from kajitori.scheduler.feasibility import claims
 from kajitori.scheduler.framework import Change, Cluster, Event, Filter, Unschedulable, first_reasons
-from kajitori.scheduler.node_table import ABSENT, Column, Mask, NodeTable
-from kajitori.scheduler.pod_view import PodView
-from kajitori.scheduler.row_cache import Rows
+from kajitori.scheduler.model.csi import driver_of, handle_of
+from kajitori.scheduler.model.disks import clash
+from kajitori.scheduler.model.node_table import ABSENT, Column, Mask, NodeTable
+from kajitori.scheduler.model.pod_view import PodView
+from kajitori.scheduler.model.row_cache import Rows
 
 _ZONE, _REGION = "topology.kubernetes.io/zone", "topology.kubernetes.io/region"
 ZONE_LABELS = {

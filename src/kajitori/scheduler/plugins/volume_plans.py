@@ -6,11 +6,11 @@ from dataclasses import dataclass
 import numpy as np
 
 from kajitori.api.meta import Object, ObjectKey, key_of, name_of
-from kajitori.scheduler import claims
+from kajitori.scheduler.feasibility import claims
 from kajitori.scheduler.framework import Cluster
-from kajitori.scheduler.node_table import Column, Mask, NodeTable
+from kajitori.scheduler.model.node_table import Column, Mask, NodeTable
+from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.plugins.node import rows_of_terms
-from kajitori.scheduler.pod_view import PodView
 
 _NONE = -1
 

@@ -6,16 +6,16 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from kajitori.api import core
+from kajitori.api.kinds import core
 from kajitori.api.meta import Object, ObjectKey, key_of, name_of, uid_of
 from kajitori.kit.clock import within
-from kajitori.scheduler import claims
+from kajitori.scheduler.feasibility import claims
 from kajitori.scheduler.framework import Change, Cluster, Event, Filter, Handle, PreBind, Reserve, Unschedulable
-from kajitori.scheduler.node_table import Mask
+from kajitori.scheduler.model.node_table import Mask
+from kajitori.scheduler.model.pod_view import PodView
 from kajitori.scheduler.plugins.capacity import rows_with_space
 from kajitori.scheduler.plugins.node import rows_of_terms
 from kajitori.scheduler.plugins.volume_plans import VolumePlan, choices, hold, let_go, plan, rows_of_volume
-from kajitori.scheduler.pod_view import PodView
 
 NOT_WHERE_VOLUME_IS = "node(s) didn't match PersistentVolume's node affinity"
 NOTHING_TO_BIND = "node(s) didn't find available persistent volumes to bind"

@@ -7,10 +7,10 @@ from cryptography import x509
 
 from kajitori.apiserver.authn.rotation import STORE_AUTHORITY, Rotation
 from kajitori.app.commands.joining.keys_transfer import collect, install, seal, unseal
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord
-from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError
+from kajitori.credentials.prepare import prepare
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord
 
 RECORD = ClusterRecord(nodes=0, port=7443, store="etcd", apiserver=("--audit-log-path=",), disable=("dns",))
 NOW_S = 1_800_000_000.0

@@ -7,9 +7,9 @@ import pytest
 
 from kajitori.app.commands.joining import server_join
 from kajitori.app.commands.joining.keys_transfer import ServerKeys
-from kajitori.app.state.record import ClusterRecord, require_record
-from kajitori.app.wiring.prepare import prepare
 from kajitori.cli.interface import CommandError, JoinOptions
+from kajitori.credentials.prepare import prepare
+from kajitori.datadir.record import ClusterRecord, require_record
 
 TOKEN = "abcdef.0123456789abcdef"
 

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from kajitori.api.machines import MACHINE_IP, SERVES_INGRESS
+from kajitori.api.objects.machines import MACHINE_IP, SERVES_INGRESS
 from kajitori.network.envoy.control.peers import places_of
 
 

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from kajitori.api.ingresses import named_by
 from kajitori.api.meta import key_of
+from kajitori.api.objects.ingresses import named_by
 from kajitori.network.envoy.resources.listeners import ListenConfig
 from kajitori.network.envoy.resources.model import Lookup
 from kajitori.network.envoy.resources.settings import Settings

@@ -4,11 +4,11 @@ import ipaddress
 import re
 from urllib.parse import parse_qs
 
-from kajitori.api import urls
 from kajitori.api.cel.errors import EvaluationError
 from kajitori.api.cel.functions import Overload, member, plain
 from kajitori.api.cel.types import opaque
 from kajitori.api.cel.values import Opaque, bounded
+from kajitori.api.values import urls
 from kajitori.kit.addresses import Address
 
 Interface = ipaddress.IPv4Interface | ipaddress.IPv6Interface

@@ -3,12 +3,12 @@
 import re
 from functools import total_ordering
 
-from kajitori.api import quantity as quantities
 from kajitori.api.cel.errors import EvaluationError
 from kajitori.api.cel.functions import Overload, member, plain
 from kajitori.api.cel.regexes import compiled
 from kajitori.api.cel.types import opaque
 from kajitori.api.cel.values import INT_MAX, INT_MIN, Opaque, bounded
+from kajitori.api.values import quantity as quantities
 
 
 def _find(text: str, pattern: str) -> str:

@@ -8,10 +8,10 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TypeVar
 
-from kajitori.api.core import NODE
 from kajitori.api.errors import NotFound, StatusError
-from kajitori.api.machines import OF_FIRST_MACHINE
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import condition_is
+from kajitori.api.objects.machines import OF_FIRST_MACHINE
 from kajitori.app.commands.joining.cluster_contact import (
     ClusterFacts,
     bootstrap_client,
@@ -19,14 +19,14 @@ from kajitori.app.commands.joining.cluster_contact import (
     trusted_authority,
 )
 from kajitori.app.commands.preflight import check_start
-from kajitori.app.state.addresses import own_address, second_address
-from kajitori.app.state.cluster_network import cluster_network
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord
 from kajitori.app.wiring.version_skew import refuse_older_server
 from kajitori.cli.interface import CommandError, JoinOptions
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
+from kajitori.datadir.addresses import own_address, second_address
+from kajitori.datadir.cluster_network import cluster_network
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord
 from kajitori.kit.clock import Clock
 
 T = TypeVar("T")

@@ -12,16 +12,16 @@ import orjson
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
-from kajitori.api.core import CONFIG_MAP
 from kajitori.api.errors import Forbidden, NotFound, StatusError, Unauthorized
+from kajitori.api.kinds.core import CONFIG_MAP
 from kajitori.api.yaml_documents import load_yaml
-from kajitori.app.host.clock_skew import server_time_s
-from kajitori.app.state.addresses import address_of
 from kajitori.cli.interface import CommandError
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
 from kajitori.client.transport import TransportSettings
+from kajitori.datadir.addresses import address_of
+from kajitori.host.clock_skew import server_time_s
 from kajitori.kit.clock import Clock
 from kajitori.network.family import IPFamily, family_of
 

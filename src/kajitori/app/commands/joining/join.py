@@ -10,8 +10,6 @@ from contextlib import suppress
 from kajitori.api.errors import StatusError
 from kajitori.apiserver.authn.pki import Pair
 from kajitori.apiserver.authn.pki_files import read_pair
-from kajitori.app.certificates.machine_identity import Identity, write_identity
-from kajitori.app.certificates.node_certificates import CLIENT, SERVING, NodeIsAlive, Purpose, signed_pair
 from kajitori.app.commands.joining.admission import introduce
 from kajitori.app.commands.joining.cluster_contact import (
     key_hashes,
@@ -19,15 +17,17 @@ from kajitori.app.commands.joining.cluster_contact import (
 from kajitori.app.commands.start import start
 from kajitori.app.commands.up import up
 from kajitori.app.settings.secure_defaults import confined
-from kajitori.app.state import data_dir
-from kajitori.app.state.failure import about_file
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord, read_record, write_record
+from kajitori.certificates.machine_identity import Identity, write_identity
+from kajitori.certificates.node_certificates import CLIENT, SERVING, NodeIsAlive, Purpose, signed_pair
 from kajitori.cli.console import progress
 from kajitori.cli.interface import CommandError, JoinOptions, UpOptions
 from kajitori.client.http import HttpClient
 from kajitori.client.interface import Client, Disconnected
 from kajitori.client.kubeconfig import ClusterAccess
+from kajitori.datadir import data_dir
+from kajitori.datadir.failure import about_file
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord, read_record, write_record
 from kajitori.kit.clock import Clock, SystemClock
 
 DEATH_LIMIT_S, DEATH_LOOK_S = 90.0, 5.0

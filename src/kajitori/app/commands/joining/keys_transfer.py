@@ -18,18 +18,18 @@ import orjson
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from kajitori.api.core import SECRET
 from kajitori.api.errors import Forbidden, NotFound
+from kajitori.api.kinds.core import SECRET
+from kajitori.api.kinds.rbac import ROLE, ROLE_BINDING
 from kajitori.api.meta import Object, name_of, uid_of
-from kajitori.api.rbac import ROLE, ROLE_BINDING
 from kajitori.apiserver.authn.pki_files import write_secret
 from kajitori.apiserver.authn.rotation import SHARED_FILES
-from kajitori.app.etcd.member import CLIENT_PORT, known_members, member_address
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ETCD, ClusterRecord
 from kajitori.cli.interface import CommandError
 from kajitori.cli.options.cluster import Scope, in_scope
 from kajitori.client.interface import Client
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ETCD, ClusterRecord
+from kajitori.etcd.member import CLIENT_PORT, known_members, member_address
 from kajitori.kit.addresses import with_port
 
 NAMESPACE = "kube-system"

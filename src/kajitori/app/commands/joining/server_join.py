@@ -11,18 +11,18 @@ from kajitori.app.commands.joining.keys_transfer import ServerKeys, fetch, insta
 from kajitori.app.commands.joining.tokens import delete_token
 from kajitori.app.commands.preflight import check_start
 from kajitori.app.commands.start import start
-from kajitori.app.etcd.member import program
-from kajitori.app.etcd.membership import take_part
 from kajitori.app.settings.secure_defaults import confined
-from kajitori.app.state import data_dir
-from kajitori.app.state.failure import about_file
-from kajitori.app.state.known_servers import write_servers
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord, write_record
-from kajitori.app.wiring.prepare import forget_authorities, prepare
 from kajitori.app.wiring.version_skew import refuse_distant_server
 from kajitori.cli.interface import CommandError, JoinOptions
 from kajitori.client.interface import Client
+from kajitori.credentials.prepare import forget_authorities, prepare
+from kajitori.datadir import data_dir
+from kajitori.datadir.failure import about_file
+from kajitori.datadir.known_servers import write_servers
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord, write_record
+from kajitori.etcd.member import program
+from kajitori.etcd.membership import take_part
 from kajitori.kit.clock import SystemClock
 
 

@@ -8,19 +8,19 @@ import string
 import time
 from pathlib import Path
 
-from kajitori.api.core import SECRET
 from kajitori.api.errors import NotFound
+from kajitori.api.kinds.core import SECRET
 from kajitori.api.meta import Object
 from kajitori.api.times import timestamp
 from kajitori.app.commands.joining.cluster_contact import key_hashes
 from kajitori.app.commands.joining.keys_transfer import VALID_S, collect, offer, seal
-from kajitori.app.state.addresses import reached_at
-from kajitori.app.state.layout import Layout
-from kajitori.app.state.record import ClusterRecord, require_server
-from kajitori.app.wiring.administrator import ask
 from kajitori.cli.interface import CommandError
 from kajitori.cli.reports import JoinCommand, Token
 from kajitori.controllers.bootstrap_tokens import NAMESPACE, PREFIX, TYPE, expires_at_s, field_of, is_token
+from kajitori.credentials.administrator import ask
+from kajitori.datadir.addresses import reached_at
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.record import ClusterRecord, require_server
 
 GROUP = "system:bootstrappers:kubeadm:default-node-token"
 _LETTERS = string.ascii_lowercase + string.digits

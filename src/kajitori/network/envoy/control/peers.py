@@ -3,9 +3,9 @@
 from collections.abc import Callable, Iterable
 from ipaddress import ip_address
 
-from kajitori.api.core import NODE
-from kajitori.api.machines import SERVES_INGRESS
+from kajitori.api.kinds.core import NODE
 from kajitori.api.meta import Object, annotations_of, condition_is, is_deleting, name_of
+from kajitori.api.objects.machines import SERVES_INGRESS
 from kajitori.client.cache import Cache
 from kajitori.network.family import FAMILIES
 from kajitori.network.machines import confirmed_address_of

@@ -3,7 +3,7 @@
 import logging
 from collections.abc import Callable, Iterable
 
-from kajitori.api.core import SECRET
+from kajitori.api.kinds.core import SECRET
 from kajitori.api.meta import Object, ObjectKey
 from kajitori.client.cache import Cache, Informer
 from kajitori.network.envoy.resources.model import MISSING

@@ -66,7 +66,7 @@ def read_pair(secret: Object) -> tuple[bytes, bytes, frozenset[str]]:
     from cryptography import x509
     from cryptography.exceptions import UnsupportedAlgorithm
 
-    from kajitori.api.private_keys import public_key_of
+    from kajitori.api.values.private_keys import public_key_of
 
     data = secret.get("data") or {}
     try:

@@ -3,7 +3,7 @@
 from dataclasses import replace
 from urllib.parse import parse_qs
 
-from kajitori.api.ingresses import NGINX_PREFIX as PREFIX
+from kajitori.api.objects.ingresses import NGINX_PREFIX as PREFIX
 from kajitori.network.envoy.resources.settings import (
     BackendTls,
     BasicAuth,

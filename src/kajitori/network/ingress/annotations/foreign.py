@@ -4,7 +4,7 @@ restrict access."""
 import re
 from collections.abc import Container, Mapping
 
-from kajitori.api.ingresses import NGINX_PREFIX
+from kajitori.api.objects.ingresses import NGINX_PREFIX
 from kajitori.network.ingress.annotations import values as values
 
 TRAEFIK = "traefik.ingress.kubernetes.io/"

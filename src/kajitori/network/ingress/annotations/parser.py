@@ -7,7 +7,7 @@ restrict access and cannot be enforced, the Ingress is closed instead of being o
 from collections.abc import Mapping
 from dataclasses import replace
 
-from kajitori.api.ingresses import NGINX_PREFIX
+from kajitori.api.objects.ingresses import NGINX_PREFIX
 from kajitori.network.envoy.resources.settings import Canary, Cors, SessionAffinity, Settings, cookie_attributes
 from kajitori.network.ingress.annotations import values as values
 from kajitori.network.ingress.annotations.access import with_access

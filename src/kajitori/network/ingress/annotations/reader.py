@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TypeVar
 
-from kajitori.api.ingresses import NGINX_PREFIX as PREFIX
+from kajitori.api.objects.ingresses import NGINX_PREFIX as PREFIX
 from kajitori.network.ingress.annotations import values as values
 from kajitori.network.ingress.annotations.table import BY_NAME
 

@@ -1,1 +1,0 @@
-"""Checks of the code that no ready-made linter has; `./run lint` runs them."""

@@ -1,0 +1,1 @@
+"""The built-in kinds: one module for each API group, with one `Resource` for each kind."""

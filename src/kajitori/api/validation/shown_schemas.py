@@ -1,3 +1,0 @@
-"""Old import path of `kajitori.api.schema.shown`, for other programs."""
-
-from kajitori.api.schema.shown import *  # noqa: F403

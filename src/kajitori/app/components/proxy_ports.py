@@ -1,0 +1,37 @@
+"""Serves the health and metrics of a node's Service proxy, with kube-proxy's ports, paths and names, to everyone."""
+
+import asyncio
+
+from kajitori.client.http import HttpClient
+from kajitori.host.component_ports import PROXY_HEALTH_PORT, PROXY_METRICS_PORT
+from kajitori.kit import process_metrics
+from kajitori.kit.clock import Clock
+from kajitori.kit.exposition import Figures
+from kajitori.kit.health import Health
+from kajitori.kit.http_messages import Answer, Request
+from kajitori.kit.version import build_info
+from kajitori.network.proxy.proxy import Reports
+from kajitori.serving.port import StatusPort
+
+_THIS_MACHINE = "127.0.0.1"
+
+
+async def serve_health(reports: Reports, clock: Clock) -> None:
+    """Serve the health check by which load balancers find out whether this node forwards traffic."""
+    pages = {
+        "/healthz": reports.health.page(reports.figures.healthz, of_node=True),
+        "/livez": reports.health.page(reports.figures.livez, of_node=False),
+    }
+    port = StatusPort(clock, Health(), Figures(), pages=pages)
+    await asyncio.gather(*(port.run(family.every_address, PROXY_HEALTH_PORT) for family in reports.families))
+
+
+async def serve_figures(reports: Reports, client: HttpClient, clock: Clock) -> None:
+    figures = Figures()
+    figures.register(build_info(), *process_metrics.families(), *client.families())
+    reports.figures.register(figures)
+    await StatusPort(clock, Health(), figures, pages={"/proxyMode": _mode}).run(_THIS_MACHINE, PROXY_METRICS_PORT)
+
+
+async def _mode(_: Request) -> Answer:
+    return Answer(b"nftables", headers={"X-Content-Type-Options": "nosniff"})

@@ -1,1 +1,0 @@
-"""The former name of `test_cluster`, kept for the scripts that earlier versions of `kajitori envtest` wrote."""

@@ -1,0 +1,142 @@
+"""Tracks which other machines have adopted the cluster's new CAs.
+
+A server writes the fingerprint of the CAs into the annotation WANTED of their Nodes. A machine that sees
+another one than its own renews its certificates, and notes in FOLLOWED which CAs it uses.
+"""
+
+import asyncio
+import hashlib
+import os
+from collections.abc import Callable, Collection, Mapping
+from pathlib import Path
+
+from kajitori.api.errors import NotFound, StatusError
+from kajitori.api.kinds.core import NODE
+from kajitori.api.meta import Object, annotations_of, condition_is, name_of
+from kajitori.api.objects.machines import SIMULATED_PREFIX
+from kajitori.apiserver.authn.rotation import STORE_AUTHORITY
+from kajitori.client.cache import Cache
+from kajitori.client.interface import Client, Disconnected, WatchEventType
+from kajitori.datadir.layout import Layout
+from kajitori.datadir.locks import supervisor_of
+from kajitori.host.processes import RENEW_NOW, handles
+from kajitori.kit.clock import Clock
+
+WANTED, FOLLOWED = "kajitori.io/authorities-wanted", "kajitori.io/authorities"
+POLL_S = 1.0
+
+
+def fingerprint(pki: Path) -> str:
+    """The fingerprint of the CAs that a machine trusts."""
+    return fingerprint_of((pki / "ca.crt").read_bytes())
+
+
+def fingerprints(pki: Path) -> tuple[str, ...]:
+    """Those by which this machine counts as one that has followed. That of a server comes first, and covers the
+    CA of the embedded etcd too; servers of older versions know only the other one."""
+    common = fingerprint(pki)
+    try:
+        return fingerprint_of((pki / "ca.crt").read_bytes() + (pki / f"{STORE_AUTHORITY}.crt").read_bytes()), common
+    except FileNotFoundError:
+        return (common,)
+
+
+def fingerprint_of(authorities: bytes) -> str:
+    """It depends on their order, because the first one signs."""
+    return hashlib.sha256(authorities).hexdigest()[:16]
+
+
+async def annotate(client: Client, node: str, annotation: str, value: str | None) -> None:
+    """None removes the annotation. Raises StatusError, Disconnected."""
+    await client.patch(NODE, node, {"metadata": {"annotations": {annotation: value}}})
+
+
+async def wanted_of(client: Client, node: str) -> str:
+    """The fingerprint that a server wants of a node; empty without one. Raises StatusError, Disconnected."""
+    try:
+        return annotations_of(await client.get(NODE, node)).get(WANTED, "")
+    except NotFound:
+        return ""
+
+
+async def lead(client: Client, nodes: Collection[str]) -> None:
+    """This machine, which has these nodes, is about to change its CAs. It would take the change back if it
+    still followed what another server wanted earlier. Raises StatusError, Disconnected."""
+    for node in nodes:
+        if await wanted_of(client, node):
+            await client.patch(NODE, node, {"metadata": {"annotations": {WANTED: None, FOLLOWED: None}}})
+
+
+async def follow_servers(cache: Cache, layout: Layout, node: str) -> None:
+    """Let the supervisor renew the certificates of this machine whenever a server wants other CAs."""
+    told = ""
+
+    def on_change(_kind: WatchEventType, found: Object, _old: Object | None) -> None:
+        nonlocal told
+        annotations, supervisor = annotations_of(found), supervisor_of(layout)
+        wanted = annotations.get(WANTED, "")
+        # A machine that has the CAs already, because it led an earlier attempt, still has to say so.
+        if wanted in ("", told, annotations.get(FOLLOWED)):
+            return
+        if supervisor and handles(supervisor, RENEW_NOW):
+            told = wanted
+            os.kill(supervisor, RENEW_NOW)
+
+    unsubscribe = cache.informer(NODE, field_selector=f"metadata.name={node}").subscribe(on_change)
+    try:
+        await asyncio.Event().wait()
+    finally:
+        unsubscribe()
+
+
+class Followers:
+    """The nodes of other machines. `without` are names of nodes that need not follow; `tell` shows progress."""
+
+    def __init__(self, client: Client, clock: Clock, without: Collection[str], tell: Callable[[str], None]) -> None:
+        self._client = client
+        self._clock = clock
+        self._without = without
+        self._tell = tell
+
+    async def follow(self, pki: Path, servers: Collection[str] = ()) -> None:
+        """Return when each of them uses the CAs in `pki`, however long that takes. `servers` are the nodes that
+        have a member of the cluster's etcd."""
+        told = ""
+        of_servers, common = fingerprints(pki)[0], fingerprint(pki)
+        while True:
+            try:
+                waiting = await self._waiting(dict.fromkeys(servers, of_servers), common)
+            except (StatusError, Disconnected) as error:  # the API server is about to use other certificates itself
+                waiting = [f"the API server ({error})"]
+            if not waiting:
+                return
+            if (now := f"waiting for {', '.join(waiting)}") != told:
+                self._tell(now)
+                told = now
+            await self._clock.sleep(POLL_S)
+
+    async def _waiting(self, servers: Mapping[str, str], common: str) -> list[str]:
+        """The nodes that do not have the new CAs yet; each is notified. Servers are notified one at a time, because
+        their etcd members restart."""
+        found, server_told = [], False
+        for node in (await self._client.list(NODE)).items:
+            name, followed = name_of(node), annotations_of(node).get(FOLLOWED)
+            wanted = servers.get(name, common)
+            if name in self._without or name.startswith(SIMULATED_PREFIX) or followed == wanted:
+                continue
+            if annotations_of(node).get(WANTED) != wanted and not (name in servers and server_told):
+                try:
+                    await annotate(self._client, name, WANTED, wanted)
+                except NotFound:
+                    continue
+            server_told = server_told or name in servers
+            found.append(_described(node, is_old=name in servers and followed == common))
+        return found
+
+
+def _described(node: Object, *, is_old: bool) -> str:
+    if is_old:
+        return f"{name_of(node)}, which has an older version of Kajitori: upgrade it"
+    if condition_is(node, "Ready"):
+        return name_of(node)
+    return f"{name_of(node)}, which is not Ready: start it, or pass `--without {name_of(node)}` and join it again later"

@@ -1,0 +1,1 @@
+"""The certificates and kubeconfigs that identify the components, and the API clients that use them."""

@@ -1,0 +1,101 @@
+"""Prepares an image archive for containerd: decompresses it, and leaves out the layers that a node already has."""
+
+import bz2
+import gzip
+import lzma
+import os
+import shutil
+import subprocess
+import sys
+import tarfile
+import tempfile
+import zlib
+from collections.abc import Callable, Collection
+from contextlib import ExitStack
+from pathlib import Path
+from typing import IO, Any
+
+from kajitori.cli.interface import CommandError
+from kajitori.datadir.failure import about_file
+from kajitori.kit.distribution import install_command
+
+STANDARD_INPUT = Path("-")
+SKIPPED_BYTES_MIN = 1 << 20
+"""Smaller blobs, such as manifests, are always sent."""
+_ZSTD = b"\x28\xb5\x2f\xfd"
+_DECOMPRESSORS: dict[bytes, Callable[[IO[bytes]], Any]] = {
+    b"\x1f\x8b": gzip.open,
+    b"BZh": bz2.open,
+    b"\xfd7zXZ\x00": lzma.open,
+}
+
+
+def shown(archive: Path) -> str:
+    return "standard input" if archive == STANDARD_INPUT else str(archive)
+
+
+def plain_tar(archive: Path, directory: Path, stack: ExitStack) -> Path:
+    """A path at which this process can open the uncompressed archive once per node. Copies go into `directory`."""
+
+    def temporary() -> IO[bytes]:
+        return stack.enter_context(tempfile.TemporaryFile(dir=directory))
+
+    try:
+        source: IO[bytes] = sys.stdin.buffer if archive == STANDARD_INPUT else stack.enter_context(archive.open("rb"))
+        if source.isatty():
+            raise CommandError(f"{shown(archive)} is a terminal: use `docker save IMAGE | kajitori image load -`")
+        if not source.seekable():
+            source = _copied(source, temporary())
+        head = os.pread(source.fileno(), 8, 0)
+        if not head:
+            raise CommandError(f"{shown(archive)} is empty: check the command that was to write the archive")
+        if head.startswith(_ZSTD):
+            source = _unzstd(archive, source, temporary())
+        elif opener := next((opener for magic, opener in _DECOMPRESSORS.items() if head.startswith(magic)), None):
+            source = _copied(opener(source), temporary())
+    except (EOFError, gzip.BadGzipFile, lzma.LZMAError, zlib.error) as error:
+        raise CommandError(f"{shown(archive)} cannot be decompressed ({error}): save the image again") from error
+    except OSError as error:
+        raise CommandError(about_file(error, archive)) from error
+    return Path(f"/proc/self/fd/{source.fileno()}")
+
+
+def _copied(source: IO[bytes], copy: IO[bytes]) -> IO[bytes]:
+    shutil.copyfileobj(source, copy)
+    copy.flush()
+    copy.seek(0)
+    return copy
+
+
+def _unzstd(archive: Path, source: IO[bytes], copy: IO[bytes]) -> IO[bytes]:
+    if shutil.which("zstd") is None:
+        raise CommandError(f"{shown(archive)} is compressed with zstd, which is missing: {install_command('zstd')}")
+    done = subprocess.run(("zstd", "-dc"), stdin=source, stdout=copy, stderr=subprocess.PIPE, text=True, check=False)
+    if done.returncode:
+        raise EOFError(done.stderr.strip())
+    return copy
+
+
+def write_missing(archive: Path, present: Collection[str], output: IO[bytes]) -> int:
+    """Copy an OCI archive without the layers whose digests are `present`, and return how many were left out.
+
+    With 0, nothing was written: the archive has no such layer, or is not an OCI archive.
+    """
+    try:
+        with tarfile.open(archive, "r:") as source:
+            members = source.getmembers()
+            if "oci-layout" not in {os.path.normpath(member.name) for member in members}:
+                return 0
+            kept = [one for one in members if one.size < SKIPPED_BYTES_MIN or _digest(one.name) not in present]
+            if len(kept) < len(members):
+                with tarfile.open(fileobj=output, mode="w") as copy:
+                    for member in kept:
+                        copy.addfile(member, source.extractfile(member) if member.isfile() else None)
+                output.flush()
+            return len(members) - len(kept)
+    except tarfile.TarError:
+        return 0  # containerd reports what is wrong with it
+
+
+def _digest(name: str) -> str:
+    return os.path.normpath(name).removeprefix("blobs/").replace("/", ":")

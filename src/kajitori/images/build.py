@@ -1,0 +1,132 @@
+"""`kajitori image build` makes one layer of packages (cached, and shared between images), and one of files."""
+
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterable, Sequence
+from itertools import takewhile
+from pathlib import Path
+
+from kajitori.cli.console import progress, warn
+from kajitori.cli.interface import CommandError
+from kajitori.images.cache import cache_folder, mark_used, trim
+from kajitori.images.files import write_files_layer
+from kajitori.images.mirrors import host_sources, keyring_options
+from kajitori.images.oci import Layer, write_archive
+from kajitori.images.spec import ImageDefinition, read_definition
+
+# Files that no container reads, and leftovers of the build.
+_LEFT_OUT = ("/usr/share/doc/*", "/usr/share/man/*", "/usr/share/locale/*", "/usr/share/info/*")
+
+
+def build_image(definition_path: Path, output: Path | None) -> Path:
+    """Build the archive and return its path; without any change in definition and files, the old one is returned."""
+    definition = read_definition(definition_path)
+    _warn(str(definition_path), definition.warnings)
+    cache = cache_folder()
+    cache.mkdir(parents=True, exist_ok=True)
+    built = cache / f"{definition.digest}.oci.tar"
+    if not built.exists():
+        began = time.monotonic()
+        _build(definition, cache, built)
+        progress(f"built {definition.name} in {time.monotonic() - began:.0f} s")
+        trim(cache)
+    mark_used(built)
+    if output is None:
+        return built
+    shutil.copyfile(built, output)
+    return output
+
+
+def _warn(subject: str, warnings: Iterable[str]) -> None:
+    for warning in warnings:
+        warn(f"{subject}: {warning}")
+
+
+def _build(definition: ImageDefinition, cache: Path, built: Path) -> None:
+    with tempfile.TemporaryDirectory(dir=cache) as scratch:
+        packages = _packages_layer(definition, cache) if definition.packages else None
+        layers = [Layer.of(packages)] if packages else []
+        if definition.files:
+            files = Path(scratch) / "files.tar"
+            _warn(definition.name, write_files_layer(definition.files, packages, files))
+            layers.append(Layer.of(files))
+        if not layers:
+            raise CommandError(f"image {definition.name} is empty: give it `packages` or [files]")
+        write_archive(built, definition.name, layers, definition.config())
+
+
+def _packages_layer(definition: ImageDefinition, cache: Path) -> Path:
+    layer = cache / f"packages-{definition.packages_digest}.tar"
+    if layer.exists():
+        mark_used(layer)
+        return layer
+    if shutil.which("mmdebstrap") is None:
+        raise CommandError("mmdebstrap, which builds images, is missing: apt-get install mmdebstrap")
+    progress(f"building {definition.name}: {' '.join(definition.packages)} (about half a minute, once)")
+    staged = layer.with_suffix(f".{os.getpid()}.tar")
+    command = [
+        "mmdebstrap",
+        "--skip=cleanup/run",  # packages such as PostgreSQL need their directories there
+        "--variant=essential",
+        *keyring_options(definition.suite),
+        f"--include={','.join(definition.packages)}",
+        *(f"--dpkgopt=path-exclude={pattern}" for pattern in _LEFT_OUT),
+        "--dpkgopt=path-include=/usr/share/man/man[0-9]",  # Java and others fail if they cannot put links there
+        *(f"--customize-hook={_hook(number, line)}" for number, line in enumerate(definition.run)),
+        definition.suite,
+        str(staged),
+    ]
+    sources = host_sources(definition.suite)
+    result = subprocess.run([*command, *sources], capture_output=True, text=True, check=False)
+    if result.returncode and sources and _RUNNING not in result.stderr and _NO_SUITE.search(result.stderr):
+        progress(f"the host's mirror does not provide {definition.suite}; using Debian's default mirror")
+        result = subprocess.run(command, capture_output=True, text=True, check=False)
+    if result.returncode:
+        staged.unlink(missing_ok=True)
+        raise CommandError(_failure(definition, result.stderr))
+    staged.rename(layer)
+    return layer
+
+
+_RUNNING = "kajitori runs line "
+"""Printed before each line of `run`, so that a failure can be matched to its line and output."""
+PRINTED_LINES_MAX = 10
+_NO_SUITE = re.compile("does not have a Release file|Failed to fetch")
+_NO_KEY = re.compile("NO_PUBKEY|Missing key")
+
+
+def _hook(number: int, line: str) -> str:
+    return f'echo "{_RUNNING}{number}" >&2; chroot "$1" sh -c {shlex.quote(line)} >&2'
+
+
+def _failure(definition: ImageDefinition, printed: str) -> str:
+    """An error message made from mmdebstrap's output."""
+    lines = [line for line in printed.splitlines() if line.strip()]
+    why = [line for line in lines if line.startswith("E:")] or lines[-1:]
+    begun = [index for index, line in enumerate(lines) if line.startswith(_RUNNING)]
+    if not begun and _NO_KEY.search(printed):
+        return (
+            f"the signature of {definition.suite} cannot be verified, because the host lacks its archive keys: install "
+            "or upgrade the keyring (apt-get install debian-archive-keyring; on Fedora, dnf install debian-keyring)"
+        )
+    if not begun:
+        details = "".join(f"\n  {line}" for line in _package_errors(lines)) or f" {'; '.join(why)}"
+        return f"mmdebstrap could not install {' '.join(definition.packages)}:{details}"
+    command = definition.run[int(lines[begun[-1]].removeprefix(_RUNNING))]
+    said = [line for line in lines[begun[-1] + 1 :] if not line.startswith(("E:", "I:", "W:"))][-PRINTED_LINES_MAX:]
+    return f"image {definition.name}: `{command}` of `run` failed: {'; '.join(said) or 'it printed nothing'}"
+
+
+def _package_errors(lines: Sequence[str]) -> Sequence[str]:
+    """The first error of dpkg with the output of the package's script before it, or apt's list of conflicts."""
+    for index, line in enumerate(lines):
+        if line.startswith(("dpkg: error", "dpkg: unrecoverable")):
+            return lines[max(0, index - PRINTED_LINES_MAX) : index + 2]
+        if "have unmet dependencies" in line:
+            return list(takewhile(lambda each: not each.startswith("E:"), lines[index : index + PRINTED_LINES_MAX]))
+    return ()

@@ -1,0 +1,38 @@
+"""`kajitori image build` chooses the builder by its argument, and loads the result if asked."""
+
+import contextlib
+import shutil
+from pathlib import Path
+
+from kajitori.cli.interface import CommandError, DockerfileOptions
+from kajitori.datadir.layout import Layout
+from kajitori.images.load import load_images, nodes_to_load_into
+from kajitori.images.node_images import NodeImages, local_nodes
+
+
+def build(data_dir: Path, source: Path, options: DockerfileOptions, output: Path | None, *, load: bool) -> Path:
+    """Returns the path of the archive. Raises CommandError."""
+    if load:
+        nodes_to_load_into(data_dir)
+    if source.is_dir():
+        from kajitori.images.dockerfile_build import build_dockerfile
+
+        archive = build_dockerfile(source, options, _first_node(data_dir))
+        if output is not None:
+            archive = Path(shutil.copyfile(archive, output))
+    elif options != DockerfileOptions(builder=options.builder):
+        raise CommandError(f"these options need the directory of a Dockerfile, but {source} is a file")
+    else:
+        from kajitori.images.build import build_image
+
+        archive = build_image(source, output)
+    if load:
+        load_images(data_dir, [archive])
+    return archive
+
+
+def _first_node(data_dir: Path) -> NodeImages | None:
+    """A build also works without a cluster, or without access to it."""
+    with contextlib.suppress(CommandError, PermissionError):
+        return next((node for node in local_nodes(Layout(data_dir)) if node.socket.exists()), None)
+    return None

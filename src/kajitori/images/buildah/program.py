@@ -1,0 +1,140 @@
+"""Runs buildah with a storage of Kajitori's own, apart from the user's Podman images."""
+
+import fcntl
+import glob
+import json
+import os
+import re
+import resource
+import shutil
+import subprocess
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+
+from kajitori.api.meta import Object
+from kajitori.cli.console import progress
+from kajitori.cli.interface import CommandError
+from kajitori.images.cache import KEPT_BYTES_MAX
+from kajitori.images.dockerfile.features import dotted
+from kajitori.images.dockerfile.steps import Image
+from kajitori.kit.distribution import install_command
+
+VERSION_MIN = (1, 27)
+"""The first version with `--build-context`."""
+_LINE_BYTES_MAX = 1 << 20
+_EXISTING = """
+import glob, os, sys
+os.chroot(os.environ["ROOT"])
+for pattern in sys.argv[1:]:
+    paths = glob.glob(pattern, include_hidden=True)
+    print("none" if not paths else "directory" if os.path.isdir(paths[0]) else "file")
+"""
+
+
+class Buildah:
+    """All methods raise CommandError."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self._command = ("buildah", f"--root={directory / 'storage'}", f"--runroot={directory / 'run'}")
+        if shutil.which("buildah") is None:
+            raise CommandError(f"buildah, which builds Dockerfiles, is missing: {install_command('buildah')}")
+        found = re.search(r"(\d+)\.(\d+)", self.run("--version"))
+        self.version = (int(found[1]), int(found[2])) if found else (0, 0)
+        if self.version < VERSION_MIN:
+            raise CommandError(f"buildah {dotted(self.version)} is too old: install {dotted(VERSION_MIN)} or newer")
+
+    def run(self, *arguments: str) -> str:
+        done = subprocess.run((*self._command, *arguments), capture_output=True, text=True, check=False)
+        if done.returncode:
+            raise CommandError(f"buildah {arguments[0]} failed: {' '.join(done.stderr.split())}")
+        return done.stdout.strip()
+
+    def build(self, context: Path, options: Sequence[str], show: Callable[[bytes], None]) -> bool:
+        """Returns whether the build succeeded. `show` gets each line of its output."""
+        # The host's network needs no CNI configuration or firewall rules.
+        fixed = ("--layers", "--format=docker", "--network=host", "--force-rm", "--pull=never", *_limits())
+        command = (*self._command, "build", *fixed, *options, str(context))
+        with subprocess.Popen(
+            command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+        ) as build:
+            assert build.stdout is not None
+            while line := build.stdout.readline(_LINE_BYTES_MAX):
+                show(line)
+        return build.returncode == 0
+
+    def pull(self, *arguments: str) -> str:
+        """Returns the image's ID."""
+        return self.run("pull", "--quiet", "--policy=always", *arguments).removeprefix("sha256:")
+
+    def image(self, name: str) -> Image | None:
+        """The image with this name or ID."""
+        try:
+            found = json.loads(self.run("inspect", "--type=image", name))
+        except CommandError:
+            return None
+        return Image(found["FromImageID"], json.loads(found["Config"]))
+
+    @contextmanager
+    def container(self, image_id: str) -> Iterator[str]:
+        name = self.run("from", "--quiet", "--pull=never", image_id)
+        try:
+            yield name
+        finally:
+            self.run("rm", name)
+
+    def existing_paths(self, image_id: str, paths: Sequence[str], *, wildcards: bool = False) -> dict[str, bool]:
+        """Those of the absolute paths that the image has, and whether each is a directory. The `wildcards` are Go's."""
+        patterns = [_python_pattern(path) if wildcards else glob.escape(path) for path in paths]
+        with self.container(image_id) as name:
+            check = (sys.executable, "-I", "-S", "-c", _EXISTING, *patterns)
+            if os.geteuid():
+                found = self.run("unshare", f"--mount=ROOT={name}", "--", *check)
+            else:
+                found = subprocess.check_output(check, env=os.environ | {"ROOT": self.run("mount", name)}, text=True)
+        return {path: kind == "directory" for path, kind in zip(paths, found.split(), strict=True) if kind != "none"}
+
+    def diff_ids(self, image_id: str) -> list[str]:
+        """The digests of an image's uncompressed layers."""
+        return json.loads(self.run("inspect", "--type=image", image_id))["OCIv1"]["rootfs"].get("diff_ids") or []
+
+    def layer_sizes(self) -> dict[str, int]:
+        """Uncompressed bytes, by the digests of `diff_ids`."""
+        return {layer.get("diff-digest", ""): layer.get("diff-size", 0) for layer in self._layers()}
+
+    def _layers(self) -> Iterator[Object]:
+        for table in (self.directory / "storage").glob("*-layers/layers.json"):
+            yield from json.loads(table.read_text())
+
+    @contextmanager
+    def exclusively(self) -> Iterator[None]:
+        """One build at a time, because a build may empty the cache or replace a base image."""
+        with (self.directory / "lock").open("w") as lock:
+            try:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                progress("waiting for another `kajitori image build`")
+                fcntl.flock(lock, fcntl.LOCK_EX)
+            yield
+
+    def trim(self) -> None:
+        """Empty the layer cache when it exceeds its limit."""
+        if sum(layer.get("diff-size", 0) for layer in self._layers()) > KEPT_BYTES_MAX:
+            progress(f"the build cache exceeds {KEPT_BYTES_MAX >> 30} GiB and is emptied")
+            self.run("rmi", "--all", "--force")
+
+
+def _python_pattern(pattern: str) -> str:
+    return re.sub(r"\\(.)|\[\^", lambda found: glob.escape(found[1]) if found[1] else "[!", pattern)
+
+
+def _limits() -> Iterator[str]:
+    """`RUN` gets the current limits, because raising one fails without CAP_SYS_RESOURCE."""
+    files, processes = (resource.getrlimit(kind)[1] for kind in (resource.RLIMIT_NOFILE, resource.RLIMIT_NPROC))
+    # buildah lowers its own limit of processes to pid_max.
+    pid_max = int(Path("/proc/sys/kernel/pid_max").read_text())
+    processes = pid_max if processes == resource.RLIM_INFINITY else min(processes, pid_max)
+    yield f"--ulimit=nofile={files}:{files}"
+    yield f"--ulimit=nproc={processes}:{processes}"

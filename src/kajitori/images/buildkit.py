@@ -1,0 +1,192 @@
+"""Builds a Dockerfile with BuildKit, through `buildctl` or `docker buildx`. BuildKit reads the files unchanged."""
+
+import contextlib
+import hashlib
+import json
+import re
+import subprocess
+import sys
+import tarfile
+import tempfile
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from kajitori.cli.console import warn
+from kajitori.cli.interface import CommandError
+from kajitori.images.build_request import BuildRequest
+from kajitori.images.buildah.registries import hosts_directory
+from kajitori.images.local_images import LocalImages
+from kajitori.images.oci import canonical_name
+from kajitori.images.oci_layout import ImageLayout, unpack
+from kajitori.images.platforms import Platform
+from kajitori.kubelet.runtime.containerd_config import OWN_RUNTIME
+from kajitori.kubelet.runtime.host_containerd import HOST_CONFIG, read_host_containerd
+
+PROBE_LIMIT_S = 10
+
+
+class Unusable(Exception):
+    """A builder's client is installed, but cannot build. The message says why."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Job:
+    request: BuildRequest
+    dockerfile: Path
+    """A copy, with the ignore file beside it."""
+    bases: dict[str, ImageLayout]
+    """Local images, by the names of the build contexts that supply them."""
+    output: Path
+
+
+class _BuildKit:
+    name: str
+
+    def build(self, request: BuildRequest, local: LocalImages, archive: Path) -> None:
+        """Raises CommandError and OSError."""
+        with tempfile.TemporaryDirectory(dir=archive.parent) as name:
+            directory = Path(name)
+            dockerfile = _copy_dockerfile(request, directory / "dockerfile")
+            job = _Job(request, dockerfile, dict(_bases(request, local)), directory / "image.tar")
+            for command in self._commands(job):
+                sys.stderr.flush()
+                if subprocess.run(command, stdin=subprocess.DEVNULL, stdout=2, check=False).returncode:
+                    raise CommandError(f"the build of {request.context} failed: see BuildKit's message above")
+            layout = unpack(job.output, request.platform or Platform.of_host(), directory / "layout")
+            layout.write_archive(archive, request.tags)
+
+    def _commands(self, job: _Job) -> Iterator[Sequence[str]]:
+        raise NotImplementedError
+
+
+class Buildctl(_BuildKit):
+    """Uses the daemon of BUILDKIT_HOST."""
+
+    name = "BuildKit (buildctl)"
+
+    def __init__(self) -> None:
+        """Raises Unusable."""
+        _probe("buildctl", "debug", "workers")
+
+    def _commands(self, job: _Job) -> Iterator[Sequence[str]]:
+        request = job.request
+        options = {"filename": job.dockerfile.name, "target": request.target, "platform": request.platform}
+        flags = [f"--opt={name}={value}" for name, value in options.items() if value]
+        flags += (f"--opt=build-arg:{name}={value}" for name, value in request.build_args.items())
+        for number, (name, layout) in enumerate(job.bases.items()):
+            flags.append(f"--oci-layout=base{number}={layout.directory}")
+            flags.append(f"--opt=context:{name}=oci-layout://base{number}@{layout.manifest_digest}")
+        directories = (f"--local=context={request.context}", f"--local=dockerfile={job.dockerfile.parent}")
+        yield (
+            "buildctl",
+            "build",
+            "--frontend=dockerfile.v0",
+            *directories,
+            *flags,
+            *_common_flags(request),
+            _output(job),
+        )
+
+
+class Buildx(_BuildKit):
+    """Uses Docker's current builder."""
+
+    name = "BuildKit (docker buildx)"
+
+    def __init__(self) -> None:
+        """Raises Unusable."""
+        _probe("docker", "buildx", "version")
+        report = _probe("docker", "buildx", "inspect")
+        # The command succeeds even if it cannot reach the builder.
+        if error := re.search(r"^Error:\s*(.*)", report, re.MULTILINE):
+            raise Unusable(error[1])
+        if not re.search(r"^Status:\s*running", report, re.MULTILINE):
+            raise Unusable("its builder is not running (`docker buildx inspect --bootstrap` starts it)")
+        self._is_engine = re.search(r"^Driver:\s*docker$", report, re.MULTILINE) is not None
+
+    def _commands(self, job: _Job) -> Iterator[Sequence[str]]:
+        request = job.request
+        options = {"file": job.dockerfile, "target": request.target, "platform": request.platform or Platform.of_host()}
+        flags = [f"--{name}={value}" for name, value in options.items() if value]
+        flags += (f"--build-arg={name}={value}" for name, value in request.build_args.items())
+        for name, base in job.bases.items():
+            source = f"oci-layout://{base.directory}@{base.manifest_digest}"
+            if self._is_engine:  # with its classic image store, it cannot read a layout
+                copy = f"kajitori.invalid/base:{hashlib.sha256(name.encode()).hexdigest()[:32]}"
+                source = f"docker-image://{copy}"
+                yield from _load_into_engine(base, copy, job.output.with_name("base.tar"))
+            flags.append(f"--build-context={name}={source}")
+        build = ("docker", "buildx", "build", *flags, *_common_flags(request))
+        if self._is_engine:  # Docker Engine's own builder cannot always write an archive
+            yield (*build, *(f"--tag={tag}" for tag in request.tags), "--load", str(request.context.absolute()))
+            yield ("docker", "save", f"--output={job.output}", request.tags[0])
+        else:
+            yield (*build, _output(job), str(request.context.absolute()))
+
+
+def _load_into_engine(base: ImageLayout, name: str, archive: Path) -> Iterator[Sequence[str]]:
+    """The command that gives Docker Engine the image under this name, unless it already has it."""
+    with contextlib.suppress(Unusable):
+        known = _probe("docker", "image", "inspect", "--format={{.Id}}", name).strip()
+        if known in (f"sha256:{base.image_id}", base.manifest_digest):
+            return
+    base.write_archive(archive, [name])
+    layers = [f"blobs/sha256/{layer.digest}" for layer in base.layers]
+    listing = archive.with_name("manifest.json")
+    listing.write_text(json.dumps([{"Config": f"blobs/sha256/{base.image_id}", "RepoTags": [name], "Layers": layers}]))
+    with tarfile.open(archive, "a") as files:
+        files.add(listing, listing.name)
+    yield ("docker", "load", "--quiet", f"--input={archive}")
+
+
+def _probe(*command: str) -> str:
+    try:
+        done = subprocess.run(
+            command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PROBE_LIMIT_S, check=False
+        )
+    except subprocess.TimeoutExpired:
+        raise Unusable(f"`{' '.join(command)}` did not respond within {PROBE_LIMIT_S} s") from None
+    except OSError as error:
+        raise Unusable(f"{command[0]} cannot be run: {error.strerror}") from None
+    if done.returncode:
+        raise Unusable(next(iter(done.stderr.strip().splitlines()), f"`{' '.join(command)}` failed"))
+    return done.stdout
+
+
+def _output(job: _Job) -> str:
+    """The value is a line of CSV."""
+    destination = str(job.output).replace('"', '""')
+    return f'--output=type=oci,compression=uncompressed,"dest={destination}"'
+
+
+def _common_flags(request: BuildRequest) -> list[str]:
+    uses_host = any("host" in each.values("network") for each in request.outline.dockerfile.instructions)
+    switches = {"--no-cache": request.no_cache, "--allow=network.host": uses_host}
+    return [*(f"--secret={secret}" for secret in request.secrets), *(flag for flag, on in switches.items() if on)]
+
+
+def _copy_dockerfile(request: BuildRequest, directory: Path) -> Path:
+    """BuildKit does not know Podman's names for the ignore file, so it gets the file as that of this Dockerfile."""
+    directory.mkdir()
+    dockerfile = directory / request.outline.dockerfile.path.name
+    dockerfile.write_bytes(request.text.encode(errors="surrogateescape"))
+    if request.ignore_file:
+        dockerfile.with_name(f"{dockerfile.name}.dockerignore").write_bytes(request.ignore_file.read_bytes() + b"\n#\n")
+    return dockerfile
+
+
+def _bases(request: BuildRequest, local: LocalImages) -> Iterator[tuple[str, ImageLayout]]:
+    settings = read_host_containerd(HOST_CONFIG, OWN_RUNTIME).registry
+    for name in dict.fromkeys(map(canonical_name, request.outline.images())):
+        context = name.removeprefix("docker.io/library/").removeprefix("docker.io/").removesuffix(":latest")
+        if (layout := local.find(name, request.platform or Platform.of_host())) is None:
+            if directory := hosts_directory(name.partition("/")[0], settings):
+                warn(f"BuildKit pulls {name} without the settings in {directory}: `--builder buildah` uses them")
+        elif request.outline.index_of(context) is not None:
+            raise CommandError(
+                f"BuildKit would replace the stage {context} with the local image {name}: "
+                "rename the stage, or use `--builder buildah`"
+            )
+        else:
+            yield context, layout

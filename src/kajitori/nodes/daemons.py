@@ -1,0 +1,27 @@
+"""Locates a node's containerd and Envoy, which outlive its agent, without importing the kubelet or the Ingress."""
+
+from pathlib import Path
+
+from kajitori.datadir.layout import Layout
+from kajitori.host.doctor import CNI_FOLDERS, cni_folder
+from kajitori.kubelet.runtime.containerd_config import ContainerdConfig
+from kajitori.network.envoy.process.pid_record import read_record
+
+
+def containerd_config(layout: Layout, node: str) -> ContainerdConfig:
+    paths = layout.node(node)
+    return ContainerdConfig(
+        root=paths.root / "containerd",
+        state=paths.runtime,
+        cni_conf_dir=paths.root / "cni",
+        cni_bin_dir=cni_folder() or CNI_FOLDERS[0],
+    )
+
+
+def ingress_directory(layout: Layout, node: str) -> Path:
+    return layout.node(node).root / "ingress"
+
+
+def envoy_runs(layout: Layout, node: str) -> bool:
+    """Whether an Envoy that an earlier agent started is still running."""
+    return bool(read_record(ingress_directory(layout, node))[0])

@@ -1,0 +1,1 @@
+"""Responses to `kajitori why`, and the dump of the state."""

@@ -1,0 +1,150 @@
+"""Finds the nodes that come closest to fitting an unschedulable pod, and the smallest change that would make it fit."""
+
+from collections.abc import Iterator
+
+import numpy as np
+
+from kajitori.api.meta import Object
+from kajitori.api.objects.pods import host_ports_clash
+from kajitori.api.selectors import node_selector_requirement
+from kajitori.api.values import quantity
+from kajitori.scheduler.decide import Profile
+from kajitori.scheduler.feasibility.filtering import nominated_before, placed
+from kajitori.scheduler.feasibility.resource_fit import ResourceFilter
+from kajitori.scheduler.framework import Cluster, Filter, Unschedulable
+from kajitori.scheduler.model.node_table import NodeTable
+from kajitori.scheduler.model.pod_view import PodView
+from kajitori.scheduler.plugins.features import NodeDeclaredFeatures, missing_features
+from kajitori.scheduler.plugins.node import NodeAffinity, NodeUnschedulable
+from kajitori.scheduler.plugins.ports import NodePorts
+from kajitori.scheduler.plugins.taints import TaintToleration
+
+NEAR_MISSES_MAX = 3
+_OBSTACLES_MAX = 10
+_CORDON = "node.kubernetes.io/unschedulable"
+_FIXES = {
+    "PodTopologySpread": "raise maxSkew, use whenUnsatisfiable: ScheduleAnyway, or add a node to another domain",
+    "InterPodAffinity": "make the pod affinity or anti-affinity rule preferred instead of required, or add a node",
+    "VolumeBinding": "provide a PersistentVolume or a StorageClass that this node can use",
+    "VolumeZone": "add a node in the volume's zone",
+    "VolumeRestrictions": "wait until the other pod releases the volume, or use another volume",
+    "NodeVolumeLimits": "move a pod with volumes off the node, or add a node",
+    "DynamicResources": "free a matching device, or relax the claim's requests; see `kubectl get resourceslices`",
+}
+
+Obstacle = tuple[str, str]
+"""The problem of a node, such as "lacks 250m CPU", and its fix."""
+
+
+def near_misses(pod: PodView, profile: Profile, cluster: Cluster) -> list[Object]:
+    """The closest nodes, each with all its obstacles. Empty if a filter rejects the pod for all nodes."""
+    nodes = cluster.nodes
+    try:
+        distance = _distance(pod, profile, cluster)
+    except Unschedulable:
+        return []
+    found = []
+    for row in np.argsort(distance, kind="stable")[: min(NEAR_MISSES_MAX, len(nodes))].tolist():
+        node = nodes.names[row]
+        with placed(nominated := nominated_before(pod, node, cluster), node, cluster):
+            obstacles = [
+                {"plugin": plugin.name, "problem": problem, "fix": fix}
+                for plugin, reasons in profile.filtering.rejecting(pod, row, cluster)
+                for problem, fix in _described(plugin, pod, row, nodes, list(reasons))
+            ]
+        if obstacles:
+            found.append({"node": node, "obstacles": obstacles[:_OBSTACLES_MAX], "nominated": bool(nominated)})
+    return found
+
+
+def _distance(pod: PodView, profile: Profile, cluster: Cluster) -> "np.typing.NDArray[np.float64]":
+    """Per node: 1 for each filter that rejects it, and for each resource the missing share of the request."""
+    nodes = cluster.nodes
+    distance = np.where(nodes.alive, 0.0, np.inf)
+    for plugin in profile.filters:
+        mask = plugin.filter(pod, cluster)
+        if isinstance(plugin, ResourceFilter) and mask is not None:
+            for resource, asked in plugin.asked(pod):
+                missing = nodes.requested_of(resource) + asked - nodes.limit_of(resource)
+                distance += np.clip(missing / asked, 0, 1) * ~mask
+        elif mask is not None:
+            # A cordon is also a taint, and counts once.
+            distance += ~mask * (0.01 if isinstance(plugin, NodeUnschedulable) else 1)
+    return distance
+
+
+def _described(plugin: Filter, pod: PodView, row: int, nodes: NodeTable, reasons: list[str]) -> list[Obstacle]:
+    node, found = nodes.names[row], list[Obstacle]()
+    if isinstance(plugin, ResourceFilter):
+        found += _resources(plugin, pod, row, nodes)
+    elif isinstance(plugin, NodeUnschedulable):
+        found.append(("is cordoned", f"run `kubectl uncordon {node}`"))
+    elif isinstance(plugin, TaintToleration):
+        return list(_taints(pod, row, nodes))
+    elif isinstance(plugin, NodeAffinity) and plugin.enforced not in reasons:
+        found += _labels(pod, node, nodes.labels[row])
+    elif isinstance(plugin, NodePorts):
+        taken = sorted({port[-1] for port in pod.host_ports if host_ports_clash([port], nodes.host_ports[row])})
+        found += [(f"already uses host port {port}", "choose another hostPort, or use a Service") for port in taken]
+    elif isinstance(plugin, NodeDeclaredFeatures):
+        fix = "upgrade the node, or do not use the feature"
+        found += [(f"does not declare the feature {name}", fix) for name in missing_features(pod, row, nodes)]
+    return found or [(f"is rejected by {plugin.name}: {reason}", _FIXES.get(plugin.name, "")) for reason in reasons]
+
+
+def _resources(plugin: ResourceFilter, pod: PodView, row: int, nodes: NodeTable) -> Iterator[Obstacle]:
+    for resource, asked in plugin.asked(pod):
+        allocatable = nodes.limit_of(resource).item(row)
+        free = allocatable - nodes.requested_of(resource).item(row)
+        if free >= asked:
+            continue
+        name, missing = "CPU" if resource == "cpu" else resource, _amount(resource, asked - free)
+        if resource == "pods":
+            yield f"is at its limit of {allocatable} pods", "remove a pod from the node, or add a node"
+        elif not allocatable:
+            yield f"has no {name}", f"add a node that offers {name}, or remove the request"
+        else:
+            fixes = [f"lower the pod's {name} request to {_amount(resource, free)}"] if free > 0 else []
+            fixes.append(f"free {missing} on the node" if asked <= allocatable else "add a larger node")
+            amounts = f"{_amount(resource, asked)} requested, {_amount(resource, max(free, 0))} free"
+            yield f"lacks {missing} {name} ({amounts} of {_amount(resource, allocatable)})", ", or ".join(fixes)
+
+
+def _amount(resource: str, amount: int) -> str:
+    if resource == "cpu":
+        return quantity.from_milli(amount)
+    in_bytes = resource in ("memory", "ephemeral-storage") or resource.startswith("hugepages-")
+    return quantity.from_value(amount, "binary" if in_bytes and amount % 1024 == 0 else "decimal")
+
+
+def _taints(pod: PodView, row: int, nodes: NodeTable) -> Iterator[Obstacle]:
+    for key, value, effect in nodes.taint_classes[nodes.taint_class[row]]:
+        is_cordon = key == _CORDON and nodes.unschedulable[row]
+        if effect != "PreferNoSchedule" and not is_cordon and not pod.tolerates(key, value, effect):
+            taint = f"{key}={value}:{effect}" if value else f"{key}:{effect}"
+            if key.startswith("node.kubernetes.io/"):
+                fix = f"repair the node; see `kubectl describe node {nodes.names[row]}`"
+            else:
+                fix = f"add a toleration for it, or run `kubectl taint node {nodes.names[row]} {taint}-`"
+            yield f"has the taint {taint}", fix
+
+
+def _labels(pod: PodView, node: str, labels: dict[str, str]) -> Iterator[Obstacle]:
+    def actual(key: str) -> str:
+        return f" (it has {key}={labels[key]})" if key in labels else ""
+
+    for key, value in (pod.spec.get("nodeSelector") or {}).items():
+        if labels.get(key) != value:
+            command = f"kubectl label node {node} {key}={value}{' --overwrite' if key in labels else ''}"
+            yield f"lacks the label {key}={value}{actual(key)}", f"change the nodeSelector, or run `{command}`"
+    unmet_by_term = [
+        [
+            f"{each['key']} {each['operator']} {', '.join(each.get('values') or ())}".rstrip() + actual(each["key"])
+            for field, facts in (("matchExpressions", labels), ("matchFields", {"metadata.name": node}))
+            for each in term.get(field) or ()
+            if not node_selector_requirement(each).matches(facts)
+        ]
+        for term in (pod.required_nodes or {}).get("nodeSelectorTerms") or ()
+    ]
+    for requirement in min(unmet_by_term, key=len, default=[]):
+        yield f"does not match the node affinity {requirement}", "change the node affinity, or label the node"

@@ -1,0 +1,98 @@
+"""Answers the queries of `kajitori why`; `kajitori.api.kinds.scheduler_queries` describes the protocol."""
+
+import logging
+import math
+
+from kajitori.api.errors import Forbidden, NotFound, StatusError
+from kajitori.api.kinds.scheduler_queries import ANSWER, QUERY
+from kajitori.api.meta import Object, name_of
+from kajitori.client.interface import Client, Disconnected
+from kajitori.kit.backoff import Backoff
+from kajitori.scheduler.core import SchedulingCore
+from kajitori.scheduler.explain.query_budget import Allowance, QueryBudget
+from kajitori.scheduler.explain.trial import Trial, unschedulable_now
+from kajitori.scheduler.framework import Permit, PreBind, PreEnqueue
+from kajitori.scheduler.model.pod_view import PodView
+
+logger = logging.getLogger("kajitori.scheduler")
+
+_RECONNECT = Backoff(initial_s=0.2, max_s=5.0)
+_UNSUPPORTED_RETRY_S = 300.0
+"""Upstream's API server and earlier releases do not serve queries; the latter may be upgraded."""
+
+
+class Queries:
+    """Trials and queries about pods have separate budgets, so that long trials do not delay the others."""
+
+    def __init__(self, core: SchedulingCore) -> None:
+        self._core = core
+        self._trials = QueryBudget(of_all=Allowance(0.2, 3.0), of_each=Allowance(0.1, 1.5))
+        self._pods = QueryBudget(of_all=Allowance(0.1, 2.0), of_each=Allowance(0.05, 1.0))
+
+    def respond(self, question: Object) -> Object:
+        """A query that has expired or exceeds its budget is rejected without work."""
+        clock, user = self._core.clock, question.get("user", "")
+        if clock.now() > question.get("expires", math.inf):
+            return {"error": "the query expired before the scheduler read it: check that the machines' clocks agree"}
+        budget, began_s = self._trials if "workloads" in question else self._pods, clock.monotonic()
+        if wait_s := math.ceil(budget.wait_s(user, began_s)):
+            error = f"recent queries have used up their share of the scheduler's time: try again in {wait_s} s"
+            return {"error": error, "retryAfterSeconds": wait_s}
+        found = answer(question, self._core)
+        budget.charge(user, began_s, clock.monotonic() - began_s)
+        return found
+
+
+async def serve_queries(client: Client, core: SchedulingCore) -> None:
+    """Answer queries until cancelled."""
+    failures, queries = 0, Queries(core)
+    while True:
+        try:
+            async for event in client.watch(QUERY, resource_version="", label_selector=",".join(core.profiles)):
+                failures = 0
+                status = queries.respond(event.object["spec"])
+                await client.create(ANSWER, {"metadata": {}, "query": name_of(event.object), "status": status})
+        except (NotFound, Forbidden):
+            await core.clock.sleep(_UNSUPPORTED_RETRY_S)
+        except (StatusError, Disconnected) as error:
+            logger.debug("the watch of queries failed: %s", error)
+        failures += 1
+        await core.clock.sleep(_RECONNECT.delay_s(failures))
+
+
+def answer(question: Object, core: SchedulingCore) -> Object:
+    """Changes nothing in the scheduler. The names of victims are left out unless the user may list all pods."""
+    try:
+        if "workloads" in question:
+            found: Object = {"workloads": Trial(core).run(question["workloads"])}
+            records = [each.get("firstUnschedulable") for each in found["workloads"]]
+        else:
+            found = _about_pod(question["uid"], core)
+            records = [found.get("record"), found.get("now")]
+    except Exception as error:  # a malformed pod or a plugin's bug concerns this query alone
+        logger.info("failed to answer a query: %r", error)
+        return {"error": f"the scheduler failed to evaluate the pod: {error!r}"}
+    for record in filter(None, records):
+        if not question.get("namesOtherPods"):
+            record["victims"] = []
+    return found
+
+
+def _about_pod(uid: str, core: SchedulingCore) -> Object:
+    record, cluster = core.records.get(uid), core.cluster
+    found: Object = {"record": record.document() if record else None, "now": None, "waitingFor": None}
+    if attempt := core.placements.in_flight.get(uid):
+        pod, profile = attempt.pod, attempt.profile
+        waiting = [each.name for each in profile.of(Permit) if each.concerns(pod, attempt.node, cluster)]
+        waiting += [each.name for each in profile.of(PreBind) if each.concerns(pod, attempt.node, cluster)]
+        message = f"the pod is assumed on {attempt.node} and waits to be bound"
+        found["waitingFor"] = {"plugin": ", ".join(waiting), "message": message}
+    elif uid not in core.placements.assumed and (queued := core.queue.pod(uid)):
+        pod = PodView(queued.document)
+        for plugin in core.profiles[pod.scheduler].of(PreEnqueue):
+            if message := plugin.holds_back(pod, cluster):
+                return found | {"waitingFor": {"plugin": plugin.name, "message": message}}
+        attempt = core.try_pod(pod)
+        core.placements.undo(attempt)
+        found["now"] = core.record_of(attempt).document() if attempt.node else unschedulable_now(attempt, core)
+    return found

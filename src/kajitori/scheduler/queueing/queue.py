@@ -1,0 +1,394 @@
+"""The scheduling queue: pods without a node, by rank and then by age.
+
+A known pod is in exactly one of these states (upstream's names):
+
+- active (`_is_ready`): `pop` returns it in its turn.
+- in flight: it was returned by `pop` or `take`. The caller must call `remove`, `failed` or `failed_with_error`; the
+  queue never returns it on its own.
+- unschedulable (`_unschedulable`): it waits for a change in `wakes_on`, for an update of the pod, or for the timeout.
+  A gated pod is here too, and its gate is checked whenever it would become active.
+- backoff (has a timer, and is not unschedulable): it becomes active at `not_before_s`. While no pod is active, it can
+  be popped earlier, unless its last attempt ended in an error.
+
+Changes that happen during the attempt of the last popped pod are recorded in `_missed`, and requeue it if it fails.
+`UNSCHEDULABLE_MAX_S` is the safety net for any other lost wakeup.
+
+Unschedulable pods that the same events help form a group. A woken group releases one pod at a time, so that capacity
+for one pod does not cause thousands of attempts.
+"""
+
+import asyncio
+import heapq
+from collections import Counter
+from collections.abc import Callable, Container, Hashable
+from dataclasses import dataclass
+from functools import partial
+from math import floor, inf
+
+from kajitori.kit.backoff import Backoff
+from kajitori.kit.clock import Clock, Timer
+from kajitori.scheduler.framework import Change, Event, Filter
+from kajitori.scheduler.model.pod_view import PodView
+from kajitori.scheduler.queueing.waiting_group import Order, WaitingGroup
+
+BACKOFF = Backoff(initial_s=1.0, max_s=10.0)
+UNSCHEDULABLE_MAX_S = 300.0
+"""A pod that waits for a change is tried again after this time in any case, as upstream does: a safety net."""
+WINDOW_S = 1.0
+"""Back-offs that end within the same window count as equal: then the more important pod is first."""
+_NOTHING = Change(0)
+
+Rank = Callable[[PodView], float]
+Gate = Callable[[PodView], Change | None]
+"""Returns None when a pod may be tried; otherwise the changes that may alter that."""
+Helps = Callable[[PodView, tuple[Filter, ...], Event], bool]
+"""Whether an event may help a pod that these plugins rejected."""
+Alike = Callable[[PodView, tuple[Filter, ...]], Hashable | None]
+"""A key shared by pods that the same events help; None for a pod that is like no other."""
+
+
+@dataclass(slots=True)
+class _QueuedPod:
+    """A waiting pod. It failed `attempts` times, and may be tried again from `not_before_s` (monotonic) on."""
+
+    pod: PodView
+    order: Order
+    since_s: float
+    attempts: int = 0
+    errors: int = 0
+    """The number of latest attempts in a row that ended in an error."""
+    not_before_s: float = 0.0
+    wakes_on: Change = Change.ANY
+    refused_by: tuple[Filter, ...] = ()
+    gated: bool = False
+    group: Hashable = None
+    """The pod's group while it is unschedulable."""
+
+
+class SchedulingQueue:
+    """Holds each pod once, so it is bounded by the number of pods."""
+
+    def __init__(
+        self,
+        clock: Clock,
+        backoff: Backoff = BACKOFF,
+        gate: Gate = lambda _: None,
+        helps: Helps = lambda *_: True,
+        rank: Rank = lambda pod: -pod.priority,
+        alike: Alike = lambda *_: None,
+        *,
+        tenant: Callable[[PodView], Hashable] = lambda _: None,
+        share: Callable[[Hashable], float] = lambda _: 0.0,
+        unschedulable_max_s: float = UNSCHEDULABLE_MAX_S,
+    ) -> None:
+        self._clock = clock
+        self._backoff = backoff
+        self._gate = gate
+        self._helps = helps
+        self._rank = rank
+        self._alike = alike
+        self._tenant = tenant
+        self._share = share
+        self._unschedulable_max_s = unschedulable_max_s
+        self._known: dict[str, _QueuedPod] = {}
+        self._ready: dict[Hashable, list[tuple[Order, str]]] = {}
+        """A heap per tenant. Entries of pods that are no longer ready are skipped."""
+        self._is_ready: set[str] = set()
+        self._backing_off: list[tuple[float, Order, str]] = []
+        """A heap by the end of the backoff. Entries of pods that are not in `_is_backing_off` are skipped."""
+        self._is_backing_off: set[str] = set()
+        """The pods in backoff that may be popped early."""
+        self._unschedulable: set[str] = set()
+        self._groups: dict[Hashable, WaitingGroup] = {}
+        """The unschedulable pods, grouped by the events that help them: thousands may wait for the same."""
+        self._released: dict[Hashable, str] = {}
+        """The pod that each woken group has released, until it is tried."""
+        self._timers: dict[str, Timer] = {}
+        """At most one per pod: the end of its backoff, or its timeout as unschedulable."""
+        self._sequence = 0
+        self._wakeup = asyncio.Event()
+        self._deciding = ""
+        self._missed = Change(0)
+        """The changes since `_deciding` was popped."""
+        self.incoming: Counter[tuple[str, str]] = Counter()
+        """Counts of the pods that entered a state, by state and event, with upstream's labels."""
+
+    def __len__(self) -> int:
+        return len(self._known)
+
+    def __contains__(self, uid: str) -> bool:
+        return uid in self._known
+
+    def pod(self, uid: str) -> PodView | None:
+        waiting = self._known.get(uid)
+        return waiting.pod if waiting else None
+
+    def close(self) -> None:
+        """Stop handing out pods."""
+        for timer in self._timers.values():
+            timer.cancel()
+        self._timers.clear()
+
+    def pending(self) -> dict[str, int]:
+        """The number of pods in each state, with upstream's names of the states."""
+        gated = sum(self._known[uid].gated for uid in self._unschedulable)
+        return {
+            "active": len(self._is_ready),
+            "backoff": len(self._timers) - sum(uid in self._timers for uid in self._unschedulable),
+            "unschedulable": len(self._unschedulable) - gated,
+            "gated": gated,
+        }
+
+    def waiting(self) -> list[PodView]:
+        """All pods of `pending`, without those in flight."""
+        uids = self._is_ready | self._unschedulable | self._timers.keys()
+        return [self._known[uid].pod for uid in uids]
+
+    def attempts(self, uid: str) -> tuple[int, float]:
+        """The number of attempts for the pod, this one included, and the seconds since it began to wait."""
+        waiting = self._known.get(uid)
+        return (waiting.attempts + 1, self._clock.monotonic() - waiting.since_s) if waiting else (1, 0.0)
+
+    def refusing(self) -> Counter[tuple[str, str]]:
+        """The number of unschedulable pods by rejecting plugin and by the name of the pods' scheduler."""
+        found: Counter[tuple[str, str]] = Counter()
+        for uid in self._unschedulable:
+            waiting = self._known[uid]
+            found.update((plugin.name, waiting.pod.scheduler) for plugin in waiting.refused_by)
+        return found
+
+    def put(self, pod: PodView) -> None:
+        """Add a pod without a node, or take its changed specification."""
+        waiting = self._known.get(pod.uid)
+        if waiting is None:
+            self._known[pod.uid] = _QueuedPod(pod, self._next_order(pod), self._clock.monotonic())
+            self._make_ready(pod.uid, "UnscheduledPodAdd")
+            return
+        spec_changed = waiting.gated or waiting.pod.spec != pod.spec
+        if waiting.wakes_on & Change.POD_CAME:
+            # The pod's own labels matter only to plugins that look at the labels of pods.
+            spec_changed = spec_changed or waiting.pod.labels != pod.labels
+        waiting.pod = pod
+        if spec_changed:
+            self._detach_from_wakeup(pod.uid)
+            if pod.uid in self._unschedulable:
+                self._retry(pod.uid, "UnscheduledPodUpdate")
+
+    def remove(self, uid: str) -> None:
+        """Drop a pod that has a node or is gone."""
+        self._dequeue(uid)
+        self._detach_from_wakeup(uid)
+        self._known.pop(uid, None)
+
+    def something_changed(self, event: Event | Change, but: Container[Hashable] = ()) -> None:
+        """Requeue the pods that wait for such a change, except those in `but`, which `separate_from_group` has seen."""
+        event = Event(event) if isinstance(event, Change) else event
+        if event.change not in self._missed:  # a union of flags is slow
+            self._missed |= event.change
+        if not self._groups:
+            return
+        for key, group in [each for each in self._groups.items() if each[0] not in but]:
+            waiting = self._known[next(reversed(group.members))]
+            if waiting.wakes_on & event.change and (
+                waiting.gated or self._helps(waiting.pod, waiting.refused_by, event)
+            ):
+                group.wake(event.name)
+                self._release(key)
+
+    def _release(self, key: Hashable) -> None:
+        """Requeue the next pod of a woken group, unless one is on its way already."""
+        while key not in self._released and (group := self._groups.get(key)) and (uid := group.release()):
+            self._retry(uid, group.event)
+            if uid in self._unschedulable:  # gated
+                if key == uid:
+                    return
+            elif key != uid:
+                self._released[key] = uid
+
+    def separate_from_group(self, uid: str) -> None:
+        """Take a pod out of its group: from now on `helps` is asked about this pod itself."""
+        self._detach_from_wakeup(uid)
+        if uid in self._unschedulable:
+            self._ungroup(uid)
+            self._group(uid, uid)
+
+    async def get(self) -> PodView:
+        """Wait for the next pod to schedule."""
+        while (pod := self.pop()) is None:
+            await self.changed()
+        return pod
+
+    async def changed(self) -> None:
+        """After `pop` returned None: wait until a pod may be ready."""
+        self._wakeup.clear()
+        await self._wakeup.wait()
+
+    def pop(self) -> PodView | None:
+        """The next pod to schedule; None if no pod is ready."""
+        uid = self._next()
+        if not uid:
+            return None
+        self._dequeue(uid)
+        self._detach_from_wakeup(uid)
+        self._deciding, self._missed = uid, _NOTHING
+        return self._known[uid].pod
+
+    def take(self, uid: str) -> PodView | None:
+        """Take a pod out of turn, whatever it waits for; None if it is not queued or a gate holds it back."""
+        waiting = self._known.get(uid)
+        if waiting is None or self._gate(waiting.pod) is not None:
+            return None
+        waiting.gated = False
+        self._dequeue(uid)
+        self._detach_from_wakeup(uid)
+        return waiting.pod
+
+    def activate(self, uid: str, event: str) -> None:
+        """Retry an unschedulable pod after its backoff."""
+        if uid in self._unschedulable:
+            self._retry(uid, event)
+
+    def _next(self) -> str:
+        for tenant, heap in list(self._ready.items()):
+            while heap and heap[0][1] not in self._is_ready:
+                heapq.heappop(heap)
+            if not heap:
+                del self._ready[tenant]
+        if len(self._ready) > 1:
+            tenant = min(self._ready, key=lambda each: (self._share(each), self._ready[each][0]))
+        elif self._ready:
+            tenant = next(iter(self._ready))
+        if self._ready:
+            return heapq.heappop(self._ready[tenant])[1]
+        while self._backing_off:
+            _, _, uid = heapq.heappop(self._backing_off)
+            if uid in self._is_backing_off:
+                self._make_ready(uid, "PopFromBackoffQ")
+                if uid in self._is_ready:
+                    return uid
+        return ""
+
+    def failed(
+        self, pod: PodView, wakes_on: Change, refused_by: tuple[Filter, ...] = (), *, for_all: bool = False
+    ) -> None:
+        """Mark a pod as unschedulable until a change in `wakes_on`.
+
+        A change that frees capacity for one pod wakes all that wait for the same. With `for_all`, the first pod that
+        finds the capacity taken sends the others of its group back to wait.
+        """
+        before = self._known[pod.uid].order if pod.uid in self._known else None
+        waiting = self._failed(pod, error=False)
+        if waiting is None or before is None:
+            return
+        waiting.wakes_on, waiting.refused_by = wakes_on, refused_by
+        key, missed = self._key_of(waiting), pod.uid == self._deciding and self._missed & wakes_on
+        if for_all and not missed and (following := self._released.pop(key, None)):
+            # The others count as tried too, so the pod keeps its place among them.
+            waiting.order = before
+            if group := self._groups.get(key):
+                group.sleep()
+            self._dequeue(following)
+            self._mark_unschedulable(following, key)
+        self._mark_unschedulable(pod.uid, key)
+        self.incoming["unschedulable", "ScheduleAttemptFailure"] += 1
+        if missed:
+            self._retry(pod.uid, "ScheduleAttemptFailure")
+
+    def failed_with_error(self, pod: PodView) -> None:
+        """Retry after the back-off: something else went wrong, such as a binding that the server did not accept."""
+        if self._failed(pod, error=True) is not None:
+            self._retry(pod.uid, "ScheduleAttemptFailure")
+
+    def _failed(self, pod: PodView, *, error: bool) -> _QueuedPod | None:
+        waiting = self._known.get(pod.uid)
+        if waiting is not None:
+            self._detach_from_wakeup(pod.uid)
+            waiting.attempts += 1
+            waiting.errors = waiting.errors + 1 if error else 0
+            delay_s = self._backoff.delay_s(waiting.errors or waiting.attempts)
+            waiting.not_before_s = self._clock.monotonic() + delay_s
+            waiting.order = self._next_order(waiting.pod)
+            self._dequeue(pod.uid)
+        return waiting
+
+    def _next_order(self, pod: PodView) -> Order:
+        self._sequence += 1
+        return self._rank(pod), self._clock.monotonic(), self._sequence
+
+    def _detach_from_wakeup(self, uid: str) -> None:
+        """The pod is tried, changed or removed. If a woken group had released it, release the group's next pod."""
+        waiting = self._known.get(uid)
+        if waiting and self._released.get(waiting.group) == uid:
+            del self._released[waiting.group]
+            self._release(waiting.group)
+
+    def _dequeue(self, uid: str) -> None:
+        """Remove the pod from its state; it stays known."""
+        self._is_ready.discard(uid)
+        self._is_backing_off.discard(uid)
+        if uid in self._unschedulable:
+            self._unschedulable.discard(uid)
+            self._ungroup(uid)
+        if timer := self._timers.pop(uid, None):
+            timer.cancel()
+
+    def _group(self, uid: str, key: Hashable) -> None:
+        waiting = self._known[uid]
+        waiting.group = key
+        if key not in self._groups:
+            self._groups[key] = WaitingGroup()
+        self._groups[key].add(uid, waiting.order)
+
+    def _ungroup(self, uid: str) -> None:
+        key = self._known[uid].group
+        del self._groups[key].members[uid]
+        if not self._groups[key].members:
+            del self._groups[key]
+
+    def _key_of(self, waiting: _QueuedPod) -> Hashable:
+        alike = self._alike(waiting.pod, waiting.refused_by)
+        return waiting.pod.uid if alike is None else (waiting.wakes_on, self._tenant(waiting.pod), alike)
+
+    def _mark_unschedulable(self, uid: str, key: Hashable) -> None:
+        self._unschedulable.add(uid)
+        self._group(uid, key)
+        if self._known[uid].wakes_on and self._unschedulable_max_s < inf:
+            retry = partial(self._retry, uid, "UnschedulableTimeout")
+            self._timers[uid] = self._clock.call_later(self._unschedulable_max_s, retry)
+
+    def _retry(self, uid: str, event: str) -> None:
+        self._dequeue(uid)
+        waiting = self._known[uid]
+        delay_s = waiting.not_before_s - self._clock.monotonic()
+        if delay_s <= 0:
+            self._make_ready(uid, event)
+            return
+        self.incoming["backoff", event] += 1
+        self._timers[uid] = self._clock.call_later(delay_s, lambda: self._make_ready(uid, "BackoffComplete"))
+        if not waiting.errors:
+            self._is_backing_off.add(uid)
+            self._push_backoff(uid, waiting)
+            self._wakeup.set()
+
+    def _push_backoff(self, uid: str, waiting: _QueuedPod) -> None:
+        if len(self._backing_off) > 2 * len(self._known) + 64:
+            # Drops the entries of pods whose back-off has ended.
+            self._backing_off = [entry for entry in self._backing_off if entry[2] in self._is_backing_off]
+            heapq.heapify(self._backing_off)
+        heapq.heappush(self._backing_off, (floor(waiting.not_before_s / WINDOW_S), waiting.order, uid))
+
+    def _make_ready(self, uid: str, event: str) -> None:
+        self._dequeue(uid)
+        waiting = self._known[uid]
+        held = self._gate(waiting.pod)
+        waiting.gated = held is not None
+        if held is not None:
+            waiting.wakes_on = held
+            self._detach_from_wakeup(uid)
+            self._mark_unschedulable(uid, uid)
+            self.incoming["gated", event] += 1
+            return
+        self._is_ready.add(uid)
+        heapq.heappush(self._ready.setdefault(self._tenant(waiting.pod), []), (waiting.order, uid))
+        self.incoming["active", event] += 1
+        self._wakeup.set()

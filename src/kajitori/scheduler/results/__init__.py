@@ -1,0 +1,1 @@
+"""The last stage: decision records, and the status and events of pods."""

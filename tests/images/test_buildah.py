@@ -1,0 +1,120 @@
+"""Real builds with buildah. The expected images are those of BuildKit; `tools/compare/dockerfiles` has many more."""
+
+import hashlib
+import os
+import shutil
+import subprocess
+import tarfile
+
+import pytest
+
+from kajitori.cli.interface import CommandError, DockerfileOptions
+from kajitori.images.build_command import build
+from kajitori.images.buildah.program import Buildah
+from kajitori.images.cache import cache_folder
+from tools.compare.dockerfiles.contents import File, configuration_of, files_of
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(os.geteuid() != 0 or shutil.which("buildah") is None, reason="needs root and buildah"),
+]
+SHELL = "FROM scratch AS shell\nCOPY root /\n"
+
+
+@pytest.fixture
+def context(tmp_path, monkeypatch):
+    """With this machine's shell in `root`."""
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "My cache"))
+    (root := tmp_path / "context" / "root").mkdir(parents=True)
+    libraries = [word for word in subprocess.check_output(("ldd", "/bin/sh"), text=True).split() if word[0] == "/"]
+    subprocess.run(("cp", "-L", "--parents", "/bin/sh", *libraries, root), check=True)
+    return root.parent
+
+
+def built(context, dockerfile, files=(), tag="web:1", **options):
+    for name, text in {"Dockerfile": dockerfile, **dict(files)}.items():
+        (context / name).parent.mkdir(exist_ok=True)
+        (context / name).write_text(text)
+    options = DockerfileOptions((tag,), builder="buildah", **options)
+    return build(context / "none", context, options, None, load=False)
+
+
+def test_a_step_runs_again_exactly_when_what_it_mounts_has_changed(context, capsys):
+    dockerfile = f"""FROM scratch AS other\nCOPY b /\n{SHELL}WORKDIR /app
+RUN --mount=source=a,target=a --mount=from=other,target=/other read x < a; read y < /other/b; echo $x$y > /out"""
+    for a, b, is_cached in (("1", "2", False), ("3", "2", False), ("3", "4", False), ("3", "2", True)):
+        files = files_of(built(context, dockerfile, {"a": a, "b": b}))
+        assert (files["out"].content, "(cached)" in capsys.readouterr().err) == (f"{a}{b}\n".encode(), is_cached)
+    assert "app/a" not in files
+
+
+def test_mounts_and_volumes_keep_the_files_of_the_image(context, tmp_path):
+    built(context, f"{SHELL}COPY a /data/\nVOLUME /data\nONBUILD COPY --link a /triggered", {"a": "a"}, "base")
+    archive = built(
+        context,
+        "FROM base AS base\nVOLUME /bin\nRUN echo > /data/seed; echo > /bin/seed\n"
+        f"RUN --mount=target=/data,rw --mount=type=cache,target={tmp_path} echo changed > /data/a",
+    )
+    assert {"data/a", "data/seed", "bin/seed", "bin/sh", "triggered"} < files_of(archive).keys()
+    assert ((context / "a").read_text(), configuration_of(archive)["Volumes"]) == ("a", {"/data": {}, "/bin": {}})
+
+
+def test_values_and_secrets_reach_a_step_unchanged(context, monkeypatch):
+    value = 'it\'s "$x" \\ é\nline\n'
+    monkeypatch.setenv("VALUE", value)
+    monkeypatch.setenv("TOKEN", f"hidden {value}")
+    archive = built(
+        context,
+        f"""{SHELL}ARG VALUE\nENV QUOTED="it's \\"\\$x\\\\"
+RUN --network=none --mount=type=secret,id=TOKEN,env=T <<END
+printf %s "$VALUE|$QUOTED|${{T#hidden }}" > /out
+while read line; do case $line in Iface*|lo*) ;; *) exit 1 ;; esac; done < /proc/net/route
+END""",
+        build_args=("VALUE",),
+        secrets=("id=TOKEN",),
+    )
+    assert files_of(archive)["out"].content.decode() == f"{value}|it's \"$x\\|{value}"
+    assert b"hidden it" not in archive.read_bytes()
+
+
+def test_copies_have_the_files_owners_and_modes_of_docker(context):
+    archive = built(
+        context,
+        "FROM scratch AS one\nWORKDIR /app\nCOPY --chown=5 . .\nCOPY --chmod=700 <<END /new/file\n$PATH\nEND\n"
+        "FROM one\nCOPY --from=one /optional* /",
+        {".dockerignore": "**\n!**/*.go\n**/*_test.go", "cmd/[id].go": "", "cmd/a_test.go": ""},
+    )
+    files = files_of(archive)
+    assert files.pop("new/file")[1:] == ("700", "0:0")
+    assert files == {
+        "app": File(None, "755", "0:0"),
+        "app/cmd": File(None, "755", "5:5"),
+        "app/cmd/[id].go": File(b"", "644", "5:5"),
+        "new": File(None, "700", "0:0"),
+    }
+
+
+def test_a_failed_step_names_its_line(context):
+    with pytest.raises(CommandError, match="Dockerfile:4: the build failed"):
+        built(context, f"{SHELL}\nRUN exit 3\nCOPY root /")
+
+
+def test_an_export_with_cached_layers_equals_one_without(context, monkeypatch):
+    destinations, run = [], Buildah.run
+
+    def spy(buildah, *arguments):
+        destinations.extend([arguments[-1].partition(":")[0]] if arguments[0] == "push" else [])
+        return run(buildah, *arguments)
+
+    def blobs(text):
+        with tarfile.open(built(context, "FROM scratch\nCOPY root /\nCOPY small /\n", {"small": text})) as tar:
+            return {each.name: hashlib.sha256(tar.extractfile(each).read()).hexdigest() for each in tar}
+
+    monkeypatch.setattr(Buildah, "run", spy)
+    blobs("one")
+    incremental = blobs("two")
+    for layer in cache_folder().glob("layer-*"):
+        layer.unlink()
+    assert blobs("two") == incremental
+    assert destinations == ["dir", "oci", "dir"]
+    assert all(name.endswith(digest) for name, digest in incremental.items() if name.startswith("blobs/"))

@@ -1,0 +1,75 @@
+"""The checks for sentences that lack a subject, and for nonstandard terms."""
+
+from pathlib import Path
+
+import pytest
+
+from tools.lint.prose import faults_in, main, texts_of
+from tools.lint.terminology import TERMS, avoided_terms, markdown
+
+
+@pytest.mark.parametrize(
+    ("text", "faults"),
+    [
+        ("The write may be lost. Read the key to find out.", 0),
+        ("The store went silent. Who needs to know reads.", 1),
+        ("What the containers take of the node's ports.", 1),
+        ("Of pods' statuses.", 1),
+        ("Whose certificates count? What does a proxy see?", 0),
+        ("As long as it lives, the key stays.", 1),
+    ],
+)
+def test_sentences_without_a_subject_are_found(text, faults):
+    assert len(list(faults_in(text))) == faults
+
+
+def test_docstrings_and_blocks_of_comments_are_read():
+    source = '"""One."""\n# Two\n# three.\nx = 1  # Four.\n\n\ndef f():\n    """Five."""\n'
+    assert sorted(text for _, text in texts_of(source)) == ["Five.", "Four.", "One.", "Two three."]
+
+
+@pytest.mark.parametrize("term", TERMS, ids=lambda term: term.avoided)
+def test_an_avoided_term_fails_a_markdown_file(tmp_path, capsys, term):
+    page = tmp_path / "page.md"
+    page.write_text(f"# Title\n\nSee {term.avoided}.\n")
+    assert main([str(tmp_path)]) == 1
+    assert capsys.readouterr().out == f'{page}:3: write "{term.standard}" instead of "{term.avoided}"\n'
+    page.write_text(f"# Title\n\nSee {term.standard}.\n")
+    assert main([str(tmp_path)]) == 0
+
+
+def test_a_term_is_found_across_a_line_break():
+    assert [(line, words) for line, words, _ in avoided_terms("a\nControl\nloops")] == [(1, "Control loops")]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "`rotate-authority`, or `the authority`",
+        "```text\nrefused\n```",
+        "[CA](authority.md) and --certificate-authority",
+        "a certificate authority, connection refused, and the response code REFUSED",
+        "We recommend copyrights.",
+    ],
+)
+def test_code_links_and_standard_phrases_pass(text):
+    assert not list(avoided_terms(text))
+
+
+@pytest.mark.parametrize(
+    ("source", "code"),
+    [
+        ('option("--ca", help="The hash of the authority.")', 1),
+        ('@group.command()\ndef rotate():\n    """Replace the authorities."""', 1),
+        ('def helper():\n    """Refuse a bad value."""', 0),
+    ],
+)
+def test_help_texts_are_checked(tmp_path, source, code):
+    module = tmp_path / "kajitori" / "cli" / "commands.py"
+    module.parent.mkdir(parents=True)
+    module.write_text(source)
+    assert main([str(module)]) == code
+
+
+def test_the_contributor_page_shows_the_terms():
+    assert markdown() in (Path(__file__).parents[2] / "docs" / "contributing.md").read_text()

@@ -1,0 +1,1 @@
+"""Programs for the developers of Kajitori. `./run` starts them; none is installed with the package."""

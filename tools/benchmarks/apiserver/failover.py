@@ -1,0 +1,121 @@
+"""How long a client's writes stand still when the API server that it uses dies.
+
+Three servers and a worker stand in a laboratory of their own on this machine (`tools/harness/machines.py`). The client
+writes on the worker, through the switch there.
+"""
+
+import json
+import statistics
+import subprocess
+import threading
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from itertools import pairwise
+from typing import TYPE_CHECKING
+
+from tools.benchmarks.lib.ha_cluster import SERVERS, several_servers
+from tools.harness.cluster import ROOT
+from tools.harness.measured_cluster import Figure
+
+if TYPE_CHECKING:
+    from tools.harness.machines import Laboratory, Machine
+
+WATCHED_S, SETTLED_S = 12.0, 4.0
+READY_S = 120
+_DATA, _KUBECONFIG = "/var/lib/kajitori", "/root/failover.kubeconfig"
+
+
+@dataclass(frozen=True, slots=True)
+class Fault:
+    name: str
+    begin: Callable[["Machine"], object]
+    end: Callable[["Machine"], object]
+    goal_s: float
+
+
+def _signal(name: str) -> Callable[["Machine"], object]:
+    """Sends a signal to a machine's API server."""
+
+    def send(machine: "Machine") -> None:
+        state = json.loads(machine.run("cat", f"{_DATA}/parts/apiserver.json").stdout)
+        machine.run("kill", f"-{name}", str(state["pid"]))
+
+    return send
+
+
+FAULTS = (
+    Fault("its process is killed", _signal("KILL"), lambda _: None, 2.0),
+    Fault("its process stands still", _signal("STOP"), _signal("CONT"), 4.0),
+    Fault("its machine is cut off", lambda machine: machine.unplug(), lambda machine: machine.plug(), 4.0),
+)
+
+
+@dataclass(slots=True)
+class Answers:
+    """The times at which the client's writes were answered."""
+
+    times_s: list[float] = field(default_factory=list)
+
+    def follow(self, process: "subprocess.Popen[str]") -> None:
+        assert process.stdout is not None
+        with suppress(ValueError):  # the pipe is closed at the end
+            for line in process.stdout:
+                self.times_s.append(float(line))
+
+    def longest_s(self, since: int) -> float:
+        return max((after - before for before, after in pairwise(self.times_s[since:])), default=float("inf"))
+
+
+def measure_failover(rounds: int) -> Iterator[Figure]:
+    with several_servers(workers=1) as lab:
+        yield from measure(lab, rounds)
+
+
+def measure(lab: "Laboratory", rounds: int) -> Iterator[Figure]:
+    """Figures of a laboratory whose machines a1, a2 and a3 are servers, and a4 is a worker."""
+    worker = lab["a4"]
+    worker.run("tee", _KUBECONFIG, stdin=lab["a1"].run("cat", f"{_DATA}/kubeconfig").stdout)
+    command = worker.command(
+        "env", f"PYTHONPATH={ROOT}", "python", "-m", "tools.benchmarks.apiserver.failover_client", _KUBECONFIG
+    )
+    answers, pause = Answers(), threading.Event()
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as client:
+        threading.Thread(target=answers.follow, args=(client,), daemon=True).start()
+        try:
+            for fault in FAULTS:
+                stops = []
+                for _ in range(rounds):
+                    _settle(lab)
+                    server = lab.machines[_used(worker)]
+                    since = len(answers.times_s)
+                    fault.begin(server)
+                    pause.wait(WATCHED_S)
+                    stops.append(answers.longest_s(since - 1))
+                    fault.end(server)
+                yield Figure(f"writes stand still when {fault.name} (p50)", statistics.median(stops), "s", fault.goal_s)
+                yield Figure(f"writes stand still when {fault.name} (max)", max(stops), "s", fault.goal_s)
+        finally:
+            client.kill()
+
+
+def _used(worker: "Machine") -> str:
+    """The machine of the server that most of the worker's connections reach."""
+    lines = worker.run("ss", "-tnH", "state", "established", "dport", "=", ":6443").stdout.splitlines()
+    [(address, _)] = Counter(line.split()[3].rpartition(":")[0] for line in lines).most_common(1)
+    return f"a{int(address.rpartition('.')[2]) - 10}"
+
+
+def _settle(lab: "Laboratory") -> None:
+    """Wait until all servers are ready, and the clients have had time to settle."""
+    from tools.harness.cluster import eventually
+
+    def ready(name: str) -> bool:
+        ask = ("--server", "https://127.0.0.1:6443", "get", "--raw", "/readyz")
+        return "ok" in lab[name].kubectl(*ask, check=False)
+
+    for name in SERVERS:
+        eventually(partial(ready, name), f"the API server of {name}", READY_S)
+    threading.Event().wait(SETTLED_S)

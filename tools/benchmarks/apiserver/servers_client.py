@@ -1,0 +1,92 @@
+"""The client of the `servers` benchmark: the same load on each set of servers in turn. Reads its task as JSON."""
+
+import asyncio
+import json
+import statistics
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import orjson
+import uvloop
+
+from tools.benchmarks.apiserver.load import NAMESPACE, configmap
+from tools.harness.connection import Clients, Target, fetch
+from tools.harness.measured_cluster import cpu_s
+
+_MAPS = f"{NAMESPACE}/configmaps"
+
+
+@dataclass(frozen=True, slots=True)
+class Side:
+    """Servers of one kind: their URLs, a token of an administrator, and the pids of their processes on this machine."""
+
+    name: str
+    urls: Sequence[str]
+    token: str
+    pids: Sequence[int]
+
+
+@dataclass(frozen=True, slots=True)
+class Result:
+    a_second: float
+    p99_ms: float
+    server_us: float
+    """CPU time of all three API servers for each request."""
+    etcd_us: float
+    """The same of etcd's three members."""
+
+
+async def _measure(task: Mapping[str, Any]) -> None:
+    sides, found = [Side(**side) for side in task["sides"]], dict[tuple[str, str], list[Result]]()
+    targets = {side.name: [Target(url, side.token) for url in side.urls] for side in sides}
+    for first, *_ in targets.values():
+        body = orjson.dumps({**configmap(0), "metadata": {"name": "one"}})
+        await fetch(first, "POST", _MAPS, body)
+    for _ in range(task["rounds"]):
+        for name, method, path, body in (
+            ("get a ConfigMap", "GET", f"{_MAPS}/one", b""),
+            ("create ConfigMaps", "POST", _MAPS, orjson.dumps(configmap(0))),
+        ):
+            for side in sides:
+                pids = (side.pids, task["etcd"])
+                result = await _load(targets[side.name], (method, path, body), pids, task)
+                found.setdefault((name, side.name), []).append(result)
+    for (name, servers), results in found.items():
+        a_second, p99_ms, server_us, etcd_us = (
+            statistics.median(getattr(result, field) for result in results) for field in Result.__slots__
+        )
+        rate = f"{name:20} 3 x {servers:10} {a_second:8,.0f} /s  p99 {p99_ms:6.1f} ms"
+        print(f"{rate}  CPU each: servers {server_us:6.0f} us, etcd {etcd_us:6.0f} us", flush=True)
+
+
+async def _load(
+    targets: Sequence[Target],
+    request: tuple[str, str, bytes],
+    pids: tuple[Sequence[int], Sequence[int]],
+    task: Mapping[str, Any],
+) -> Result:
+    """The same request again and again until the time is over."""
+    loop = asyncio.get_running_loop()
+    clients = [Clients(target, max(1, task["connections"] // len(targets))) for target in targets]
+    spent = [sum(map(cpu_s, group)) for group in pids]
+    until_s = loop.time() + task["seconds"]
+
+    def repeat(text: bytes) -> Callable[[], bytes | None]:
+        return lambda: text if loop.time() < until_s else None
+
+    running = (each.run(repeat(target.request(*request))) for each, target in zip(clients, targets, strict=True))
+    took_s = max(await asyncio.gather(*running))
+    statuses = {status for each in clients for status in each.statuses}
+    if not statuses <= {200, 201}:
+        sys.exit(f"bench: {request[0]} {request[1]} was answered with {sorted(statuses)}")
+    latencies_s = [latency for each in clients for latency in each.latencies_s]
+    server_s, etcd_s = (sum(map(cpu_s, group)) - before for group, before in zip(pids, spent, strict=True))
+    done = len(latencies_s)
+    p99_ms = statistics.quantiles(latencies_s, n=100)[98] * 1e3
+    return Result(done / took_s, p99_ms, server_s * 1e6 / done, etcd_s * 1e6 / done)
+
+
+if __name__ == "__main__":
+    uvloop.run(_measure(json.load(sys.stdin)))

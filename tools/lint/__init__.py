@@ -1,0 +1,1 @@
+"""The checks of `./run lint` that no ready-made linter has."""

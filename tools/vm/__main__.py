@@ -1,0 +1,99 @@
+"""`./run vm`: builds the guest if necessary, runs the checks, and prints a result for each."""
+
+import argparse
+import contextlib
+import os
+import platform
+import shlex
+import shutil
+import signal
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Mapping
+from pathlib import Path
+
+from tools.vm import disks
+from tools.vm.disks import VmError
+from tools.vm.guest import Guest, has_kvm
+from tools.vm.images import write_images
+from tools.vm.suite import Suite
+
+_DIAGNOSIS = "tail -n 40 /var/lib/kajitori/logs/* /var/lib/kajitori/nodes/*/containerd/*.log; kubectl get pods,events"
+
+
+def _options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="./run vm", description="Check Kajitori in a Debian 13 guest under QEMU.")
+    parser.add_argument("--containerd-2", action="store_true", help="use containerd 2 from the first boot on")
+    parser.add_argument("--docker", action="store_true", help="start Docker at boot, before the cluster")
+    parser.add_argument("--firewalld", action="store_true", help="start firewalld at boot")
+    parser.add_argument(
+        "--cgroup-driver", choices=("cgroupfs", "systemd"), default="", help="the kubelet's cgroupDriver"
+    )
+    parser.add_argument("--no-service", action="store_true", help="power off a detached cluster, not a service")
+    parser.add_argument("--keep", action="store_true", help="keep the guest running after a failure, until Ctrl-C")
+    return parser.parse_args()
+
+
+def _run_checks(checks: Mapping[str, Callable[[], None]]) -> bool:
+    """Stops at the first failure, because each check builds on the previous ones."""
+    for number, (name, check) in enumerate(checks.items(), 1):
+        print(f"[{number:2}/{len(checks)}] {name} ... ", end="", flush=True)
+        began_s = time.monotonic()
+        try:
+            check()
+        except VmError as error:
+            print(f"FAILED\n{error}", flush=True)
+            return False
+        print(f"ok ({time.monotonic() - began_s:.0f} s)", flush=True)
+    return True
+
+
+def _round(options: argparse.Namespace) -> bool:
+    if os.geteuid() != 0 or platform.machine() != "x86_64":
+        raise VmError("building the guest needs root on an x86-64 machine")
+    base, containerd_2 = disks.base(), disks.containerd_2()
+    began_s = time.monotonic()
+    directory = Path(tempfile.mkdtemp(prefix="kajitori-vm-"))
+    print(f"copying the source into the guest ({'KVM' if has_kvm() else 'software emulation'})", flush=True)
+    write_images(base / "tree/usr/bin/busybox", directory / "images")
+    workloads, source = Path(__file__).with_name("workloads.yaml"), directory / "source.img"
+    files = {path.name: path for path in (workloads, disks.REPOSITORY / "tools/harness/registry.py")}
+    disks.source_disk(base, source, {"images": directory / "images", "containerd-2": containerd_2, **files})
+    units = [f"{name}.service" for name in ("docker", "firewalld") if getattr(options, name)]
+    guest = Guest(base, directory, source, units)
+    try:
+        checks = Suite(
+            guest,
+            containerd_2=options.containerd_2,
+            cgroup_driver=options.cgroup_driver,
+            service=not options.no_service,
+        ).checks()
+        passed = _run_checks(checks)
+        if not passed:
+            with contextlib.suppress(VmError):
+                (directory / "cluster.log").write_text(guest.run(f"set +e; {_DIAGNOSIS}; true"))
+            print(f"the logs of the console and the cluster are in {directory}", flush=True)
+            if options.keep:
+                print(f"log in with: {shlex.join(guest.ssh)}", flush=True)
+                signal.pause()
+    finally:
+        guest.kill()
+        source.unlink()
+    if passed:
+        shutil.rmtree(directory)
+        print(f"all {len(checks)} checks passed in {time.monotonic() - began_s:.0f} s")
+    return passed
+
+
+def main() -> None:
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        sys.exit(0 if _round(_options()) else 1)
+    except VmError as error:
+        sys.exit(f"run: {error}")
+    except KeyboardInterrupt:
+        sys.exit(130)
+
+
+main()
