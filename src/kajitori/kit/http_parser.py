@@ -104,7 +104,7 @@ async def _read_head(reader: asyncio.StreamReader, parser: Any, message: Message
         message.head += line
         if len(message.head) > head_bytes_max:
             raise BadMessage("the head is too long")
-        if not line.endswith(b"\r\n"):  # older versions of llhttp accept a bare LF
+        if not line.endswith(b"\r\n"):  # some versions of llhttp accept a bare LF
             raise BadMessage("a line of the head does not end with CR LF")
         _feed(parser, message, line)
     if not (version := parser.get_http_version()).startswith("1."):
