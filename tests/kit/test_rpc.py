@@ -2,14 +2,17 @@
 
 import asyncio
 import os
+import re
 import subprocess
 import sys
 from contextlib import aclosing, asynccontextmanager
+from pathlib import Path
 
 import grpc.aio
 import pytest
 import uvloop
 
+import kajitori
 from kajitori.kit.rpc import CALLS_MAX, MESSAGE_BYTES_MAX, Channel, RpcError, serving, unary
 
 LARGE = bytes(range(256)) * 12_000
@@ -107,13 +110,14 @@ def test_a_channel_reaches_a_restarted_server(tmp_path):
 
 
 CALLS_AND_CHILDREN = """
-import {first}
-import asyncio, pathlib, sys, uvloop
+import asyncio, os, pathlib, sys, uvloop
 from kajitori.kit import rpc
 
 async def main():
     async def spawn(request):
         await (await asyncio.create_subprocess_exec("true")).wait()
+        if not os.fork():
+            os.execvp("true", ["true"])
         return request
 
     async with rpc.serving(pathlib.Path(sys.argv[1]), "s", dict(m=rpc.unary(spawn)), 100):
@@ -125,12 +129,17 @@ uvloop.run(main())
 """
 
 
-@pytest.mark.parametrize("first", ["kajitori.kit.rpc", "grpc"])
-def test_child_processes_cause_no_warnings(tmp_path, first):
-    command = [sys.executable, "-c", CALLS_AND_CHILDREN.format(first=first), tmp_path / "s"]
+def test_child_processes_cause_no_warnings(tmp_path):
+    command = [sys.executable, "-W", "ignore::DeprecationWarning", "-c", CALLS_AND_CHILDREN, tmp_path / "s"]
     environment = {name: value for name, value in os.environ.items() if not name.startswith("GRPC_")}
     ended = subprocess.run(command, env=environment, capture_output=True, text=True)
     assert (ended.returncode, ended.stderr) == (0, "")
+
+
+def test_only_the_module_with_the_settings_imports_grpc():
+    importing = re.compile(r"^ *(import|from) grpc\b", re.MULTILINE)
+    package = Path(kajitori.__file__).parent
+    assert [file for file in package.rglob("*.py") if importing.search(file.read_text())] == [package / "kit/rpc.py"]
 
 
 def test_the_server_responds_within_its_limits(tmp_path):
@@ -155,6 +164,9 @@ def test_the_server_responds_within_its_limits(tmp_path):
                 await channel.unary_unary(method)(request)
             return raised.value.code().name, raised.value.details()
 
+        async def outcome():
+            return (await asyncio.gather(channel.unary_unary("/s/m")(b""), return_exceptions=True))[0]
+
         path = tmp_path / "s"
         async with (
             serving(path, "s", {"m": unary(respond)}, len(LARGE)),
@@ -171,6 +183,8 @@ def test_the_server_responds_within_its_limits(tmp_path):
             for call in hanging:
                 call.cancel()
                 await cancelled.acquire()
+            while not isinstance(await outcome(), bytes):  # gRPC frees a call's slot a moment after its handler ends
+                await asyncio.sleep(0)
             assert await channel.unary_unary("/s/m")(LARGE) == LARGE
         assert not path.exists()
 

@@ -4,8 +4,6 @@ import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager, suppress
 
-import grpc.aio
-
 from kajitori.cli.interface import CommandError
 from kajitori.client.servers import host_and_port
 from kajitori.datadir.known_servers import read_servers
@@ -23,6 +21,7 @@ from kajitori.etcd.member import (
 from kajitori.kit.addresses import with_port
 from kajitori.kit.clock import Clock
 from kajitori.kit.files import replace_file
+from kajitori.kit.rpc import grpc
 from kajitori.storage.etcd import EtcdStorage
 from kajitori.storage.etcd_channel import EtcdAddress
 from kajitori.storage.etcd_cluster import EtcdCluster, Member

@@ -3,11 +3,10 @@ defragmentation."""
 
 import logging
 
-import grpc.aio
-
 from kajitori.datadir.layout import Layout
 from kajitori.etcd.member import PEER_PORT, remember_members
 from kajitori.kit.clock import Clock
+from kajitori.kit.rpc import grpc
 from kajitori.storage.etcd import EtcdStorage
 from kajitori.storage.etcd_cluster import EtcdCluster, Member, MemberStatus
 from kajitori.storage.interface import StorageError

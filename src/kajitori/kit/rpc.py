@@ -1,6 +1,7 @@
 """The settings and errors of grpcio that all its users share, and a client and a server without TLS.
 
 Messages are bytes. gRPC does not survive a fork, so a process that forks components must not import this module.
+Other modules import `grpc` from here, because some of its versions read the environment when they are imported.
 """
 
 import os
@@ -14,8 +15,7 @@ os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
 # Our own messages name each failure; gRPC's notes would be the last line that a failed start prints.
 os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
 
-import grpc
-import grpc.aio
+import grpc as grpc
 from google.protobuf.message import DecodeError
 
 from kajitori.kit.files import short_path

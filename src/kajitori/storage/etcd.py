@@ -15,12 +15,10 @@ from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from contextlib import aclosing
 from itertools import groupby
 
-import grpc
-import grpc.aio
-
 from kajitori.kit.backoff import Backoff
 from kajitori.kit.clock import Clock
 from kajitori.kit.latest import Latest
+from kajitori.kit.rpc import grpc
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_calls import SOON_S, Calls, MemberChanged
 from kajitori.storage.etcd_channel import CALL_TIMEOUT_S, EtcdAddress

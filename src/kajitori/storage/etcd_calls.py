@@ -10,10 +10,8 @@ from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import aclosing, suppress
 from typing import Any, TypeVar
 
-import grpc
-import grpc.aio
-
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.rpc import grpc
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_channel import CALL_TIMEOUT_S, UNREACHABLE, EtcdAddress, Members
 from kajitori.storage.etcd_leader import find_member

@@ -8,11 +8,8 @@ from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import parse_qs
 
-import grpc
-import grpc.aio
-
 from kajitori.kit.reread import Reread
-from kajitori.kit.rpc import NO_PROXY
+from kajitori.kit.rpc import NO_PROXY, grpc
 from kajitori.storage.interface import CannotOpen
 
 T = TypeVar("T")

@@ -5,9 +5,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-import grpc
-import grpc.aio
-
+from kajitori.kit.rpc import grpc
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_calls import Calls
 from kajitori.storage.interface import StorageError

@@ -6,9 +6,8 @@ or send them on to the lost one.
 
 import asyncio
 
-import grpc.aio
-
 from kajitori.kit.clock import Clock
+from kajitori.kit.rpc import grpc
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_channel import Members
 

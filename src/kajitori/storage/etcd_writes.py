@@ -20,10 +20,8 @@ from collections.abc import Callable
 from contextlib import aclosing
 from dataclasses import dataclass, field
 
-import grpc
-import grpc.aio
-
 from kajitori.kit.clock import Clock, within
+from kajitori.kit.rpc import grpc
 from kajitori.storage.etcd_api import rpc_pb2 as pb
 from kajitori.storage.etcd_calls import SOON_S, Calls, MemberChanged
 from kajitori.storage.interface import ABSENT, Full, OutcomeUnknown, Revision, StorageError, Unavailable
