@@ -107,6 +107,8 @@ class Resource:
     from_stored: Callable[[Object], Object] | None = None
     shown: Callable[[bytes], bytes] | None = None
     """`from_stored` for whole documents, where it remembers them."""
+    shown_after_write: Callable[[bytes], bytes] | None = None
+    """The same with less work, for a document that was just written through this declaration."""
     conversion: Conversion | None = None
     """Where given, it does what `from_stored` and `to_stored` would do: they cannot wait."""
     admits_empty: str = ""

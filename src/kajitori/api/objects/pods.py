@@ -253,8 +253,8 @@ def qos_class(pod: Object) -> str:
 
 
 def _qos_relevant(resource_list: Mapping[str, str] | None) -> Amounts:
-    wanted = {k: v for k, v in (resource_list or {}).items() if k in _QOS_RESOURCES}
-    return {name: number for name, number in amounts(wanted).items() if number > 0}
+    given = resource_list or {}
+    return {name: number for name in _QOS_RESOURCES if name in given and (number := amount(name, given[name])) > 0}
 
 
 def _needs(spec: Object, side: str, *, with_overhead: bool) -> Amounts:

@@ -11,6 +11,7 @@ from typing import Generic, TypeVar
 import orjson
 
 from kajitori.api.meta import Object
+from kajitori.api.schema.structural_defaults import Defaults
 
 DOCUMENTS = 16_384
 BYTES = 64 << 20
@@ -62,10 +63,23 @@ class ShownDocuments:
         self._memory = memory
 
     def __call__(self, body: bytes) -> bytes:
+        return self._converted(body, self._read)
+
+    def after_write(self, defaults: Defaults, body: bytes) -> bytes:
+        """The write has pruned the object, so it can lack only defaults, such as that of a new object's status. An
+        apply may also have left nulls."""
+
+        def fill(obj: Object) -> Object:
+            defaults.fill(obj)
+            return obj
+
+        return self._converted(body, self._read if b"null" in body else fill)
+
+    def _converted(self, body: bytes, read: Callable[[Object], Object]) -> bytes:
         key = (self, self._api_version, body)
         known = self._memory.get(key)
         if known is None:
-            obj = self._read(orjson.loads(body))
+            obj = read(orjson.loads(body))
             obj["kind"], obj["apiVersion"] = self._kind, self._api_version
             known = orjson.dumps(obj)
             if known == body:

@@ -89,7 +89,8 @@ def _resource(
     reader = None if conversion is not None else _reader(definition, schema, stored_as is None)
     api_version = f"{spec['group']}/{version['name']}"
     scale = _scale(parts.get("scale"))
-    validation = CustomValidation(schema, scale)
+    validation, defaults = CustomValidation(schema, scale), Defaults(schema)
+    shown = ShownDocuments(names["kind"], api_version, reader, memory) if reader is not None else None
     return Resource(
         group=spec["group"],
         version=version["name"],
@@ -109,7 +110,7 @@ def _resource(
         # webhook converts.
         selectable_fields=own if stored_as is not None or conversion is not None else _selectable(spec["versions"]),
         stored_field_names={field: field for field in own},
-        default=partial(Defaults(schema).fill, bytes_max=STORED_BYTES_MAX),
+        default=partial(defaults.fill, bytes_max=STORED_BYTES_MAX),
         validate=validation.validate,
         revalidate=_judged_by_the_change,
         validate_update=validation.revalidate,
@@ -119,7 +120,9 @@ def _resource(
         stored_as=stored_as,
         to_stored=None if stored_as is None or conversion is not None else _writer(stored_as.schema or _ANYTHING),
         from_stored=reader,
-        shown=ShownDocuments(names["kind"], api_version, reader, memory) if reader is not None else None,
+        shown=shown,
+        # A write to the scale subresource is not pruned.
+        shown_after_write=partial(shown.after_write, defaults) if shown and stored_as is None and not scale else None,
         conversion=conversion,
         deprecation=_deprecation(spec, version),
         counts_generation=True,

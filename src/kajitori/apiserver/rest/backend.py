@@ -117,7 +117,8 @@ def shown_bytes(resource: Resource, value: bytes, revision: int, obj: Object) ->
     """The response to a write. It equals the response of a read, and is mostly the bytes that were stored."""
     if resource.stored_as is None:
         stored = with_revision(value, revision)
-        return stored if resource.shown is None else resource.shown(stored)
+        show = resource.shown_after_write or resource.shown
+        return stored if show is None else show(stored)
     obj["metadata"]["resourceVersion"] = str(revision)
     return orjson.dumps(in_version(resource, orjson.loads(with_revision(value, revision))))
 
