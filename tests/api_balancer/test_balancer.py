@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from kajitori.api.errors import ServiceUnavailable
-from kajitori.api_balancer.balancer import LEARN_S, ServerSwitch
+from kajitori.api_balancer.balancer import LEARN_S, ApiBalancer
 from kajitori.api_balancer.choice import REMEMBERED_MAX, rebalanced, remembered
 from kajitori.datadir.known_servers import ANSWER_S
 from kajitori.kit.clock import VirtualClock
@@ -61,7 +61,7 @@ def cluster(clock: VirtualClock) -> Cluster:
 
 @asynccontextmanager
 async def running(cluster: Cluster, own: str, known: Sequence[str], alias: str = ""):
-    switch = ServerSwitch(own, known, cluster, cluster.clock, cluster.saved.append, alias=alias, rng=random.Random(1))
+    switch = ApiBalancer(own, known, cluster, cluster.clock, cluster.saved.append, alias=alias, rng=random.Random(1))
     tasks = [asyncio.ensure_future(loop) for loop in (switch.watch_over(cluster), switch.learn())]
     try:
         yield switch

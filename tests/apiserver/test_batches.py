@@ -18,7 +18,7 @@ from kajitori.client.transport import TransportSettings
 from kajitori.client.verbs import WireClient
 from kajitori.client.wire import Answer
 from kajitori.kit.clock import VirtualClock
-from tests.support.apiserver.world import Identity, World, within
+from tests.support.apiserver.secured_server import Identity, World, within
 
 SETTINGS = TransportSettings(connections=64)
 

@@ -8,49 +8,49 @@ import pytest
 from kajitori.api.errors import BadRequest
 from kajitori.api.meta import Object
 from kajitori.apiserver.customresources.validation import CustomValidation
-from kajitori.apiserver.offload import LARGE_BYTES, Aside, TakesLong, in_a_hurry
+from kajitori.apiserver.offload import LARGE_BYTES, Offloader, TooSlowForLoop, is_inline_attempt
 
 
 def _where() -> tuple[int, bool]:
-    return threading.get_ident(), in_a_hurry()
+    return threading.get_ident(), is_inline_attempt()
 
 
 def test_small_work_runs_inline_and_large_work_in_a_thread() -> None:
     async def scenario() -> None:
-        aside, here = Aside(), threading.get_ident()
-        assert await aside.run(LARGE_BYTES, _where) == (here, False)
-        assert (await aside.run(LARGE_BYTES + 1, _where))[0] != here
-        assert await aside.attempt(LARGE_BYTES, _where) == (here, True)
-        thread, hurried = await aside.attempt(LARGE_BYTES + 1, _where)
-        assert thread != here and not hurried and not in_a_hurry()
-        aside.close()
+        offloader, here = Offloader(), threading.get_ident()
+        assert await offloader.run(LARGE_BYTES, _where) == (here, False)
+        assert (await offloader.run(LARGE_BYTES + 1, _where))[0] != here
+        assert await offloader.attempt(LARGE_BYTES, _where) == (here, True)
+        thread, hurried = await offloader.attempt(LARGE_BYTES + 1, _where)
+        assert thread != here and not hurried and not is_inline_attempt()
+        offloader.close()
 
     asyncio.run(scenario())
 
 
 def test_event_loop_stays_responsive_during_offloaded_work() -> None:
     async def scenario() -> None:
-        aside, answered = Aside(), threading.Event()
-        work = asyncio.ensure_future(aside.run(LARGE_BYTES + 1, answered.wait, 60))
+        offloader, answered = Offloader(), threading.Event()
+        work = asyncio.ensure_future(offloader.run(LARGE_BYTES + 1, answered.wait, 60))
         await asyncio.sleep(0)
-        assert aside.busy == 1
+        assert offloader.busy == 1
         answered.set()  # only a loop that is not blocked can do this
-        assert await work is True and aside.busy == 0
-        aside.close()
+        assert await work is True and offloader.busy == 0
+        offloader.close()
 
     asyncio.run(scenario())
 
 
 def test_inline_work_that_runs_too_long_is_retried_in_a_thread() -> None:
     def work() -> int:
-        if in_a_hurry():
-            raise TakesLong
+        if is_inline_attempt():
+            raise TooSlowForLoop
         return threading.get_ident()
 
     async def scenario() -> None:
-        aside = Aside()
-        assert await aside.attempt(1, work) != threading.get_ident()
-        aside.close()
+        offloader = Offloader()
+        assert await offloader.attempt(1, work) != threading.get_ident()
+        offloader.close()
 
     asyncio.run(scenario())
 
@@ -61,11 +61,11 @@ def test_errors_propagate_from_inline_and_offloaded_work(size: int) -> None:
         raise BadRequest("no")
 
     async def scenario() -> None:
-        aside = Aside()
-        for way in (aside.run, aside.attempt):
+        offloader = Offloader()
+        for way in (offloader.run, offloader.attempt):
             with pytest.raises(BadRequest):
                 await way(size, refuse)
-        aside.close()
+        offloader.close()
 
     asyncio.run(scenario())
 
@@ -90,9 +90,9 @@ def test_expensive_rules_are_offloaded_with_the_same_errors(size: int, moved: bo
         return [str(error) for error in validation.validate(obj)]
 
     async def scenario() -> list[str]:
-        aside = Aside()
-        found = await aside.attempt(1, judge)
-        aside.close()
+        offloader = Offloader()
+        found = await offloader.attempt(1, judge)
+        offloader.close()
         return found
 
     assert asyncio.run(scenario()) == [str(error) for error in validation.validate(obj)] != []
@@ -103,11 +103,11 @@ def test_many_rules_are_compiled_in_a_thread() -> None:
     validation, places = _ruled(*(f"self.list[0] != {number}" for number in range(2, 1500))), []
 
     async def scenario() -> None:
-        aside = Aside()
+        offloader = Offloader()
         for _ in range(2):
             places.append([])
-            assert await aside.attempt(1, judge) == []
-        aside.close()
+            assert await offloader.attempt(1, judge) == []
+        offloader.close()
 
     def judge() -> list[object]:
         places[-1].append(threading.get_ident())

@@ -23,7 +23,7 @@ from kajitori.apiserver.requests.query import Query
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import Request
 from tests.support.apiserver import new_objects
-from tests.support.apiserver.world import DAY_S, World, binding, within, world
+from tests.support.apiserver.secured_server import DAY_S, World, binding, within, world
 
 TABLE = Path(__file__).with_name("permissions.txt")
 

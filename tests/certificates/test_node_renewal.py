@@ -27,7 +27,7 @@ from kajitori.client.interface import Client
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord
 from kajitori.kit.clock import VirtualClock
-from kajitori.supervisor.renewal_schedule import LOOKED_AT_S
+from kajitori.supervisor.renewal_schedule import CHECK_INTERVAL_S
 from kajitori.testing.secured import Secured, secured_server
 
 NOW_S = 1_800_000_000.0
@@ -98,7 +98,7 @@ def test_every_certificate_is_valid_at_every_moment_of_two_years(world: _World) 
     while now_s < NOW_S + 2 * 365 * DAY_S:
         times = [found.renewal_s for found in certificates_of(world.layout, RECORD) if found.renewal_s is not None]
         assert len(times) == 2
-        now_s, renewals = min(times) + LOOKED_AT_S, renewals + 1
+        now_s, renewals = min(times) + CHECK_INTERVAL_S, renewals + 1
         assert [found for found in certificates_of(world.layout, RECORD) if found.fault(now_s)] == []
 
         async def story(server: Secured, node: LocalClient, now_s: float = now_s) -> None:

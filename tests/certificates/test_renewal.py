@@ -16,7 +16,7 @@ from kajitori.credentials.prepare import prepare
 from kajitori.datadir.known_servers import write_servers
 from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ETCD, ClusterRecord, require_record, write_record
-from kajitori.supervisor.renewal_schedule import LOOKED_AT_S
+from kajitori.supervisor.renewal_schedule import CHECK_INTERVAL_S
 
 NOW_S = 1_800_000_000.0
 DAY_S = 86_400.0
@@ -38,7 +38,7 @@ def test_every_certificate_is_valid_at_every_moment_of_two_years(tmp_path: Path,
         due_s = renew(layout, record, now_s).due_s
         assert due_s > now_s
         # The supervisor looks once a minute; until then, nothing may have ended.
-        now_s, renewals = due_s + LOOKED_AT_S, renewals + 1
+        now_s, renewals = due_s + CHECK_INTERVAL_S, renewals + 1
         assert [found for found in certificates_of(layout, record) if found.fault(now_s)] == []
         for kubeconfig in (layout.kubeconfig, *layout.identity("x").parent.iterdir()):
             shown = x509.load_pem_x509_certificate(read_kubeconfig(kubeconfig).client_certificate)

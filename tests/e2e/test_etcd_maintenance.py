@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from kajitori.datadir.layout import Layout
-from kajitori.etcd import upkeep
-from kajitori.etcd.upkeep import Maintenance
+from kajitori.etcd import maintenance
+from kajitori.etcd.maintenance import Maintenance
 from kajitori.kit.clock import SystemClock
 from kajitori.storage import etcd_cluster
 from kajitori.storage.etcd import EtcdStorage
@@ -37,7 +37,7 @@ class Server:
 
     def __init__(self, store: EtcdStorage, folder: Path) -> None:
         self.store = store
-        self.upkeep = Maintenance(Layout(folder), store, SystemClock())
+        self.maintenance = Maintenance(Layout(folder), store, SystemClock())
         self._cluster = etcd_cluster.EtcdCluster(store.calls)
 
     async def status(self) -> etcd_cluster.MemberStatus:
@@ -48,7 +48,7 @@ class Server:
     async def tidy(self) -> None:
         """etcd frees old revisions in the background, and counts them with later writes."""
         await self.store.commit(Put("/registry/configmaps/default/small", b"x"))
-        await self.upkeep.run_once()
+        await self.maintenance.run_once()
 
     async def until(
         self, holds: Callable[[int], bool], deed: Callable[[], Awaitable[None]] = lambda: asyncio.sleep(0)
@@ -92,13 +92,13 @@ async def server(folder: Path, *options: str) -> AsyncIterator[Server]:
 
 
 def test_free_space_goes_back_to_the_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(upkeep, "FREE_BYTES_MIN", MIB)
+    monkeypatch.setattr(maintenance, "FREE_BYTES_MIN", MIB)
 
     async def main() -> None:
         async with server(tmp_path) as found:
             await found.overwrite(24)
             await found.until(lambda size_bytes: size_bytes > 8 * MIB)
-            await found.upkeep.run_once()
+            await found.maintenance.run_once()
             assert (await found.status()).size_bytes > 8 * MIB, "old revisions are still in use"
             await found.store.compact(await found.store.revision())
             await found.until(lambda size_bytes: size_bytes < 2 * MIB, found.tidy)
@@ -107,14 +107,14 @@ def test_free_space_goes_back_to_the_disk(tmp_path: Path, monkeypatch: pytest.Mo
 
 
 def test_a_full_database_takes_writes_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(upkeep, "KEPT_WHEN_FULL", 2)
+    monkeypatch.setattr(maintenance, "KEPT_WHEN_FULL", 2)
 
     async def main() -> None:
         async with server(tmp_path, f"--quota-backend-bytes={QUOTA_BYTES}") as found:
             with pytest.raises(StorageError, match="full"):
                 await found.overwrite(2 * QUOTA_BYTES // len(VALUE))
             await found.alarm()
-            await found.upkeep.run_once()
+            await found.maintenance.run_once()
             await found.overwrite(1)
             assert not (await found.status()).fault
 
@@ -165,7 +165,7 @@ def test_objects_can_be_deleted_from_a_full_database(tmp_path: Path) -> None:
                 assert await store.commit(Delete(key), revision) == await store.revision()
             events = await store.history("/", before, await store.revision(), 1000)
             assert [event.key for event in events] == list(written)
-            await found.upkeep.run_once()
+            await found.maintenance.run_once()
             await found.overwrite(1)
 
     in_own_namespaces(main)

@@ -10,7 +10,7 @@ import pytest
 
 from kajitori.datadir.layout import Layout
 from kajitori.host.service_unit import USUAL, unit_text
-from tests.support.cluster import notified
+from tests.support.cluster import notify_unit
 from tools.harness.cluster import eventually
 from tools.harness.machines import Machine, laboratory
 
@@ -24,7 +24,7 @@ def _start(machine: Machine) -> str:
     unit.read_string(unit_text(Layout(USUAL)))
     service = unit["Service"]
     command = shlex.split(service["ExecStart"])
-    return machine.run(sys.executable, notified.__file__, service["Environment"], "--", *command).stdout
+    return machine.run(sys.executable, notify_unit.__file__, service["Environment"], "--", *command).stdout
 
 
 def test_a_cluster_as_a_service_leaves_its_containers_alone_when_it_starts_again(tmp_path: Path) -> None:

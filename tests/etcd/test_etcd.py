@@ -20,10 +20,10 @@ from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord, require_record
 from kajitori.etcd import membership, trust
 from kajitori.etcd.cluster import refuse_superseded
+from kajitori.etcd.maintenance import UNBORN_MAX_S, Maintenance
 from kajitori.etcd.member import known_members, permit_birth, remember_members, store_url
 from kajitori.etcd.move import forget_servers
 from kajitori.etcd.process import command, read_record
-from kajitori.etcd.upkeep import UNBORN_MAX_S, Maintenance
 from kajitori.etcd.versions import refuse_incompatible
 from kajitori.kit.clock import SystemClock, VirtualClock
 from kajitori.storage.etcd import EtcdStorage

@@ -20,9 +20,9 @@ class Server:
         return await self.requests[-1]
 
 
-def run(test: Callable[[Server, Latest[int]], Coroutine[Any, Any, None]], patience_s: float = 60.0) -> None:
+def run(test: Callable[[Server, Latest[int]], Coroutine[Any, Any, None]], wait_max_s: float = 60.0) -> None:
     server = Server()
-    asyncio.run(test(server, Latest(server.ask, patience_s)))
+    asyncio.run(test(server, Latest(server.ask, wait_max_s)))
 
 
 async def settle() -> None:
@@ -68,7 +68,7 @@ def test_hung_request_blocks_no_later_caller() -> None:
         assert await later == 2
         stuck.cancel()
 
-    run(test, patience_s=0.0)
+    run(test, wait_max_s=0.0)
 
 
 def test_failure_reaches_all_callers_and_the_next_call_retries() -> None:

@@ -26,7 +26,7 @@ WITH_SLOW_PARTS = """
 import functools, sys
 from kajitori.supervisor import program, supervise
 supervise.command_of = lambda part, layout: [sys.executable, "-c", "import signal; signal.pause()"]
-program.Patience = functools.partial(program.Patience, ready_within_s=0.1)
+program.StartLimits = functools.partial(program.StartLimits, ready_within_s=0.1)
 program.subprocess.run = lambda *_, **__: None
 program.main()
 """

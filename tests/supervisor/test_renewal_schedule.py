@@ -7,7 +7,7 @@ from pathlib import Path
 from kajitori.datadir.layout import Layout
 from kajitori.kit.clock import VirtualClock
 from kajitori.supervisor import renewal_schedule
-from kajitori.supervisor.renewal_schedule import LOOKED_AT_S, CertificateUpkeep
+from kajitori.supervisor.renewal_schedule import CHECK_INTERVAL_S, RenewalScheduler
 from tools.harness.cluster import eventually
 
 DAY_S = 86_400.0
@@ -31,7 +31,7 @@ class _Machine:
         self.every_s = 100 * DAY_S
         self.addresses = {"192.0.2.7"}
         self.renewals: list[float] = []
-        self.upkeep = CertificateUpkeep(self.clock, self._renew, self._find)
+        self.scheduler = RenewalScheduler(self.clock, self._renew, self._find)
 
     async def _renew(self) -> float:
         self.renewals.append(self.clock.now() - self.begins_s)
@@ -44,8 +44,8 @@ class _Machine:
 def _run(story: Callable[[_Machine], Awaitable[None]]) -> list[float]:
     async def main() -> list[float]:
         machine = _Machine()
-        running = asyncio.ensure_future(machine.upkeep.run())
-        await machine.clock.advance(LOOKED_AT_S)
+        running = asyncio.ensure_future(machine.scheduler.run())
+        await machine.clock.advance(CHECK_INTERVAL_S)
         await story(machine)
         running.cancel()
         return machine.renewals
@@ -56,7 +56,7 @@ def _run(story: Callable[[_Machine], Awaitable[None]]) -> list[float]:
 def test_it_renews_when_the_next_certificate_is_due() -> None:
     async def story(machine: _Machine) -> None:
         machine.every_s = 600.0
-        machine.upkeep.look_now()
+        machine.scheduler.check_now()
         await machine.clock.advance(1200.0)
 
     assert _run(story) == [60.0, 60.0, 660.0, 1260.0]
@@ -66,7 +66,7 @@ def test_it_renews_within_a_minute_after_the_machine_slept_and_after_its_clock_w
     async def story(machine: _Machine) -> None:
         for set_by_s in (99 * DAY_S, 200 * DAY_S, 0.0):
             machine.clock.set_by_s = set_by_s
-            await machine.clock.advance(LOOKED_AT_S)
+            await machine.clock.advance(CHECK_INTERVAL_S)
 
     assert _run(story) == [60.0, 200 * DAY_S + 180.0, 240.0]
 
@@ -75,7 +75,7 @@ def test_it_renews_for_a_new_address_but_not_for_one_that_comes_back() -> None:
     async def story(machine: _Machine) -> None:
         for addresses in (set(), {"192.0.2.7"}, {"198.51.100.7"}, {"198.51.100.7"}):
             machine.addresses = addresses
-            await machine.clock.advance(LOOKED_AT_S)
+            await machine.clock.advance(CHECK_INTERVAL_S)
 
     assert _run(story) == [60.0, 240.0]
 

@@ -16,7 +16,7 @@ from kajitori.host.processes import Part, parts_of
 from kajitori.kit.backoff import Backoff
 from kajitori.supervisor import renewal_schedule, supervise
 from kajitori.supervisor.progress import PipeReporter
-from kajitori.supervisor.supervise import Patience, Supervisor
+from kajitori.supervisor.supervise import StartLimits, Supervisor
 
 READY = "import os,signal; os.write(int(os.environ['KAJITORI_NOTIFY_FD']), b'ready\\n'); signal.pause()"
 RENEWS_B = """print('{"restart": ["b"], "due_s": 7e9}')"""
@@ -51,8 +51,8 @@ class _Harness:
         )
         monkeypatch.setattr(supervise, "command_of", lambda part, layout: [sys.executable, "-c", part.arguments[0]])
         monkeypatch.setattr(supervise, "Backoff", lambda **_: Backoff(initial_s=0.01, max_s=0.01))
-        patience = Patience(frozenset(programs), ready_within_s)
-        self.supervisor = Supervisor(self.layout, ClusterRecord(), PipeReporter(writer), patience)
+        limits = StartLimits(frozenset(programs), ready_within_s)
+        self.supervisor = Supervisor(self.layout, ClusterRecord(), PipeReporter(writer), limits)
 
     async def reports(self, wanted: str) -> None:
         """Return when a report with that text has arrived."""
@@ -125,7 +125,7 @@ def test_component_with_new_certificates_is_restarted(tmp_path: Path, monkeypatc
         running = asyncio.ensure_future(harness.supervisor.run())
         await harness.reports("done")
         before = {part: harness.state(part) for part in "ab"}
-        harness.supervisor.certificates.look_now()
+        harness.supervisor.certificates.check_now()
         while harness.state("b")["restarts"] == 0:
             await asyncio.sleep(0.01)
         assert harness.state("a") == before["a"]

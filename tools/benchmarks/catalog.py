@@ -32,7 +32,7 @@ BENCHMARKS = {
     "loops": Benchmark("overview:main", "CPU time of the controllers per workload, with default sizes"),
     "workloads": Benchmark("controlplane.workloads:main", "the same, with options"),
     "deployments": Benchmark("controlplane.deployments:main", "pods per second that Deployments create"),
-    "chores": Benchmark("controlplane.chores:main", "Jobs, rolling updates and namespace deletion"),
+    "lifecycles": Benchmark("controlplane.lifecycles:main", "Jobs, rolling updates and namespace deletion"),
     "beside": Benchmark("controlplane.beside:main", "the last two, alternating with upstream's control plane"),
     "scale": Benchmark("controlplane.scale:main", "150,000 pods on 5,000 simulated nodes, with restarts"),
     "scheduler": Benchmark("controlplane.scheduler:main", "scheduling throughput without an API server"),
@@ -47,4 +47,4 @@ BENCHMARKS = {
     "ingress": Benchmark("network.ingress:main", "Ingress requests per second, compared with nginx"),
     "exposed": Benchmark("network.exposed:main", "cost of a change with many exposed Services"),
 }
-ALIASES = {"names": "dns", "scratch": "test-clusters"}
+ALIASES = {"chores": "lifecycles", "names": "dns", "scratch": "test-clusters"}

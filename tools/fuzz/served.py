@@ -111,7 +111,7 @@ class Served:
         connection.data_received(request)
         waited_s, turns = 0.0, 0
         while not wire.over and not _whole(wire.written):
-            if self.server.backend.aside.busy:  # this waits in real time, so that no timeout expires meanwhile
+            if self.server.backend.offloader.busy:  # this waits in real time, so that no timeout expires meanwhile
                 await asyncio.sleep(0.001)
                 continue
             turns += 1

@@ -70,7 +70,7 @@ class Connections(Protocol):
         """Close the connections to a server."""
 
 
-class ServerSwitch:
+class ApiBalancer:
     """Chooses the server for each new connection. `own` is the address of this machine's server, or empty, and `alias`
     the one by which other machines reach it. `remember` is called when other servers are known than before."""
 
@@ -252,7 +252,7 @@ async def run_switch(options: ComponentOptions, stopping: asyncio.Event) -> None
             logger.warning("cannot save the list of API servers: %s", one_line(error))
 
     servers = KnownServers(access_of(options, record.node_names[0]), clock)
-    switch = ServerSwitch(own, known, servers, clock, remember, alias=outside)
+    switch = ApiBalancer(own, known, servers, clock, remember, alias=outside)
     relay = Relay(switch.choose, switch.lost, clock, node_ranges=[each.nodes for each in record.ranges])
     try:
         # The first machine's further nodes have a loopback of their own, and reach the machine by its address.

@@ -2,7 +2,7 @@
 
 A body of 3 MiB can mean seconds of work in Python: a million YAML scalars, forty thousand list items to be merged. In
 another thread that work and the loop take turns every few milliseconds, so that other clients are still served. There
-is one thread: several would leave the loop a smaller share each, and what is large can wait for what is large.
+is one thread: several would leave the loop a smaller share each, and large documents can wait for each other.
 """
 
 import asyncio
@@ -12,52 +12,52 @@ from contextvars import ContextVar
 from typing import ParamSpec, TypeVar
 
 LARGE_BYTES = 64 * 1024
-"""Documents up to this size cost less than a tenth of a second, whatever they say; to change threads costs 0.1 ms."""
+"""Documents up to this size cost less than a tenth of a second, whatever their content; offloading costs 0.1 ms."""
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 
-_hurried: ContextVar[bool] = ContextVar("hurried", default=False)
+_is_inline: ContextVar[bool] = ContextVar("inline", default=False)
 
 
-class TakesLong(Exception):
-    """Raised by work that finds out on the event loop how long it is: it is done again, aside."""
+class TooSlowForLoop(Exception):
+    """Raised by inline work that turns out to be too slow for the event loop. It is then run again in the thread."""
 
 
-def in_a_hurry() -> bool:
-    """Whether the caller may raise TakesLong."""
-    return _hurried.get()
+def is_inline_attempt() -> bool:
+    """Whether the caller may raise TooSlowForLoop."""
+    return _is_inline.get()
 
 
-class Aside:
-    """The number of waiting calls is bounded by priority and fairness, like all requests in flight."""
+class Offloader:
+    """Runs work inline or in the thread. Priority and fairness bounds the number of waiting calls."""
 
     def __init__(self) -> None:
         self._thread: ThreadPoolExecutor | None = None
         self.busy = 0
-        """Pieces of work that are not done yet."""
+        """The number of calls that are queued or running in the thread."""
 
     async def run(self, size_bytes: int, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """The result of `work`, which must touch nothing that the event loop changes meanwhile. It is called here and
-        now unless `size_bytes` is large."""
+        """The result of `work`, which must touch nothing that the event loop changes meanwhile. It runs inline
+        unless `size_bytes` is large."""
         if size_bytes <= LARGE_BYTES:
             return work(*args, **kwargs)
-        return await self._apart(lambda: work(*args, **kwargs))
+        return await self._in_thread(lambda: work(*args, **kwargs))
 
     async def attempt(self, size_bytes: int, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """The same for work whose size does not say how long it is: it may raise TakesLong."""
+        """The same for work whose duration its size does not predict: it may raise TooSlowForLoop."""
         if size_bytes <= LARGE_BYTES:
-            token = _hurried.set(True)
+            token = _is_inline.set(True)
             try:
                 return work(*args, **kwargs)
-            except TakesLong:
+            except TooSlowForLoop:
                 pass
             finally:
-                _hurried.reset(token)
-        return await self._apart(lambda: work(*args, **kwargs))
+                _is_inline.reset(token)
+        return await self._in_thread(lambda: work(*args, **kwargs))
 
-    async def _apart(self, work: Callable[[], T]) -> T:
+    async def _in_thread(self, work: Callable[[], T]) -> T:
         if self._thread is None:
             self._thread = ThreadPoolExecutor(1, thread_name_prefix="large-documents")
         self.busy += 1

@@ -283,7 +283,7 @@ class ApiServer:
         await self.cache.close()
         if self.journal is not None:
             await self.journal.stop()
-        self.backend.aside.close()
+        self.backend.offloader.close()
 
     async def answer(self, request: Request, user: User) -> Response:
         """A request from inside the process, by a user who needs no authentication."""
@@ -382,7 +382,7 @@ class ApiServer:
     async def _api_document(self, context: RequestContext) -> Response:
         if (remote := self._remote_of(context.path)) is not None:
             return await remote(context)
-        return await self.backend.aside.run(DOCUMENT_BYTES, self._openapi.answer(context)) or NOT_A_PATH
+        return await self.backend.offloader.run(DOCUMENT_BYTES, self._openapi.answer(context)) or NOT_A_PATH
 
     async def _flow_dump(self, context: RequestContext) -> Response:
         return dumps.respond(self._flow, context.path, self.clock.monotonic()) or NOT_A_PATH

@@ -26,7 +26,7 @@ async def _shown(backend: Backend, context: RequestContext, body: bytes, status:
     include = context.query.get("includeObject", "Metadata")
     if accept.plain:
         return stored_response(body, status)
-    resource, now_s, run = context.resource, backend.clock.now(), backend.aside.run
+    resource, now_s, run = context.resource, backend.clock.now(), backend.offloader.run
     size = bytes_to_render(resource, (body,), accept)
     return await run(size, object_response, resource, body, accept, now_s, status=status, include=include)
 
@@ -52,11 +52,11 @@ async def _watch(backend: Backend, context: RequestContext) -> Response:
         return await reading.watch(backend, context)
     from kajitori.apiserver.streams import websocket_messages  # only browsers need it
 
-    agreement = websocket_messages.agree_on_events(context)
+    handshake = websocket_messages.agree_on_events(context)
     response = await reading.watch(backend, context)
-    if agreement is None or response.source is None:
+    if handshake is None or response.source is None:
         return response
-    return await websocket_messages.tell_events(context, agreement, response)
+    return await websocket_messages.send_events(context, handshake, response)
 
 
 async def _update(backend: Backend, context: RequestContext) -> Response:

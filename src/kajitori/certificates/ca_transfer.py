@@ -38,7 +38,7 @@ NAMESPACE, NAME = "kube-system", "kajitori-authorities"
 _KEY_BYTES, _NONCE_BYTES = 32, 12
 _FIELDS = ("sealed", "sealed-before")
 _QUICK = TransportSettings(connections=1, timeout_s=10.0)
-_PATIENCE_S, _PAUSE_S = 10.0, 1.0
+_TIMEOUT_S, _PAUSE_S = 10.0, 1.0
 
 
 def _ciphers(pki: Path) -> Iterator[AESGCM]:
@@ -132,7 +132,7 @@ def _asked(layout: Layout, ask: Callable[[Client], Awaitable[bool]]) -> bool | N
     clock = SystemClock()
 
     async def main() -> bool | None:
-        until_s = clock.monotonic() + _PATIENCE_S
+        until_s = clock.monotonic() + _TIMEOUT_S
         client = HttpClient(read_kubeconfig(layout.kubeconfig), clock, settings=_QUICK)
         try:
             while True:

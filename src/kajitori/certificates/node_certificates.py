@@ -18,7 +18,7 @@ from kajitori.cli.interface import CommandError
 from kajitori.client.interface import Client
 from kajitori.kit.clock import Clock
 
-PATIENCE_S, LOOK_S = 20.0, 0.05
+TIMEOUT_S, POLL_INTERVAL_S = 20.0, 0.05
 _SURE_NAMES = 2
 """The name of a node, and the address at which the API server sees it."""
 
@@ -85,7 +85,7 @@ def _general_name(name: str) -> x509.GeneralName:
 
 async def _certificate(client: Client, request: str, clock: Clock) -> bytes:
     """Wait for the signed certificate, PEM."""
-    until_s = clock.monotonic() + PATIENCE_S
+    until_s = clock.monotonic() + TIMEOUT_S
     while True:
         found = await client.get(CERTIFICATE_SIGNING_REQUEST, request)
         if certificate := (found.get("status") or {}).get("certificate"):
@@ -96,9 +96,9 @@ async def _certificate(client: Client, request: str, clock: Clock) -> bytes:
                 raise error(f"the cluster did not sign the certificate: {condition.get('message') or refusal}")
         if clock.monotonic() > until_s:
             raise CommandError(
-                f"the CertificateSigningRequest {request} was not approved within {PATIENCE_S:.0f} s. If a server or "
+                f"the CertificateSigningRequest {request} was not approved within {TIMEOUT_S:.0f} s. If a server or "
                 "another node has this machine's name or address, join with another --name or correct the address. "
                 "Otherwise retry, and approve the new request on a server: `kajitori kubectl get csr`, then "
                 "`kajitori kubectl certificate approve NAME`"
             )
-        await clock.sleep(LOOK_S)
+        await clock.sleep(POLL_INTERVAL_S)

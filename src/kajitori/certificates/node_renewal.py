@@ -25,7 +25,7 @@ from kajitori.datadir.layout import Layout
 from kajitori.datadir.record import ClusterRecord
 from kajitori.kit.clock import Clock
 
-PATIENCE_S, LOOK_S, AGAIN_S = 30.0, 1.0, 3.0
+TIMEOUT_S, POLL_INTERVAL_S, AGAIN_S = 30.0, 1.0, 3.0
 """The time in which all servers publish changed CAs and sign with them, and the pauses between two looks and
 between two requests."""
 _REJOIN = "run `kajitori down` here, then the join command that `kajitori token create` prints on a server"
@@ -78,7 +78,7 @@ async def _renewed(
 ) -> Pair:
     """A certificate that no earlier CA signed. Any server may sign, and some follow a change of the CA
     later than this machine; with one of theirs it would soon be locked out. Raises CommandError."""
-    until_s = clock.monotonic() + PATIENCE_S
+    until_s = clock.monotonic() + TIMEOUT_S
     while True:
         pair = await signed_pair(client, node, purpose, clock, names)
         found = x509.load_pem_x509_certificate(pair.certificate)
@@ -122,10 +122,10 @@ async def _authorities(client: Client, node: str, clock: Clock) -> bytes:
     """The CAs that the cluster publishes; empty if it is of a version that does not. If a server wants others
     than those, they are about to be published."""
     wanted = await wanted_of(client, node)
-    until_s = clock.monotonic() + PATIENCE_S
+    until_s = clock.monotonic() + TIMEOUT_S
     while True:
         data = (await client.get(CONFIG_MAP, CLUSTER, "kube-system")).get("data") or {}
         found = str(data.get(AUTHORITIES, "")).encode()
         if not found or wanted in ("", fingerprint_of(found)) or clock.monotonic() > until_s:
             return found
-        await clock.sleep(LOOK_S)
+        await clock.sleep(POLL_INTERVAL_S)

@@ -20,7 +20,7 @@ from kajitori.kit.websocket import NORMAL, WebSocket
 SHELL = ("sh", "-c", "export TERM=xterm-256color; command -v bash >/dev/null && exec bash || exec sh")
 _STATUS_CHANNEL = b"\x03"
 _REJECTION_BYTES_MAX = 64 << 10
-_PATIENCE_S = 30.0
+_TIMEOUT_S = 30.0
 
 
 def exec_path(params: Params) -> str:
@@ -42,7 +42,7 @@ async def relay(cluster: Cluster, path: str, reader: asyncio.StreamReader, write
     try:
         from_pod, to_pod = await cluster.upgrade(path, headers)
         try:
-            await within(cluster.clock, _PATIENCE_S, _accepted(from_pod))
+            await within(cluster.clock, _TIMEOUT_S, _accepted(from_pod))
             await copy_both_ways((reader, writer), (from_pod, to_pod))
         finally:
             to_pod.close()

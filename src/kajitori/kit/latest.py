@@ -10,11 +10,11 @@ T = TypeVar("T")
 
 class Latest(Generic[T]):
     """Everybody gets a response that is not older than their question: a request is shared by those who asked before it
-    was sent. While one is in flight, the next waits for it, but no longer than `patience_s`."""
+    was sent. While one is in flight, the next waits for it, but no longer than `wait_max_s`."""
 
-    def __init__(self, ask: Callable[[], Awaitable[T]], patience_s: float) -> None:
+    def __init__(self, ask: Callable[[], Awaitable[T]], wait_max_s: float) -> None:
         self._ask = ask
-        self._patience_s = patience_s
+        self._wait_max_s = wait_max_s
         self._sent: asyncio.Task[T] | None = None
         self._next: asyncio.Task[T] | None = None
 
@@ -26,7 +26,7 @@ class Latest(Generic[T]):
 
     async def _send(self, before: "asyncio.Task[T] | None") -> T:
         if before is not None and not before.done():
-            await asyncio.wait((before,), timeout=self._patience_s)
+            await asyncio.wait((before,), timeout=self._wait_max_s)
         self._sent, self._next = self._next, None
         return await self._ask()
 

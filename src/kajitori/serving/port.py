@@ -28,7 +28,7 @@ log = logging.getLogger(__name__)
 
 Page = Callable[[Request], Awaitable[Answer]]
 
-PATIENCE_S = 30.0
+TIMEOUT_S = 30.0
 """The limit for a whole request and its response, including the questions to the API server."""
 CONNECTIONS_MAX = 100
 """Open connections; further ones are closed at once."""
@@ -84,7 +84,7 @@ class StatusPort:
             if len(self._serving) < CONNECTIONS_MAX:
                 self._serving.add(task)
                 task.add_done_callback(self._serving.discard)
-                await within(self._clock, PATIENCE_S, self._serve(reader, writer))
+                await within(self._clock, TIMEOUT_S, self._serve(reader, writer))
         except (OSError, TimeoutError, asyncio.IncompleteReadError):
             pass  # the client went away, or was too slow
         except Exception:
@@ -111,7 +111,7 @@ class StatusPort:
             return Answer(*self._figures.exposed(accept))
         if request.path == "/metrics/slis":
             return Answer(*exposed((*process_metrics.families(), *self._health.families()), accept))
-        if self._about is not None and (answer := said(self._about, request)) is not None:
+        if self._about is not None and (answer := status_page(self._about, request)) is not None:
             return answer
         if (page := self._pages.get(request.path)) is not None:
             return await page(request)
@@ -119,7 +119,7 @@ class StatusPort:
         return found or Answer(b"404 page not found\n", status=HTTPStatus.NOT_FOUND)
 
 
-def said(about: About, request: Request) -> Answer | None:
+def status_page(about: About, request: Request) -> Answer | None:
     """The page that `about` has for this path; None for other paths."""
     try:
         found = about.answer(request.path, request.header("accept"))

@@ -15,7 +15,7 @@ from kajitori.supervisor.first_start import start_part
 from kajitori.supervisor.forking import Launch
 from kajitori.supervisor.progress import Event, TerminalReporter, read_report
 
-PATIENCE_S = 20.0
+TIMEOUT_S = 20.0
 """How long a joined machine is watched. After a power failure it may start before any server does."""
 
 
@@ -28,7 +28,7 @@ def start_in_background(
     errors_path = layout.errors("supervisor")
     try:
         needs_others = needs_quorum or not record.role.is_server
-        _show_until_ready(reader, layout, errors_path, PATIENCE_S if needs_others and not wait else None, wait=wait)
+        _show_until_ready(reader, layout, errors_path, TIMEOUT_S if needs_others and not wait else None, wait=wait)
     except KeyboardInterrupt:
         progress("interrupted: stopping what was started")
         supervisor.send_signal(signal.SIGTERM)
@@ -38,10 +38,10 @@ def start_in_background(
         os.close(reader)
 
 
-def _show_until_ready(reader: int, layout: Layout, errors: Path, patience_s: float | None, *, wait: bool) -> None:
+def _show_until_ready(reader: int, layout: Layout, errors: Path, timeout_s: float | None, *, wait: bool) -> None:
     show = TerminalReporter(layout)
     try:
-        for line in _lines(reader, patience_s):
+        for line in _lines(reader, timeout_s):
             event, text = read_report(line)
             if event is Event.FAILED:
                 raise CommandError(text)
@@ -59,9 +59,9 @@ def _show_until_ready(reader: int, layout: Layout, errors: Path, patience_s: flo
     )
 
 
-def _lines(reader: int, patience_s: float | None) -> Iterator[str]:
-    """Lines from a pipe until its other end is closed. Raises TimeoutError when they take longer than `patience_s`."""
-    rest, until_s = b"", None if patience_s is None else time.monotonic() + patience_s
+def _lines(reader: int, timeout_s: float | None) -> Iterator[str]:
+    """Lines from a pipe until its other end is closed. Raises TimeoutError when they take longer than `timeout_s`."""
+    rest, until_s = b"", None if timeout_s is None else time.monotonic() + timeout_s
     while True:
         left_s = None if until_s is None else max(until_s - time.monotonic(), 0.0)
         if not select.select([reader], [], [], left_s)[0]:

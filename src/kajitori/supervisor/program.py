@@ -27,8 +27,15 @@ from kajitori.kit import log
 from kajitori.kit.files import replace_file
 from kajitori.kit.interpreter import module_command
 from kajitori.supervisor.first_start import import_shared
-from kajitori.supervisor.progress import Event, PipeReporter, Reporter, ServiceReporter, Silent, TerminalReporter
-from kajitori.supervisor.supervise import Patience, Supervisor
+from kajitori.supervisor.progress import (
+    Event,
+    PipeReporter,
+    Reporter,
+    ServiceReporter,
+    SilentReporter,
+    TerminalReporter,
+)
+from kajitori.supervisor.supervise import StartLimits, Supervisor
 from kajitori.supervisor.systemd import STOP_SCOPE, enter_own_scope, machine_is_stopping
 
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
@@ -46,7 +53,7 @@ async def _supervise(supervisor: Supervisor, layout: Layout, *, detached: bool) 
             logger.error("cannot reload the cluster configuration: %s", error)
 
     stops = dict.fromkeys((*STOP_SIGNALS, *([STOP_SCOPE] if detached else [])), supervisor.stop)
-    for number, handler in {**stops, READ_AGAIN: follow, RENEW_NOW: supervisor.certificates.look_now}.items():
+    for number, handler in {**stops, READ_AGAIN: follow, RENEW_NOW: supervisor.certificates.check_now}.items():
         asyncio.get_running_loop().add_signal_handler(number, handler)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())  # release d4ccf4ad hands over with its signals blocked
     await supervisor.run()
@@ -59,7 +66,7 @@ def _reporter(layout: Layout, *, foreground: bool, service: bool) -> Reporter:
         return TerminalReporter(layout, f"   logs: {layout.logs}   stop: Ctrl-C")
     descriptor = os.environ.pop(NOTIFY, "")
     if not descriptor:
-        return Silent()
+        return SilentReporter()
     os.set_inheritable(int(descriptor), False)
     return PipeReporter(int(descriptor))
 
@@ -78,7 +85,7 @@ def _start(layout: Layout, report: Reporter, options: argparse.Namespace) -> tup
     else:
         layout.foreground_pid.unlink(missing_ok=True)
     awaited = {part.name for part in parts_of(record)} if options.wait else {"apiserver", "etcd"}
-    supervisor = Supervisor(layout, record, report, Patience(frozenset(awaited)))
+    supervisor = Supervisor(layout, record, report, StartLimits(frozenset(awaited)))
     supervisor.fork_parts()
     return supervisor, locks
 
@@ -90,7 +97,7 @@ def _take_over(layout: Layout, report: Reporter, notes: str) -> tuple[Supervisor
     os.close(int(netlink))
     state = json.loads(text)
     log.set_level(state["kept"]["log_level"])
-    supervisor = Supervisor(layout, ClusterRecord(), report, Patience(frozenset()))
+    supervisor = Supervisor(layout, ClusterRecord(), report, StartLimits(frozenset()))
     running = {Part(name, tuple(words)): PartState(*process) for name, words, process in state["supervisor"]["parts"]}
     supervisor.adopt(running, state["supervisor"]["stop_limit_s"])
     return supervisor, state["kept"]["locks"]

@@ -114,7 +114,7 @@ class ServiceReporter:
                 sender.sendto(message.encode(), self._address)
 
 
-class Silent:
+class SilentReporter:
     """Reports nothing, because nobody waits for the supervisor."""
 
     def __call__(self, event: Event, text: str = "") -> None:

@@ -15,7 +15,7 @@ from kajitori.datadir.layout import Layout
 from kajitori.host.processes import renewal_command
 from kajitori.kit.clock import Clock, within
 
-LOOKED_AT_S = 60.0
+CHECK_INTERVAL_S = 60.0
 """How often the clock and the machine's addresses are checked: machines sleep, move, and have their clocks set."""
 TRIED_AGAIN_S = 60.0
 """Time until the next attempt after a renewal has failed. A new CA waits for every machine."""
@@ -29,7 +29,7 @@ async def _outside_addresses() -> tuple[str, ...]:
     return await asyncio.to_thread(outside_addresses)
 
 
-class CertificateUpkeep:
+class RenewalScheduler:
     """`renew` renews what is due and returns when it is to be called again; `find` finds this machine's addresses."""
 
     def __init__(
@@ -43,7 +43,7 @@ class CertificateUpkeep:
         self._find = find
         self._told = asyncio.Event()
 
-    def look_now(self) -> None:
+    def check_now(self) -> None:
         self._told.set()
 
     async def run(self) -> None:
@@ -52,7 +52,7 @@ class CertificateUpkeep:
         renewed_s, due_s, named = self._clock.now(), 0.0, set(await self._find())
         while True:
             with suppress(TimeoutError):
-                await within(self._clock, LOOKED_AT_S, self._told.wait())
+                await within(self._clock, CHECK_INTERVAL_S, self._told.wait())
             addresses, now_s = set(await self._find()), self._clock.now()
             if self._told.is_set() or not renewed_s <= now_s < due_s or not addresses <= named:
                 self._told.clear()

@@ -31,7 +31,7 @@ from kajitori.kit.linux import pidfd_open
 from kajitori.supervisor.first_start import Started, fork_parts, start_part
 from kajitori.supervisor.forking import Child, Process, execute_command
 from kajitori.supervisor.progress import Event, Reporter
-from kajitori.supervisor.renewal_schedule import CertificateUpkeep, renew_in_process
+from kajitori.supervisor.renewal_schedule import RenewalScheduler, renew_in_process
 
 NOTE_AGAIN_S = 5.0
 BETWEEN_PARTS_S = 10.0
@@ -42,7 +42,7 @@ logger = logging.getLogger("kajitori.supervisor")
 
 
 @dataclass(frozen=True, slots=True)
-class Patience:
+class StartLimits:
     """Limits after which the start of a cluster counts as failed. Other components are restarted forever."""
 
     parts: frozenset[str]
@@ -57,7 +57,7 @@ class Supervisor:
     """Keeps all components running until `stop`, or until the start has failed. `follow` changes the set of
     components."""
 
-    def __init__(self, layout: Layout, record: ClusterRecord, report: Reporter, patience: Patience) -> None:
+    def __init__(self, layout: Layout, record: ClusterRecord, report: Reporter, limits: StartLimits) -> None:
         self._layout = layout
         self._parts = parts_of(record)
         self._forked: dict[str, Started] = {}
@@ -66,7 +66,7 @@ class Supervisor:
         """An event for each component, set when it is to end."""
         self._stop_limit_s = stop_limit_s(record)
         self._report = report
-        self._patience = patience
+        self._limits = limits
         self._ended = asyncio.Event()
         """Set when no part is left."""
         self._fault: BaseException | None = None
@@ -76,7 +76,7 @@ class Supervisor:
         self._ready: set[str] = set()
         self._backoff = Backoff(initial_s=0.5, max_s=10.0)
         clock = SystemClock()
-        self.certificates = CertificateUpkeep(clock, lambda: renew_in_process(layout, clock, self._restart))
+        self.certificates = RenewalScheduler(clock, lambda: renew_in_process(layout, clock, self._restart))
         self.failure = ""
         """The reason why the cluster did not start."""
 
@@ -143,7 +143,7 @@ class Supervisor:
 
     async def run(self) -> None:
         """Run the components; returns when all have ended after `stop`."""
-        limit = asyncio.get_running_loop().call_later(self._patience.ready_within_s, self._check_ready)
+        limit = asyncio.get_running_loop().call_later(self._limits.ready_within_s, self._check_ready)
         renewing = asyncio.ensure_future(self.certificates.run())
         try:
             for part in self._parts:
@@ -165,10 +165,10 @@ class Supervisor:
 
     def _check_ready(self) -> None:
         """Called when the time limit for the whole start has passed."""
-        waiting = sorted({part.name for part in self._parts} & self._patience.parts - self._ready)
+        waiting = sorted({part.name for part in self._parts} & self._limits.parts - self._ready)
         if waiting:
             last = last_words(self._layout.log(waiting[0]))
-            why = f"{', '.join(waiting)} did not become ready within {self._patience.ready_within_s:.0f} s"
+            why = f"{', '.join(waiting)} did not become ready within {self._limits.ready_within_s:.0f} s"
             why += f"; the last line of {self._layout.log(waiting[0])}: {last}" if last else ""
             logger.warning("%s; still waiting", why)
             self._report(Event.FAILED, f"{why}; startup continues in the background: see `kajitori status`")
@@ -191,13 +191,13 @@ class Supervisor:
             delay_s = 0.0 if failures == 1 else self._backoff.delay_s(failures - 1)
             logger.warning("%s exited (%s); restarting it in %.1f s", part.name, why, delay_s)
             if part.name not in self._ready:
-                self._judge_start(part, why, restarts)
+                self._check_start(part, why, restarts)
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(leaving.wait(), delay_s)
 
-    def _judge_start(self, part: Part, why: str, deaths: int) -> None:
+    def _check_start(self, part: Part, why: str, deaths: int) -> None:
         """Called when a component has ended that was never ready."""
-        if deaths >= self._patience.deaths_max and part.name in self._patience.parts:
+        if deaths >= self._limits.deaths_max and part.name in self._limits.parts:
             self._give_up(
                 f"{part.name} exited {deaths} times before it was ready: {why} (log: {self._layout.log(part.name)})"
             )

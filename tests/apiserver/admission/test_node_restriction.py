@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from kajitori.apiserver.admission import machine_addresses
-from tests.support.apiserver.world import World, binding, within
+from tests.support.apiserver.secured_server import World, binding, within
 
 ADDRESS = "kajitori.io/machine-ip"
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices"

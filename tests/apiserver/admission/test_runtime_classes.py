@@ -6,7 +6,7 @@ import pytest
 from kajitori.api.errors import Forbidden
 from kajitori.api.kinds import core, node
 from tests.support.apiserver.admission_world import World, pod
-from tests.support.apiserver.world import within
+from tests.support.apiserver.secured_server import within
 
 
 def world_with(**runtime_class):

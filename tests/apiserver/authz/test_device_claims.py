@@ -6,7 +6,7 @@ import pytest
 from kajitori.apiserver.authn.service_accounts import NODE_NAME
 from kajitori.apiserver.authz.device_claims import _is_on
 from kajitori.apiserver.requests.interfaces import User
-from tests.support.apiserver.world import Identity, within
+from tests.support.apiserver.secured_server import Identity, within
 
 GROUP, RBAC = "/apis/resource.k8s.io/v1/namespaces/team", "/apis/rbac.authorization.k8s.io/v1"
 DEVICE = {"driver": "gpu.example.com", "pool": "p", "device": "d"}

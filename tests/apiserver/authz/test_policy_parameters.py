@@ -3,7 +3,7 @@
 import orjson
 import pytest
 
-from tests.support.apiserver.world import Identity, within
+from tests.support.apiserver.secured_server import Identity, within
 
 GROUP, RBAC = "/apis/admissionregistration.k8s.io/v1", "/apis/rbac.authorization.k8s.io/v1"
 PARAMETERS = {"apiVersion": "v1", "kind": "Secret"}

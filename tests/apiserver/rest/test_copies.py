@@ -8,7 +8,7 @@ import orjson
 import pytest
 
 from kajitori.apiserver.rest.copies import Copies
-from tests.support.apiserver.world import World, within
+from tests.support.apiserver.secured_server import World, within
 
 _HOME = "/api/v1/namespaces/other"
 _PODS = f"{_HOME}/pods"

@@ -11,7 +11,7 @@ import pytest
 from kajitori.apiserver.admission.plugin import Chain
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.rest.copies import Copies
-from tests.support.apiserver.world import World, within
+from tests.support.apiserver.secured_server import World, within
 
 Body = dict[str, Any]
 Change = Callable[[World], Awaitable[None]]

@@ -6,7 +6,7 @@ from typing import Any
 import orjson
 import pytest
 
-from tests.support.apiserver.world import Identity, World, within
+from tests.support.apiserver.secured_server import Identity, World, within
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/team"
 HOME = "/api/v1/namespaces/team"

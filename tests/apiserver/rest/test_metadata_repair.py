@@ -5,7 +5,7 @@ import pytest
 
 from kajitori.api.kinds import core
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
-from kajitori.apiserver.rest.metadata_repair import mend_managed_fields, mend_owners
+from kajitori.apiserver.rest.metadata_repair import deduplicate_owners, repair_managed_fields
 from kajitori.testing.requests import ADMIN
 
 OWNER = {"apiVersion": "v1", "kind": "ConfigMap", "name": "o", "uid": "u"}
@@ -21,14 +21,14 @@ def request(**metadata: Any) -> AdmissionRequest:
 def test_duplicate_owner_reference_is_removed(admitted: bool, when: str) -> None:
     other = {**OWNER, "controller": True}
     asked = request(ownerReferences=[OWNER, other, copy.deepcopy(OWNER)])
-    mend_owners(asked, admitted=admitted)
+    deduplicate_owners(asked, admitted=admitted)
     assert asked.object is not None
     assert asked.object["metadata"]["ownerReferences"] == [OWNER, other]
     (warning,) = asked.warnings
     assert warning.startswith(f".metadata.ownerReferences contains duplicate entries{when}; API server dedups")
     assert warning.endswith("duplicate UID(s) observed: u")
     asked = request(ownerReferences=[OWNER, other])
-    mend_owners(asked, admitted=admitted)
+    deduplicate_owners(asked, admitted=admitted)
     assert asked.warnings == []
 
 
@@ -43,7 +43,7 @@ def test_duplicate_owner_reference_is_removed(admitted: bool, when: str) -> None
 )
 def test_managed_fields_corrupted_by_admission_are_restored(spoiled: dict[str, str], why: str) -> None:
     asked = request(managedFields=[{**ENTRY, **spoiled}])
-    mend_managed_fields(asked, [ENTRY])
+    repair_managed_fields(asked, [ENTRY])
     assert asked.object is not None
     assert asked.object["metadata"]["managedFields"] == [ENTRY]
     assert asked.warnings[0].endswith(f"please fix your requests: {why}")
@@ -52,7 +52,7 @@ def test_managed_fields_corrupted_by_admission_are_restored(spoiled: dict[str, s
 def test_valid_managed_fields_from_admission_are_kept() -> None:
     changed = {**ENTRY, "manager": "webhook"}
     asked = request(managedFields=[changed])
-    mend_managed_fields(asked, [ENTRY])
+    repair_managed_fields(asked, [ENTRY])
     assert asked.object is not None
     assert asked.object["metadata"]["managedFields"] == [changed]
     assert asked.warnings == []

@@ -9,7 +9,7 @@ from kajitori.api.kinds.core import POD
 from kajitori.api.registry import BUILTIN
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, AdmissionRequest, Operation
 from kajitori.apiserver.watch_cache import pending_pods
-from tests.support.apiserver.world import DEPLOYMENT, within
+from tests.support.apiserver.secured_server import DEPLOYMENT, within
 
 PODS = "/api/v1/namespaces/other/pods"
 STATUS = f"{PODS}/p/status"

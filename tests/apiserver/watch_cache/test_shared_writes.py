@@ -9,7 +9,7 @@ import pytest
 from kajitori.api.kinds import core
 from kajitori.apiserver.watch_cache.entry import Entry
 from kajitori.storage.interface import Put
-from tests.support.apiserver.world import World, within
+from tests.support.apiserver.secured_server import World, within
 
 _PODS = "/api/v1/namespaces/other/pods"
 _POD = {

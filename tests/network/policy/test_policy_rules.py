@@ -12,7 +12,7 @@ from kajitori.network.kernel.tables.ruleset import Ruleset
 from kajitori.network.policy.documents import read_policy
 from kajitori.network.policy.rules import PolicyRules
 from kajitori.network.policy.selections import Pod
-from tests.support.network.mirrored import mirrored, mirrored_object
+from tests.support.network.ipv6_twins import mirrored, mirrored_object
 from tests.support.network.policies import (
     NAMESPACES,
     PORTS,

@@ -15,7 +15,7 @@ from kajitori.network.kernel.tables.ruleset import Ruleset, difference, merge
 from kajitori.network.proxy.endpoints import NodeView
 from kajitori.network.proxy.rules import RuleConfig, compile_ranges, compile_rules, compile_service
 from kajitori.network.proxy.table import TABLE, TableConfig, skeleton
-from tests.support.network.mirrored import mirrored_object
+from tests.support.network.ipv6_twins import mirrored_object
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("nft"), reason="asks the kernel")
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from kajitori.api.resource import Resource
 from tests.support.apiserver.every_kind import DOCUMENTS, NAMES, WIDGETS
-from tests.support.apiserver.world import Identity, World
+from tests.support.apiserver.secured_server import Identity, World
 
 VERBS = {
     "get": ("GET", ""),

@@ -13,7 +13,7 @@ from statistics import median
 
 import uvloop
 
-from tools.benchmarks.controlplane import chores, deployments
+from tools.benchmarks.controlplane import deployments, lifecycles
 from tools.benchmarks.lib.work import Outcome
 from tools.harness import control_planes
 from tools.harness.control_planes import PROGRAMS, ControlPlane
@@ -21,13 +21,13 @@ from tools.harness.control_planes import PROGRAMS, ControlPlane
 GOAL = 3.0
 """How many times as fast as upstream's the control loops are meant to be."""
 CREATION = "creation"
-CASES = (CREATION, *chores.CASES)
+CASES = (CREATION, *lifecycles.CASES)
 
 
 def measure(case: str, plane: ControlPlane, size: int) -> Outcome:
     if case == CREATION:
         return uvloop.run(deployments.measure(plane.target, plane.pids, size // deployments.REPLICAS))
-    return uvloop.run(chores.measure(plane.kubeconfig, plane.pids, size, case))
+    return uvloop.run(lifecycles.measure(plane.kubeconfig, plane.pids, size, case))
 
 
 def row(ours: list[Outcome], theirs: list[Outcome]) -> str:
@@ -52,8 +52,8 @@ def main() -> None:
     arguments = parser.parse_args()
     if missing := [name for name in PROGRAMS if not (arguments.folder / name).is_file()]:
         parser.error(f"{arguments.folder} lacks {', '.join(missing)}: put the programs there, or links to them")
-    if arguments.rounds < 1 or arguments.size < chores.REPLICAS:
-        parser.error(f"give one round at least, and a size of {chores.REPLICAS} or more")
+    if arguments.rounds < 1 or arguments.size < lifecycles.REPLICAS:
+        parser.error(f"give one round at least, and a size of {lifecycles.REPLICAS} or more")
     print("| work | size | Kajitori | CPU each | writes each | upstream | CPU each | writes each | ratio |")
     print(f"|---|{'--:|' * 8}", flush=True)
     for case in arguments.case or CASES:

@@ -14,8 +14,8 @@ from typing import Any
 
 import orjson
 
+from kajitori.api.memoization import identical
 from kajitori.api.meta import Object
-from kajitori.api.remembering import identical
 from kajitori.api.resource import Resource
 from kajitori.api.schema import decode_errors, scalars, structural
 from kajitori.api.schema.decode_errors import Place, add_path

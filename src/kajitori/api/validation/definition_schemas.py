@@ -5,8 +5,8 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from kajitori.api.field_errors import first_errors, forbidden, invalid, required
+from kajitori.api.memoization import same_json
 from kajitori.api.meta import Object
-from kajitori.api.remembering import same_json
 from kajitori.api.schema.rules import RULES, has_rules
 from kajitori.api.validation.checks import Errors, each, one_of
 from kajitori.api.validation.structural_schemas import default_errors, structural_errors, unusable_keyword

@@ -12,9 +12,9 @@ from kajitori.api.field_errors import (
     too_long,
 )
 from kajitori.api.formats import ip_errors, label_errors, search_path_errors, subdomain_errors
+from kajitori.api.memoization import memoize_valid
 from kajitori.api.meta import Object
 from kajitori.api.objects.pods import MIRROR
-from kajitori.api.remembering import remembering_valid
 from kajitori.api.selectors import label_key_errors
 from kajitori.api.validation.checks import (
     Errors,
@@ -86,7 +86,7 @@ def validate_pod(pod: Object) -> list[FieldError]:
     return errors
 
 
-@remembering_valid(entries_max=4096, bytes_max=64 * 1024)
+@memoize_valid(entries_max=4096, bytes_max=64 * 1024)
 def _of_spec(spec: Object) -> list[FieldError]:
     """Validates a spec. Results are cached, and a pod shares them with the template that it was made from."""
     return first_errors(pod_spec("spec", spec))

@@ -11,7 +11,7 @@ from kajitori.apiserver.admission.policy_matching import Matching, PolicyEvaluat
 from kajitori.apiserver.admission.policy_source import PolicySource, is_outside
 from kajitori.apiserver.admission.versions import converted, kind_of_document
 from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
-from kajitori.apiserver.requests.reinvocation import Rounds, state_of
+from kajitori.apiserver.requests.reinvocation import ReinvocationContext, state_of
 
 if TYPE_CHECKING:
     from kajitori.apiserver.admission.mutations import MutationRules
@@ -45,7 +45,7 @@ class MutatingPolicies(Configured):
         if not self._source.bound or request.operation is Operation.DELETE or is_outside(request):
             return
         if request.rounds is None:
-            request.rounds = Rounds()
+            request.rounds = ReinvocationContext()
         matching: Matching[MutationRules] = Matching(self._around, request)
         evaluations = [evaluation async for evaluation in matching.evaluations(self._source)]
         turn = _Turn(request, request.rounds, matching)
@@ -69,7 +69,7 @@ class _Turn:
     """Applies the matching policies to one request, in one round."""
 
     request: AdmissionRequest
-    rounds: Rounds
+    rounds: ReinvocationContext
     matching: "Matching[MutationRules]"
     mutated: bool = False
     failures: list[str] = field(default_factory=list)

@@ -28,7 +28,7 @@ from kajitori.apiserver.admission.versions import converted, kind_of_document
 from kajitori.apiserver.admission.webhook_calls import Caller, CallFailed, Deadline, WebhookCallError, ask, asked_of
 from kajitori.apiserver.admission.webhook_configurations import MUTATING, VALIDATING, Hook, WebhookConfigurations
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
-from kajitori.apiserver.requests.reinvocation import Rounds, state_of
+from kajitori.apiserver.requests.reinvocation import ReinvocationContext, state_of
 
 __all__ = ["MUTATING", "VALIDATING", "CallFailed", "Caller", "MutatingWebhooks", "ValidatingWebhooks"]
 
@@ -72,9 +72,9 @@ class _Webhooks(Configured):
                 return None
         return inputs
 
-    def _rounds(self, request: AdmissionRequest) -> Rounds:
+    def _rounds(self, request: AdmissionRequest) -> ReinvocationContext:
         if request.rounds is None:
-            request.rounds = Rounds()
+            request.rounds = ReinvocationContext()
         return request.rounds
 
     def _deadline(self, request: AdmissionRequest) -> Deadline:
@@ -108,7 +108,7 @@ class MutatingWebhooks(_Webhooks):
         super().__init__(surroundings, caller, MUTATING)
 
     async def mutate(self, request: AdmissionRequest) -> None:
-        """Runs one round. In the second one, `Rounds` determines which webhooks are called."""
+        """Runs one round. In the second one, `ReinvocationContext` determines which webhooks are called."""
         if not self._configured.hooks or is_configuration(request):
             return
         rounds = self._rounds(request)

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 import orjson
 
 from kajitori.api.field_errors import FieldError, invalid
+from kajitori.api.memoization import same_json
 from kajitori.api.meta import Object
-from kajitori.api.remembering import same_json
 from kajitori.api.resource import ScalePaths
 from kajitori.api.schema import structural_validation
 from kajitori.api.schema.compiled_validation import Predicate, compile_predicate
@@ -16,7 +16,7 @@ from kajitori.api.schema.embedded import embedded_errors, has_embedded
 from kajitori.api.schema.ratcheting import ratcheted
 from kajitori.api.schema.rules import has_rules, only_fixes_spec
 from kajitori.apiserver.customresources.scale_paths import scale_errors
-from kajitori.apiserver.offload import TakesLong, in_a_hurry
+from kajitori.apiserver.offload import TooSlowForLoop, is_inline_attempt
 
 if TYPE_CHECKING:
     from kajitori.api.cel.rules import Level
@@ -112,17 +112,17 @@ class CustomValidation:
         from kajitori.api.cel import rules
         from kajitori.api.cel.errors import EVENT_LOOP_COST_MAX, SoftLimitReached
 
-        hurried = in_a_hurry()
+        hurried = is_inline_attempt()
         if self._level is None:
             if hurried and len(orjson.dumps(self._schema)) > _COMPILED_BYTES_MAX:
-                raise TakesLong
+                raise TooSlowForLoop
             self._level = rules.compile_levels(self._schema)
         if self._level is None or not hurried:
             return [] if self._level is None else rules.validate(self._level, new, old)
         try:
             return rules.validate(self._level, new, old, patience=EVENT_LOOP_COST_MAX)
         except SoftLimitReached:
-            raise TakesLong from None
+            raise TooSlowForLoop from None
 
 
 def _below(path: str, field: str) -> str:

@@ -12,7 +12,7 @@ from kajitori.api.meta import Object, uid_of
 from kajitori.api.metadata import validate_labels
 from kajitori.api.schema.conform import conform_definition
 from kajitori.api.validation.pods import validate_new_pod
-from kajitori.apiserver.offload import Aside
+from kajitori.apiserver.offload import Offloader
 from kajitori.apiserver.pods.scheduler_relay import SchedulerRelay
 from kajitori.apiserver.requests.interfaces import Attributes, Authorizer, Objects, User, Verdict, decided
 from kajitori.apiserver.requests.refusals import forbidden
@@ -29,7 +29,7 @@ class Explanations:
         self._objects = objects
         self._authorizer = authorizer
         self._relay = relay
-        self._aside = Aside()
+        self._offloader = Offloader()
 
     def handlers(self) -> Mapping[HandlerKey, Handler]:
         return {
@@ -70,7 +70,7 @@ class Explanations:
             raise BadRequest("each workload needs a `pod` with metadata.namespace and a spec") from None
         for namespace in sorted(namespaces):
             await self._require(Attributes(user, "create", "", "v1", "pods", namespace=namespace))
-        await self._aside.run(size_bytes, decode_pods, workloads)
+        await self._offloader.run(size_bytes, decode_pods, workloads)
         return {"scheduler": scheduler, "workloads": workloads}
 
     async def _watch_queries(self, context: RequestContext) -> Response:

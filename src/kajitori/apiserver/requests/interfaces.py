@@ -8,7 +8,7 @@ from typing import Protocol, runtime_checkable
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.origin import Origin
-from kajitori.apiserver.requests.reinvocation import Rounds
+from kajitori.apiserver.requests.reinvocation import ReinvocationContext
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,7 +128,7 @@ class AdmissionRequest:
     annotations: dict[str, str] = field(default_factory=dict)
     document: Resource | None = None
     timeout: str = ""
-    rounds: Rounds | None = None
+    rounds: ReinvocationContext | None = None
     peer: str = ""
 
 

@@ -13,13 +13,13 @@ from kajitori.api.meta import Object
 
 
 @dataclass(slots=True)
-class Memory:
-    """The memory for one kind of mutation. `eligible` were called and want to see later changes; `due` have one to
-    see."""
+class ReinvocationState:
+    """The state for webhooks or for policies. `eligible` were called and have `reinvocationPolicy: IfNeeded`; `due`
+    are those after whose call the object has changed."""
 
     eligible: set[str] = field(default_factory=set)
     due: set[str] = field(default_factory=set)
-    _left: bytes = b""
+    _state_after_round: bytes = b""
 
     def changed(self) -> None:
         """Something has changed the object."""
@@ -28,23 +28,23 @@ class Memory:
 
     def begin(self, obj: Object | None) -> None:
         """The second round: what others did since the first one ended counts as a change too."""
-        if state_of(obj) != self._left:
+        if state_of(obj) != self._state_after_round:
             self.changed()
 
     def end(self, obj: Object | None) -> None:
-        self._left = state_of(obj)
+        self._state_after_round = state_of(obj)
 
 
 @dataclass(slots=True)
-class Rounds:
+class ReinvocationContext:
     """`again` asks for the second round; `ends_s` is when the request has to be answered, on the monotonic clock.
     `mutators` names the webhooks and policies that changed the object."""
 
     again: bool = False
     second: bool = False
     ends_s: float = 0.0
-    webhooks: Memory = field(default_factory=Memory)
-    policies: Memory = field(default_factory=Memory)
+    webhooks: ReinvocationState = field(default_factory=ReinvocationState)
+    policies: ReinvocationState = field(default_factory=ReinvocationState)
     mutators: list[str] = field(default_factory=list)
 
 

@@ -9,7 +9,7 @@ from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.interfaces import ANONYMOUS, Attributes, Credentials, User
 from kajitori.apiserver.requests.origin import Origin
 from kajitori.apiserver.requests.query import Query
-from kajitori.apiserver.requests.reinvocation import Rounds
+from kajitori.apiserver.requests.reinvocation import ReinvocationContext
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.trail import Trail
 
@@ -130,7 +130,7 @@ class RequestContext:
         """The address from which the client is connected, "?" if it has gone; "" within this process."""
         return (self.request.connection.peer or "?") if self.request.connection is not None else ""
 
-    def origin(self, rounds: Rounds | None = None) -> Origin:
+    def origin(self, rounds: ReinvocationContext | None = None) -> Origin:
         """This request as the origin of a write. `rounds` are those of its admission."""
         request, asked = self.request, self.attributes
         return Origin(

@@ -2,19 +2,19 @@
 
 from kajitori.apiserver.requests.interfaces import AdmissionRequest
 from kajitori.apiserver.rest.backend import Backend
-from kajitori.apiserver.rest.metadata_repair import mend_managed_fields, mend_owners
+from kajitori.apiserver.rest.metadata_repair import deduplicate_owners, repair_managed_fields
 
 
 async def admit_mutating(backend: Backend, request: AdmissionRequest) -> None:
     """The request must have an object."""
     assert request.object is not None
-    mend_owners(request, admitted=False)
+    deduplicate_owners(request, admitted=False)
     owned = request.object["metadata"].get("managedFields")
     for plugin in backend.admission:
         await plugin.mutate(request)
     if request.rounds is not None:  # webhooks and policies may have changed anything
-        mend_owners(request, admitted=True)
-        mend_managed_fields(request, owned)
+        deduplicate_owners(request, admitted=True)
+        repair_managed_fields(request, owned)
 
 
 async def admit_validating(backend: Backend, request: AdmissionRequest) -> None:

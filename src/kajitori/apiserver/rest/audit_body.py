@@ -9,7 +9,7 @@ from kajitori.api.resource import Resource
 from kajitori.apiserver.requests.types import RequestContext
 
 
-def tell_audit(
+def record_audit_body(
     resource: Resource, context: RequestContext, obj: Object, default: Callable[[Object], None] | None = None
 ) -> None:
     """`obj` does not change."""

@@ -12,7 +12,7 @@ from kajitori.api.registry import Registry
 from kajitori.api.resource import Resource
 from kajitori.api.values.go_text import quoted
 from kajitori.apiserver.memory_budget import MemoryBudget
-from kajitori.apiserver.offload import Aside
+from kajitori.apiserver.offload import Offloader
 from kajitori.apiserver.requests.hooks import RestHooks
 from kajitori.apiserver.requests.interfaces import AdmissionPlugin, Authorizer
 from kajitori.apiserver.requests.origin import Notes, Origin
@@ -41,7 +41,7 @@ class Backend:
     stale: Collection[str] = ()
     """Keys of records to write again even when nothing changes, because the store would now keep them in another
     form."""
-    aside: Aside = field(default_factory=Aside)
+    offloader: Offloader = field(default_factory=Offloader)
     tracks_fields: bool = True
     """Whether a created object gets managedFields. Without them, it has none until its first server-side apply."""
     copies: Copies = field(default_factory=Copies)

@@ -17,7 +17,7 @@ from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest import conversion
 from kajitori.apiserver.rest import metadata as object_meta
 from kajitori.apiserver.rest.admitting import admit_mutating, admit_validating
-from kajitori.apiserver.rest.audit_body import tell_audit
+from kajitori.apiserver.rest.audit_body import record_audit_body
 from kajitori.apiserver.rest.backend import Backend, put, shown_bytes, stored_bytes
 from kajitori.apiserver.rest.copies import Original
 from kajitori.apiserver.rest.decoding import decode_object, shown_as_sent
@@ -42,9 +42,9 @@ async def create(backend: Backend, context: RequestContext) -> bytes:
         return await _create_copy(backend, resource, context, original)
     since = backend.cache.revision
     options = write_options(context.query)
-    decode = backend.aside.run(len(context.body), decode_object, resource, context, options.field_validation)
+    decode = backend.offloader.run(len(context.body), decode_object, resource, context, options.field_validation)
     obj = await decode
-    tell_audit(resource, context, obj, resource.default)
+    record_audit_body(resource, context, obj, resource.default)
     request, generated = await _admitted(backend, resource, obj, context, options, manager_of(context, options.manager))
     if generated and not backend.hooks_of(resource):
         backend.copies.learn(context, request, backend.admission, backend.cache, since)
@@ -100,11 +100,11 @@ async def _admitted(
     check_namespace(resource, obj["metadata"], namespace)
     if namespace:  # admission sees the namespace even when the client left it out
         obj["metadata"]["namespace"] = namespace
-    size, aside = len(context.body) + resource.weight_bytes, backend.aside
+    size, offloader = len(context.body) + resource.weight_bytes, backend.offloader
     if resource.default is not None:
-        await aside.run(size, resource.default, obj)
+        await offloader.run(size, resource.default, obj)
     if manager is not None:
-        await aside.run(size, _track, backend, resource, obj, manager)
+        await offloader.run(size, _track, backend, resource, obj, manager)
     request = AdmissionRequest(
         user=context.user,
         operation=Operation.CREATE,
@@ -129,7 +129,7 @@ async def _admitted(
     if owned:
         obj["metadata"]["managedFields"] = owned
     generated = generate_name(backend, obj["metadata"])
-    await aside.attempt(size, check, resource, obj, context)
+    await offloader.attempt(size, check, resource, obj, context)
     if resource.warnings is not None:
         context.warnings += resource.warnings(obj, None)
     request.object, request.name = obj, request.name or obj["metadata"]["name"]

@@ -3,8 +3,8 @@
 from collections.abc import Callable
 from typing import Any
 
+from kajitori.api.memoization import same_json
 from kajitori.api.meta import Object
-from kajitori.api.remembering import same_json
 from kajitori.api.resource import Resource
 
 

@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Iterator
 
 from kajitori.api.meta import Object
 from kajitori.api.resource import Resource
-from kajitori.apiserver.offload import Aside
+from kajitori.apiserver.offload import Offloader
 from kajitori.apiserver.requests.negotiation import Accepted, Form
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.rest.rendering import CLOSING, JsonList, bytes_to_render
@@ -23,7 +23,7 @@ def can_stream(resource: Resource, accept: Accepted) -> bool:
 
 
 def streamed_list(
-    aside: Aside,
+    offloader: Offloader,
     resource: Resource,
     bodies: list[bytes],
     metadata: Object,
@@ -39,7 +39,7 @@ def streamed_list(
         yield rendered.opening
         for number, batch in enumerate(_batches(bodies, piece_bytes)):
             size = bytes_to_render(resource, batch, accept)
-            yield await aside.run(size, rendered.items, batch, is_first=not number)
+            yield await offloader.run(size, rendered.items, batch, is_first=not number)
             await asyncio.sleep(0)
         yield CLOSING
 

@@ -21,7 +21,7 @@ _FIELDS = (
 )
 
 
-def mend_owners(request: AdmissionRequest, *, admitted: bool) -> None:
+def deduplicate_owners(request: AdmissionRequest, *, admitted: bool) -> None:
     assert request.object is not None
     metadata = request.object["metadata"]
     references = metadata.get("ownerReferences")
@@ -41,7 +41,7 @@ def mend_owners(request: AdmissionRequest, *, admitted: bool) -> None:
         metadata["ownerReferences"] = list(distinct.values())
 
 
-def mend_managed_fields(request: AdmissionRequest, before: list[Object] | None) -> None:
+def repair_managed_fields(request: AdmissionRequest, before: list[Object] | None) -> None:
     """Put the former managedFields back when the new ones cannot be read."""
     assert request.object is not None
     metadata = request.object["metadata"]

@@ -41,7 +41,7 @@ async def patch(backend: Backend, context: RequestContext) -> tuple[int, bytes]:
     assert resource is not None
     media = media_of_patch(resource, context)
     options = patch_options(context.query, apply=media == APPLY_PATCH)
-    document = await backend.aside.run(len(context.body), decode_patch, media, context.body)
+    document = await backend.offloader.run(len(context.body), decode_patch, media, context.body)
     if media == APPLY_PATCH:
         return await _apply_patch(backend, context, resource, document, options)
     manager = manager_of(context, options.manager)
@@ -68,7 +68,7 @@ async def _apply_patch(
     """Server-side apply: changes what exists, creates what does not."""
     size, subresource = len(context.body), context.attributes.subresource
     judged = options.field_validation in (STRICT, WARN)
-    repeated = await backend.aside.run(size, repeated_keys, context.body) if judged else []
+    repeated = await backend.offloader.run(size, repeated_keys, context.body) if judged else []
 
     def applied(live: Object | None) -> Object:
         config = check_configuration(resource, orjson.loads(orjson.dumps(document)))
@@ -80,7 +80,7 @@ async def _apply_patch(
         return obj
 
     async def new() -> Object:
-        obj = await backend.aside.run(size, applied, None)
+        obj = await backend.offloader.run(size, applied, None)
         _check_revision(obj["metadata"].pop("resourceVersion", None) or "0")
         return obj
 

@@ -113,7 +113,7 @@ async def get(backend: Backend, context: RequestContext) -> Response:
     if accept.plain:
         return stored_response(body)
     now_s = backend.clock.now()
-    return await backend.aside.run(len(body), object_response, resource, body, accept, now_s, include=include)
+    return await backend.offloader.run(len(body), object_response, resource, body, accept, now_s, include=include)
 
 
 async def read_object(backend: Backend, context: RequestContext) -> Object:
@@ -187,7 +187,7 @@ async def respond_with_list(
     if size > STREAMED_FROM_BYTES and can_stream(resource, accept) and not _is_needed_whole(context, size):
         if is_read and is_budgeted(context):
             backend.budget.admit()
-        response = streamed_list(backend.aside, resource, bodies, metadata, accept, now_s, include)
+        response = streamed_list(backend.offloader, resource, bodies, metadata, accept, now_s, include)
         if isinstance(bodies, _Copies) or not is_read:
             response.held_bytes = size
         else:
@@ -196,7 +196,7 @@ async def respond_with_list(
     needed = size if accept.plain else size * (_YAML if accept.yaml else DECODED)
     async with reserved(backend, context, needed if is_read else 0):
         work = bytes_to_render(resource, bodies, accept)
-        return await backend.aside.run(work, list_response, resource, bodies, metadata, accept, now_s, include)
+        return await backend.offloader.run(work, list_response, resource, bodies, metadata, accept, now_s, include)
 
 
 def _is_needed_whole(context: RequestContext, size: int) -> bool:

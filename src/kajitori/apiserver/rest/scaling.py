@@ -18,7 +18,7 @@ from kajitori.api.times import timestamp
 from kajitori.apiserver.requests.negotiation import accepted
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import RequestContext
-from kajitori.apiserver.rest.audit_body import tell_audit
+from kajitori.apiserver.rest.audit_body import record_audit_body
 from kajitori.apiserver.rest.backend import Backend
 from kajitori.apiserver.rest.changes import Change, Facade
 from kajitori.apiserver.rest.decoding import decode_object
@@ -136,8 +136,8 @@ async def put_scale(backend: Backend, context: RequestContext) -> Response:
     paths = _paths(resource)
     options = write_options(context.query, "UpdateOptions")
     decode = decode_object if resource.schema is None else _decode_for_custom_object
-    document = await backend.aside.run(len(context.body), decode, SCALE, context, options.field_validation)
-    tell_audit(SCALE, context, {**document, "status": document.get("status") or {"replicas": 0}})
+    document = await backend.offloader.run(len(context.body), decode, SCALE, context, options.field_validation)
+    record_audit_body(SCALE, context, {**document, "status": document.get("status") or {"replicas": 0}})
     check_path(SCALE, document["metadata"], context)
     manager = manager_of(context, options.manager)
 
@@ -155,7 +155,7 @@ async def patch_scale(backend: Backend, context: RequestContext) -> Response:
     paths = _paths(resource)
     media = media_of_patch(resource, context)
     options = patch_options(context.query, apply=media == APPLY_PATCH)
-    document = await backend.aside.run(len(context.body), decode_patch, media, context.body)
+    document = await backend.offloader.run(len(context.body), decode_patch, media, context.body)
     manager = manager_of(context, options.manager)
 
     def patch(scale: Object) -> Object:

@@ -12,7 +12,7 @@ from kajitori.apiserver.requests.negotiation import accepted_as_object, encode_d
 from kajitori.apiserver.requests.refusals import method_not_allowed
 from kajitori.apiserver.requests.response import Response
 from kajitori.apiserver.requests.types import RequestContext
-from kajitori.apiserver.rest.audit_body import tell_audit
+from kajitori.apiserver.rest.audit_body import record_audit_body
 from kajitori.apiserver.rest.decoding import decode_object
 from kajitori.apiserver.rest.identity import check_namespace
 from kajitori.apiserver.rest.metadata import SYSTEM_FIELDS
@@ -43,7 +43,7 @@ def read_posted(
     fields that only the server sets, except those in `keep`.
     """
     document = decode_object(resource, context, write_options(context.query).field_validation)
-    tell_audit(resource, context, document, default)
+    record_audit_body(resource, context, document, default)
     metadata = document["metadata"]
     if resource.namespaced:
         check_namespace(resource, metadata, context.namespace)

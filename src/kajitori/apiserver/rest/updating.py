@@ -5,10 +5,10 @@ from collections.abc import Awaitable, Callable
 from copy import deepcopy
 
 from kajitori.api.errors import AlreadyExists, Conflict, StatusError
+from kajitori.api.memoization import identical
 from kajitori.api.meta import Object
 from kajitori.api.patch import managed_fields
 from kajitori.api.patch.configuration import untyped
-from kajitori.api.remembering import identical
 from kajitori.api.resource import Resource
 from kajitori.api.times import timestamp
 from kajitori.apiserver.requests.hooks import WriteContext
@@ -16,7 +16,7 @@ from kajitori.apiserver.requests.interfaces import AdmissionRequest, Operation
 from kajitori.apiserver.requests.types import RequestContext
 from kajitori.apiserver.rest import conversion
 from kajitori.apiserver.rest.admitting import admit_mutating, admit_validating
-from kajitori.apiserver.rest.audit_body import tell_audit
+from kajitori.apiserver.rest.audit_body import record_audit_body
 from kajitori.apiserver.rest.backend import (
     Backend,
     Current,
@@ -58,8 +58,10 @@ async def update(backend: Backend, context: RequestContext) -> tuple[int, bytes]
     stored = None
     if current is not None and resource.schema is None:
         stored = current.decoded = current.decode(resource)
-    obj = await backend.aside.run(len(context.body), decode_object, resource, context, options.field_validation, stored)
-    tell_audit(resource, context, obj, resource.default)
+    obj = await backend.offloader.run(
+        len(context.body), decode_object, resource, context, options.field_validation, stored
+    )
+    record_audit_body(resource, context, obj, resource.default)
     check_path(resource, obj["metadata"], context)
 
     manager = manager_of(context, options.manager)
@@ -140,9 +142,9 @@ async def _attempt(
     backend: Backend, resource: Resource, context: RequestContext, current: Current, change: Change
 ) -> bytes:
     options, subresource, facade = change.options, change.subresource, change.facade
-    size, aside = max(len(context.body), len(current.body)) + resource.weight_bytes, backend.aside
+    size, offloader = max(len(context.body), len(current.body)) + resource.weight_bytes, backend.offloader
     old = current.decoded or current.decode(resource)
-    wanted = await aside.run(size, change.edit, old if change.copies else current.decode(resource))
+    wanted = await offloader.run(size, change.edit, old if change.copies else current.decode(resource))
     wanted = {**wanted, "metadata": {**wanted["metadata"]}}
     if (uid := wanted["metadata"].get("uid")) and uid != old["metadata"]["uid"]:
         actual = old["metadata"]["uid"]
@@ -152,7 +154,7 @@ async def _attempt(
     if shares_spec(resource, subresource) and "spec" in old and wanted.get("spec") == old["spec"]:
         wanted["spec"] = old["spec"]
     elif resource.default is not None:
-        await aside.run(size, resource.default, wanted)
+        await offloader.run(size, resource.default, wanted)
     request = AdmissionRequest(
         user=context.user,
         operation=Operation.UPDATE,
@@ -171,7 +173,7 @@ async def _attempt(
     )
     now = timestamp(backend.clock.now())
     if change.manager is not None:  # fields that the endpoint puts back or admission changes later have no owner
-        await aside.run(size, _track, resource, wanted, old, change.manager, now, subresource)
+        await offloader.run(size, _track, resource, wanted, old, change.manager, now, subresource)
     if facade is not None:
         facade.show_sent(request, old)
     await admit_mutating(backend, request)  # it sees the object as it was sent
@@ -186,7 +188,7 @@ async def _attempt(
     if not subresource:
         for hook in backend.hooks_of(resource):
             hook.settle(new, old)
-    await aside.attempt(size, check_update, resource, new, old, subresource, context)
+    await offloader.attempt(size, check_update, resource, new, old, subresource, context)
     if resource.warnings is not None and not subresource:
         context.warnings += resource.warnings(new, old)
     if facade is None:

@@ -72,9 +72,9 @@ class PodStreams:
 
     async def _log(self, context: RequestContext) -> Response:
         only(context, "GET")
-        agreement = websocket_messages.agree(context)
+        handshake = websocket_messages.agree(context)
         response = await self._log_text(context)
-        return response if agreement is None else await websocket_messages.tell(context, agreement, response)
+        return response if handshake is None else await websocket_messages.send_body(context, handshake, response)
 
     async def _log_text(self, context: RequestContext) -> Response:
         pod = await self._pod(context)

@@ -39,14 +39,14 @@ _BYTES: Mapping[str, Framed] = {"binary.k8s.io": WebSocket.message, "base64.bina
 _LOG: Mapping[str, Framed] = {_NONE: WebSocket.message, **_BYTES}
 
 
-class Agreement(NamedTuple):
+class Handshake(NamedTuple):
     """The response to the client, and the function that makes a message from a piece."""
 
     answer: bytes
     framed: Framed
 
 
-def agree(context: RequestContext) -> Agreement | None:
+def agree(context: RequestContext) -> Handshake | None:
     """The agreement for a log; None if the client does not ask for a WebSocket. Raises BadRequest if it asks for one
     incorrectly."""
     if not _asks(context):
@@ -56,16 +56,16 @@ def agree(context: RequestContext) -> Agreement | None:
     if protocol is None:
         known = ", ".join(_BYTES)
         raise BadRequest(f"none of the WebSocket protocols {', '.join(offered)} is supported: use {known}")
-    return _agreement(context, protocol, _LOG[protocol])
+    return _accept(context, protocol, _LOG[protocol])
 
 
-def agree_on_events(context: RequestContext) -> Agreement | None:
+def agree_on_events(context: RequestContext) -> Handshake | None:
     """The agreement for a watch; None if the client does not ask for a WebSocket. Raises BadRequest if it asks for one
     incorrectly."""
     if not _asks(context):
         return None
     protocol = next(iter(_offered(context)), _NONE)
-    return _agreement(context, protocol, _BYTES.get(protocol, WebSocket.text))
+    return _accept(context, protocol, _BYTES.get(protocol, WebSocket.text))
 
 
 def _asks(context: RequestContext) -> bool:
@@ -77,26 +77,26 @@ def _offered(context: RequestContext) -> list[str]:
     return [name for name in offered_protocols(context.headers) if not is_token(name)]
 
 
-def _agreement(context: RequestContext, protocol: str, framed: Framed) -> Agreement:
+def _accept(context: RequestContext, protocol: str, framed: Framed) -> Handshake:
     try:
-        return Agreement(handshake(context.headers, protocol), framed)
+        return Handshake(handshake(context.headers, protocol), framed)
     except WebSocketError as error:
         raise BadRequest(str(error)) from None
 
 
-async def tell(context: RequestContext, agreement: Agreement, response: Response) -> Response:
+async def send_body(context: RequestContext, accepted: Handshake, response: Response) -> Response:
     """Sends the body of `response` to the client, message by message."""
     async with contextlib.aclosing(_pieces(response)) as pieces:
         reader, writer = await context.take_connection()
         try:
-            writer.write(agreement.answer)
-            await until_either_ends(_tell(writer, pieces, agreement.framed), _listen(reader, writer))
+            writer.write(accepted.answer)
+            await until_either_ends(_send(writer, pieces, accepted.framed), _listen(reader, writer))
         finally:
             writer.close()
     return CONNECTION_TAKEN
 
 
-async def tell_events(context: RequestContext, agreement: Agreement, response: Response) -> Response:
+async def send_events(context: RequestContext, accepted: Handshake, response: Response) -> Response:
     """Begins to send each line of a watch to the client. Returns at once, so that the watch does not count as a request
     in flight."""
     source = response.source
@@ -106,10 +106,10 @@ async def tell_events(context: RequestContext, agreement: Agreement, response: R
     except BaseException:
         source.stop()
         raise
-    writer.write(agreement.answer)
+    writer.write(accepted.answer)
     if isinstance(writer.transport, Outgoing):
         writer.transport.account.retains = response.retains
-    Events(reader, writer, agreement.framed, source).begin()
+    Events(reader, writer, accepted.framed, source).begin()
     return CONNECTION_TAKEN
 
 
@@ -181,7 +181,7 @@ async def _pieces(response: Response) -> AsyncGenerator[bytes]:
         yield piece
 
 
-async def _tell(writer: asyncio.StreamWriter, pieces: AsyncIterator[bytes], framed: Framed) -> None:
+async def _send(writer: asyncio.StreamWriter, pieces: AsyncIterator[bytes], framed: Framed) -> None:
     writer.write(framed(b""))
     async for piece in pieces:
         if piece:

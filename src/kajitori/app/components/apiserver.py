@@ -63,7 +63,7 @@ async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> N
     upgrade_audit_policy(layout)
     clock = SystemClock()
     began_s, settings = clock.now(), read_settings(arguments)
-    where, upkeep, links = _where(layout, record, options), None, None
+    where, maintenance, links = _where(layout, record, options), None, None
     try:
         if (worker := this_worker()) is None:
             storage = used = await open_storage(where, clock)
@@ -75,11 +75,11 @@ async def run_apiserver(options: ComponentOptions, stopping: asyncio.Event) -> N
             if record.store == ETCD:
                 await _answering(storage, clock)
                 if is_leading(links.worker_group if links else None):
-                    upkeep = _start_etcd_maintenance(layout, storage, clock)
+                    maintenance = _start_etcd_maintenance(layout, storage, clock)
             await _serve(layout, replace(record, apiserver=arguments), settings, used, clock, stopping, links, began_s)
         finally:
-            if upkeep is not None:
-                upkeep.cancel()
+            if maintenance is not None:
+                maintenance.cancel()
             await storage.close()
     except (StorageError, pki.PkiError, BadConfiguration) as error:
         raise CommandError(str(error)) from error
@@ -100,7 +100,7 @@ def _where(layout: Layout, record: ClusterRecord, options: ComponentOptions) -> 
 
 
 def _start_etcd_maintenance(layout: Layout, storage: Storage, clock: Clock) -> asyncio.Task[None]:
-    from kajitori.etcd.upkeep import Maintenance
+    from kajitori.etcd.maintenance import Maintenance
     from kajitori.storage.etcd import EtcdStorage
 
     assert isinstance(storage, EtcdStorage)

@@ -13,7 +13,7 @@ from kajitori.kit.clock import Clock, within
 from kajitori.kit.health import Check
 from kajitori.kit.http_parser import BadMessage, fetch
 
-_PATIENCE_S = 2.0
+_TIMEOUT_S = 2.0
 _PROCESS = "controllers"
 """The process that runs the controllers, and also the scheduler."""
 
@@ -44,7 +44,7 @@ async def _asked(port: int, clock: Clock) -> str:
     """The reason why no healthy component responds at the port; empty when one does."""
     url = f"https://127.0.0.1:{port}/healthz"
     try:
-        status = await within(clock, _PATIENCE_S, _status(port))
+        status = await within(clock, _TIMEOUT_S, _status(port))
     except ConnectionRefusedError:
         return f'Get "{url}": dial tcp 127.0.0.1:{port}: connect: connection refused'
     except (OSError, TimeoutError, BadMessage) as error:

@@ -36,7 +36,7 @@ from kajitori.kubelet.server.node_view import NodeView
 from kajitori.kubelet.server.passthrough import pass_through
 from kajitori.kubelet.server.system_logs import SYSTEM_LOGS, chunks, open_log
 from kajitori.serving.about import About
-from kajitori.serving.port import said
+from kajitori.serving.port import status_page
 from kajitori.serving.profiles import Profiles
 
 logger = logging.getLogger(__name__)
@@ -292,7 +292,7 @@ class NodeServer:
 
     async def _said(self, request: Request, rest: list[str]) -> Answer:
         """The start time of the agent, and its flags, of which it has none: its settings are at /configz."""
-        if (answer := said(self._about, request)) is None:
+        if (answer := status_page(self._about, request)) is None:
             raise Failure(HTTPStatus.NOT_FOUND, "404 page not found")
         return answer
 

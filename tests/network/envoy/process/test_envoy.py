@@ -101,7 +101,7 @@ def test_envoy_keeps_serving_when_its_successor_cannot_start(tmp_path: Path, mon
 
 
 def test_an_envoy_that_hangs_is_replaced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("kajitori.network.envoy.process.admin._PATIENCE_S", 0.2)
+    monkeypatch.setattr("kajitori.network.envoy.process.admin._TIMEOUT_S", 0.2)
     monkeypatch.setattr("kajitori.network.envoy.process.envoy._STOP_TIMEOUT_S", 0.2)
 
     async def scenario(first: Envoy, second: Envoy, port: int) -> None:

@@ -11,7 +11,7 @@ from kajitori.network.errors import NetworkError
 
 ADMIN_SOCKET, OLD_ADMIN_SOCKET = "admin.sock", "admin-before.sock"
 _RESPONSE_BYTES_MAX = 1 << 24
-_PATIENCE_S = 30.0
+_TIMEOUT_S = 30.0
 """Envoy answers nothing while it reads a change, and needs a second for each thousand Services."""
 
 
@@ -62,7 +62,7 @@ class Admin:
         return body.decode(errors="replace")
 
     async def _ask(self, path: str, method: str = "GET") -> tuple[int, bytes]:
-        return await within(self._clock, _PATIENCE_S, self._exchange(path, method))
+        return await within(self._clock, _TIMEOUT_S, self._exchange(path, method))
 
     async def _exchange(self, path: str, method: str) -> tuple[int, bytes]:
         with short_path(self._directory / self._socket) as alias:

@@ -1,7 +1,7 @@
-"""Do the same work once for equal documents: the pods of one template are equal, and so are most updates of a status.
+"""Memoizes checks of equal documents: the pods of one template are equal, and so are most updates of a status.
 
-The bytes of a document are its key. Every memory here is bounded and drops the oldest entry. Long documents are never
-remembered, because anybody can send them.
+A document's bytes are its key. Every cache is bounded. Long documents are never cached, because any client can send
+them.
 """
 
 from collections.abc import Callable
@@ -27,7 +27,7 @@ def identical(one: object, other: object) -> bool:
     return one is other or (one == other and orjson.dumps(one) == orjson.dumps(other))
 
 
-def remembering_valid(
+def memoize_valid(
     entries_max: int, bytes_max: int
 ) -> Callable[[Callable[[Object], list[Found]]], Callable[[Object], list[Found]]]:
     """Remember the documents in which a check found nothing: no error, no warning. The check must depend on its

@@ -1,5 +1,5 @@
 from kajitori.api.field_errors import required
-from kajitori.api.remembering import remembering_valid
+from kajitori.api.memoization import memoize_valid
 
 
 class Check:
@@ -11,28 +11,28 @@ class Check:
         return [] if document.get("name") else [required("name")]
 
 
-def remembering(check, entries_max=2, bytes_max=100):
+def memoized(check, entries_max=2, bytes_max=100):
     def look(document):
         return check(document)
 
-    return remembering_valid(entries_max, bytes_max)(look)
+    return memoize_valid(entries_max, bytes_max)(look)
 
 
 def test_valid_document_is_not_revalidated():
     check = Check()
-    errors_of = remembering(check)
+    errors_of = memoized(check)
     assert [errors_of({"name": "a"}) for _ in range(3)] == [[], [], []]
     assert check.looked_at == [{"name": "a"}]
 
 
 def test_errors_are_found_each_time():
-    errors_of = remembering(Check())
+    errors_of = memoized(Check())
     assert errors_of({"name": ""}) == errors_of({"name": ""}) == [required("name")]
 
 
 def test_oldest_entry_is_evicted():
     check = Check()
-    errors_of = remembering(check, entries_max=2)
+    errors_of = memoized(check, entries_max=2)
     for name in "abcb":
         errors_of({"name": name})
     assert len(check.looked_at) == 3
@@ -42,7 +42,7 @@ def test_oldest_entry_is_evicted():
 
 def test_a_long_document_is_checked_each_time():
     check = Check()
-    errors_of = remembering(check, bytes_max=100)
+    errors_of = memoized(check, bytes_max=100)
     for _ in range(2):
         errors_of({"name": "a" * 100})
     assert len(check.looked_at) == 2

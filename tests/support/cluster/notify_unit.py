@@ -1,6 +1,6 @@
 """Runs a command of a `Type=notify` unit as systemd does, until the command says that it is ready; prints its pid.
 
-python notified.py NAME=VALUE... -- COMMAND...
+python notify_unit.py NAME=VALUE... -- COMMAND...
 """
 
 import os

@@ -1,7 +1,7 @@
 """Measures a whole control plane at work of many steps: finished Jobs, rolling updates, the end of a namespace.
 
-    ./run bench chores [--size N]                       one of our own
-    ./run bench chores --kubeconfig FILE --pid P ...    any other without nodes; P are its processes here
+    ./run bench lifecycles [--size N]                       one of our own
+    ./run bench lifecycles --kubeconfig FILE --pid P ...    any other without nodes; P are its processes here
 
 The same simulated nodes run the pods of every control plane, in the process of this program. CPU is that of the control
 plane's processes for each pod, Job or object.
@@ -32,7 +32,7 @@ from tools.benchmarks.lib.work import Meter, Outcome, until
 from tools.harness import control_planes
 
 REPLICAS = 100
-PLACE = "bench-chores"
+PLACE = "bench-lifecycles"
 
 
 async def is_rolled_out(client: HttpClient) -> bool:
@@ -129,7 +129,7 @@ def show(kubeconfig: Path, pids: Mapping[str, int], size: int) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(
-        prog="./run bench chores", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+        prog="./run bench lifecycles", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--kubeconfig", type=Path, help="measure this control plane instead of one of our own")
     parser.add_argument("--pid", type=int, action="append", default=[], help="one of its processes; may be repeated")
