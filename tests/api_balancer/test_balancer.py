@@ -73,7 +73,7 @@ async def running(cluster: Cluster, own: str, known: Sequence[str], alias: str =
 
 
 def test_local_server_is_preferred_then_the_fastest(clock: VirtualClock, cluster: Cluster) -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         cluster.delays_s = {OWN: 0.5, A: 0.2, B: 0.1}
         async with running(cluster, OWN, (A, B)) as switch:
             await clock.advance(1)
@@ -82,12 +82,12 @@ def test_local_server_is_preferred_then_the_fastest(clock: VirtualClock, cluster
             await clock.advance(1)
             assert await switch.choose() == B
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 @pytest.mark.parametrize("state", ["ill", "frozen"])
 def test_unhealthy_server_is_abandoned_within_three_seconds(clock: VirtualClock, cluster: Cluster, state: str) -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         async with running(cluster, "", (A,)) as switch:
             await clock.advance(1.05)
             assert await switch.choose() == A
@@ -104,7 +104,7 @@ def test_unhealthy_server_is_abandoned_within_three_seconds(clock: VirtualClock,
 
 
 def test_lost_connection_triggers_an_immediate_health_check(clock: VirtualClock, cluster: Cluster) -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         async with running(cluster, "", (A, B)) as switch:
             await clock.advance(0.5)
             first = await switch.choose()
@@ -115,7 +115,7 @@ def test_lost_connection_triggers_an_immediate_health_check(clock: VirtualClock,
 
 
 def test_only_server_keeps_its_connections_while_unresponsive(clock: VirtualClock, cluster: Cluster) -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         async with running(cluster, "", (A, B)) as switch:
             await clock.advance(0.5)
             cluster.servers = {A, B}
@@ -129,7 +129,7 @@ def test_only_server_keeps_its_connections_while_unresponsive(clock: VirtualCloc
 
 
 def test_a_new_connection_waits_for_the_first_server(clock: VirtualClock, cluster: Cluster) -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         cluster.ill = {A}
         async with running(cluster, "", (A,)) as switch:
             waiting = asyncio.ensure_future(switch.choose())
@@ -141,7 +141,7 @@ def test_a_new_connection_waits_for_the_first_server(clock: VirtualClock, cluste
 
 
 def test_recovered_local_server_gets_new_connections(clock: VirtualClock, cluster: Cluster) -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         cluster.names = (A, B)
         cluster.ill = {OWN}
         async with running(cluster, OWN, (A, B), alias=A) as switch:
@@ -156,13 +156,13 @@ def test_recovered_local_server_gets_new_connections(clock: VirtualClock, cluste
 
 
 def test_servers_are_learned_from_their_leases_and_remembered(clock: VirtualClock, cluster: Cluster) -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         cluster.names = (B, C)
         async with running(cluster, "", (A,)):
             await clock.advance(2 * LEARN_S)
         assert cluster.saved == [(B, C, A)]
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_stopped_servers_are_listed_last_and_expire() -> None:
@@ -188,7 +188,7 @@ def test_slow_shared_datastore_causes_no_failover(clock: VirtualClock, cluster: 
         await clock.sleep(min(left_s, 2.0))
         return left_s <= 2.0
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with running(cluster, "", (A, B, C)) as switch:
             await clock.advance(1)
             cluster.servers = {await switch.choose()}
@@ -196,11 +196,11 @@ def test_slow_shared_datastore_causes_no_failover(clock: VirtualClock, cluster: 
             await clock.advance(300)
             assert cluster.left == []
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_failing_server_is_abandoned_even_for_a_slow_one(clock: VirtualClock, cluster: Cluster) -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         cluster.delays_s = {B: 1.5}
         async with running(cluster, "", (A, B)) as switch:
             await clock.advance(1)
@@ -208,4 +208,4 @@ def test_failing_server_is_abandoned_even_for_a_slow_one(clock: VirtualClock, cl
             await clock.advance(20)
             assert ([server for _, server in cluster.left], await switch.choose()) == ([A], B)
 
-    asyncio.run(story())
+    asyncio.run(scenario())

@@ -49,7 +49,7 @@ async def relaying(serve: Serve = echo, **settings):
 def test_bytes_go_both_ways_even_when_a_reader_is_slow() -> None:
     sent = bytes(range(256)) * 40_000
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with relaying() as world:
             reader, writer = await world.open()
             writer.write(sent)  # ten megabytes, more than the sockets hold, before the first is read
@@ -60,11 +60,11 @@ def test_bytes_go_both_ways_even_when_a_reader_is_slow() -> None:
                 await asyncio.sleep(0)
             assert world.lost == []
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_failover_closes_client_connections_so_that_they_reconnect() -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         async with relaying() as world, relaying() as other:
             reader, writer = await world.open()
             writer.write(b"one")
@@ -77,7 +77,7 @@ def test_failover_closes_client_connections_so_that_they_reconnect() -> None:
             assert await reader.readexactly(3) == b"two"
             assert dict(world.relay.servers) == {other.chosen: 1}
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_final_bytes_of_a_closing_server_are_delivered() -> None:
@@ -85,17 +85,17 @@ def test_final_bytes_of_a_closing_server_are_delivered() -> None:
         writer.write(b"x" * 1_000_000)
         writer.close()
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with relaying(say) as world:
             reader, _ = await world.open()
             assert len(await reader.read()) == 1_000_000
             assert world.lost == [world.chosen]
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_connection_without_a_server_times_out() -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         clock = VirtualClock()
         async with relaying(clock=clock) as world:
             served, world.chosen = world.chosen, "127.0.0.1:1"  # nothing listens there
@@ -115,11 +115,11 @@ def test_connection_without_a_server_times_out() -> None:
                 await clock.advance(HOLD_S)
             assert waiting.result() == b""
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_connections_beyond_the_limit_are_refused() -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         async with relaying(most=1) as world:
             reader, writer = await world.open()
             writer.write(b"one")
@@ -129,4 +129,4 @@ def test_connections_beyond_the_limit_are_refused() -> None:
             writer.write(b"on")
             assert await reader.readexactly(2) == b"on"
 
-    asyncio.run(story())
+    asyncio.run(scenario())

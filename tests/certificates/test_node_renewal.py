@@ -42,7 +42,7 @@ class _World:
     def __init__(self, folder: Path) -> None:
         self.pki, self.layout = folder / "pki", Layout(folder / "worker")
 
-    def visit(self, now_s: float, story: Callable[[Secured, LocalClient], Awaitable[None]]) -> None:
+    def visit(self, now_s: float, scenario: Callable[[Secured, LocalClient], Awaitable[None]]) -> None:
         async def main() -> None:
             clock = VirtualClock(now_s)
             facts = JoiningFacts(
@@ -57,7 +57,7 @@ class _World:
             async with secured_server(self.pki, clock, joining=facts) as server:
                 node = LocalClient(server.server, User("system:node:worker", ("system:nodes", "system:authenticated")))
                 await server.server.objects.create(NODE, {"metadata": {"name": "worker"}})
-                doing = asyncio.ensure_future(story(server, node))
+                doing = asyncio.ensure_future(scenario(server, node))
                 while not doing.done():
                     await clock.advance(1.0)
                 await doing
@@ -65,7 +65,7 @@ class _World:
         asyncio.run(main())
 
     def join(self) -> None:
-        async def story(server: Secured, node: LocalClient) -> None:
+        async def scenario(server: Secured, node: LocalClient) -> None:
             clock = VirtualClock(NOW_S)
             client = asyncio.ensure_future(signed_pair(node, "worker", CLIENT, clock))
             serving = asyncio.ensure_future(signed_pair(node, "worker", SERVING, clock, NAMES))
@@ -74,7 +74,7 @@ class _World:
             authority = (self.pki / "ca.crt").read_bytes()
             write_identity(self.layout, RECORD, Identity(authority, await client, await serving, ("192.0.2.1:6443",)))
 
-        self.visit(NOW_S, story)
+        self.visit(NOW_S, scenario)
 
     async def renew(self, server: Secured, node: LocalClient, clock: VirtualClock) -> None:
         doing = asyncio.ensure_future(renew_identity(node, self.layout, RECORD, _present(self.layout, RECORD), clock))
@@ -101,17 +101,17 @@ def test_every_certificate_is_valid_at_every_moment_of_two_years(world: _World) 
         now_s, renewals = min(times) + CHECK_INTERVAL_S, renewals + 1
         assert [found for found in certificates_of(world.layout, RECORD) if found.fault(now_s)] == []
 
-        async def story(server: Secured, node: LocalClient, now_s: float = now_s) -> None:
+        async def scenario(server: Secured, node: LocalClient, now_s: float = now_s) -> None:
             await world.renew(server, node, VirtualClock(now_s))
 
-        world.visit(now_s, story)
+        world.visit(now_s, scenario)
     assert 4 <= renewals <= 8
 
 
 def test_another_node_claiming_the_second_address_does_not_block_renewal(world: _World) -> None:
     greedy = {"addresses": [{"type": "InternalIP", "address": "2001:db8::7"}]}
 
-    async def story(server: Secured, node: LocalClient) -> None:
+    async def scenario(server: Secured, node: LocalClient) -> None:
         await server.server.objects.create(NODE, {"metadata": {"name": "greedy"}, "status": greedy})
         clock, names = VirtualClock(NOW_S), (*NAMES, "2001:db8::7")
         asking = asyncio.ensure_future(signed_pair(node, "worker", SERVING, clock, names))
@@ -120,16 +120,16 @@ def test_another_node_claiming_the_second_address_does_not_block_renewal(world: 
         found = x509.load_pem_x509_certificate((await asking).certificate)
         assert [str(name.value) for name in names_of(found)] == list(NAMES)
 
-    world.visit(NOW_S, story)
+    world.visit(NOW_S, scenario)
 
 
 def test_valid_certificates_are_not_renewed(world: _World) -> None:
     before = world.files()
 
-    async def story(server: Secured, node: LocalClient) -> None:
+    async def scenario(server: Secured, node: LocalClient) -> None:
         await world.renew(server, node, VirtualClock(NOW_S))
 
-    world.visit(NOW_S + DAY_S, story)
+    world.visit(NOW_S + DAY_S, scenario)
     assert world.files() == before
 
 
@@ -138,13 +138,13 @@ def test_machine_follows_each_step_of_a_ca_rotation(world: _World) -> None:
     for step in (lambda: rotation.begin(NOW_S), lambda: rotation.switch(NOW_S), rotation.finish):
         step()
 
-        async def story(server: Secured, node: LocalClient) -> None:
+        async def scenario(server: Secured, node: LocalClient) -> None:
             await annotate(node, "worker", WANTED, fingerprint(world.pki))
             await world.renew(server, node, VirtualClock(NOW_S))
             found = await node.get(NODE, "worker")
             assert annotations_of(found)[FOLLOWED] == fingerprint(world.pki)
 
-        world.visit(NOW_S, story)
+        world.visit(NOW_S, scenario)
         assert world.files()["ca.crt"] == (world.pki / "ca.crt").read_bytes()
     signers = {found.signer for found in certificates_of(world.layout, RECORD) if not found.is_authority}
     assert [signer.partition(" since ")[0] for signer in signers] == ["kubernetes"]
@@ -167,11 +167,11 @@ def test_certificate_from_a_server_with_the_old_ca_is_discarded(world: _World, m
 
     monkeypatch.setattr("kajitori.certificates.node_renewal.signed_pair", signed)
 
-    async def story(server: Secured, node: LocalClient) -> None:
+    async def scenario(server: Secured, node: LocalClient) -> None:
         await annotate(node, "worker", WANTED, fingerprint(world.pki))
         await world.renew(server, node, VirtualClock(NOW_S))
 
-    world.visit(NOW_S, story)
+    world.visit(NOW_S, scenario)
     signers = {found.signer for found in certificates_of(world.layout, RECORD) if not found.is_authority}
     assert all(" since " in signer for signer in signers)
 
@@ -179,13 +179,13 @@ def test_certificate_from_a_server_with_the_old_ca_is_discarded(world: _World, m
 def test_machine_retries_until_it_has_the_wanted_cas(world: _World) -> None:
     """It renews what is due all the same: the server that wants others may never come back."""
 
-    async def story(server: Secured, node: LocalClient) -> None:
+    async def scenario(server: Secured, node: LocalClient) -> None:
         await annotate(node, "worker", WANTED, "others")
         with pytest.raises(CommandError, match="not reached all servers"):
             await world.renew(server, node, VirtualClock(NOW_S + 330 * DAY_S))
 
     before = world.files()
-    world.visit(NOW_S + 330 * DAY_S, story)
+    world.visit(NOW_S + 330 * DAY_S, scenario)
     assert world.files()["worker.crt"] != before["worker.crt"]
 
 

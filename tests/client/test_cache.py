@@ -33,7 +33,7 @@ async def running(cache, clock):
         await asyncio.gather(task, return_exceptions=True)
 
 
-def scenario(server, story, **selection):
+def scenario(server, scenario, **selection):
     """Run `story(informer, heard, clock)` with an informer of pods that has synced."""
 
     async def main():
@@ -44,7 +44,7 @@ def scenario(server, story, **selection):
         informer.subscribe(lambda kind, obj, old: heard.append((str(kind), obj["metadata"]["name"])))
         async with running(cache, clock):
             await cache.synced()
-            await story(informer, heard, clock)
+            await scenario(informer, heard, clock)
 
     asyncio.run(main())
 
@@ -53,16 +53,16 @@ def test_initial_list_is_delivered_as_added(server):
     server.put(pod("a"))
     server.put(pod("b"))
 
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         assert heard == [("ADDED", "a"), ("ADDED", "b")]
         assert informer.get(A)["metadata"]["name"] == "a"
         assert len(informer.list()) == 2
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_changes_come_by_watch(server):
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         server.put(pod("a"))
         server.put(pod("a", nodeName="n1"))
         server.remove(A)
@@ -71,11 +71,11 @@ def test_changes_come_by_watch(server):
         assert informer.list() == []
         assert server.calls == ["list", "watch"]
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_handlers_see_old_and_new(server):
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         seen = []
         server.put(pod("a"))
         await clock.settle()
@@ -88,11 +88,11 @@ def test_handlers_see_old_and_new(server):
         await clock.settle()
         assert len(seen) == 2
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_a_handler_that_fails_does_not_harm_the_others(server, caplog):
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         heard.clear()
 
         def broken(kind, obj, old):
@@ -104,11 +104,11 @@ def test_a_handler_that_fails_does_not_harm_the_others(server, caplog):
         assert heard == [("ADDED", "a")]
         assert "a bug" in caplog.text
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_closed_watch_resumes_from_its_last_revision(server):
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         server.put(pod("a"))
         await clock.settle()
         server.hang_up()
@@ -118,11 +118,11 @@ def test_closed_watch_resumes_from_its_last_revision(server):
         assert server.watched_from == ["10", "12"]
         assert heard == [("ADDED", "a"), ("ADDED", "b")]
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_bookmarks_advance_the_resource_version(server):
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         server.bookmark(500)
         await clock.advance(2)
         server.hang_up()
@@ -130,11 +130,11 @@ def test_bookmarks_advance_the_resource_version(server):
         assert server.watched_from == ["10", "500"]
         assert heard == []
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_lost_connection_is_retried_after_a_delay(server):
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         server.fail = [Disconnected("no route")] * 3
         server.hang_up(Disconnected("reset"))
         await clock.settle()
@@ -145,18 +145,18 @@ def test_lost_connection_is_retried_after_a_delay(server):
         await clock.settle()
         assert heard == [("ADDED", "a")]
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_retry_delay_grows_to_its_limit(server):
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         server.fail = [Disconnected("no route")] * 3600
         server.hang_up(Disconnected("reset"))
         await clock.advance(3600)
         # The longest pause allows a try every 2 to 3 seconds.
         assert 1200 <= len(server.calls) <= 1810
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_expired_watch_relists_and_emits_the_difference(server):
@@ -164,7 +164,7 @@ def test_expired_watch_relists_and_emits_the_difference(server):
     server.put(pod("b"))
     server.put(pod("same"))
 
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         heard.clear()
         server.hang_up()
         server._history.clear()
@@ -177,14 +177,14 @@ def test_expired_watch_relists_and_emits_the_difference(server):
         assert server.calls.count("list") == 2
         assert heard == [("DELETED", "a"), ("MODIFIED", "b"), ("ADDED", "new")]
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_revision_that_the_server_never_reaches_causes_a_relist(server):
     """The server's store was replaced, so the revisions of the old one mean nothing to it."""
     server.put(pod("a"))
 
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         server.hang_up(Timeout.too_large(1000, 3))
         server.put(pod("b"))
         await clock.advance(5)
@@ -193,13 +193,13 @@ def test_revision_that_the_server_never_reaches_causes_a_relist(server):
         await clock.advance(5)
         assert server.calls.count("list") == 2
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_object_recreated_while_disconnected_is_deleted_and_added(server):
     server.put(pod("a"))
 
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         heard.clear()
         server.hang_up()
         server.remove(A)
@@ -209,17 +209,17 @@ def test_object_recreated_while_disconnected_is_deleted_and_added(server):
         await clock.advance(5)
         assert heard == [("DELETED", "a"), ("ADDED", "a")]
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_watch_that_keeps_closing_immediately_backs_off(server):
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         for _ in range(300):
             server.hang_up()
             await clock.advance(0.1)
         assert server.calls.count("watch") <= 20
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_a_refused_list_is_tried_again(server):
@@ -238,11 +238,11 @@ def test_a_refused_list_is_tried_again(server):
 
 
 def test_nothing_happens_while_nothing_changes(server):
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         await clock.advance(24 * 3600)
         assert server.calls == ["list", "watch"]
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_the_same_arguments_give_the_same_informer(server):
@@ -291,7 +291,7 @@ def by_node(obj):
 def test_an_index_follows_every_change(server):
     server.put(pod("a", nodeName="n1"))
 
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         informer.add_index("node", by_node)
         server.put(pod("b", nodeName="n1"))
         await clock.settle()
@@ -302,29 +302,29 @@ def test_an_index_follows_every_change(server):
         assert informer.by_index("node", "n1") == []
         assert [o["metadata"]["name"] for o in informer.by_index("node", "n2")] == ["a"]
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_index_name_cannot_be_reused_for_another_function(server):
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         informer.add_index("node", by_node)
         informer.add_index("node", by_node)
         with pytest.raises(ValueError, match="another function"):
             informer.add_index("node", lambda obj: [])
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_lists_can_be_of_one_namespace(server):
     server.put(pod("a", "web"))
     server.put(pod("a", "db"))
 
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         assert [o["metadata"]["namespace"] for o in informer.list("db")] == ["db"]
         assert informer.list("none") == []
         assert len(informer.list()) == 2
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_cache_can_strip_managed_fields(server):
@@ -350,7 +350,7 @@ def test_filtered_handler_sees_only_objects_that_match_or_matched(server):
     def node_of(obj):
         return obj["spec"]["nodeName"]
 
-    async def story(informer, heard, clock):
+    async def steps(informer, heard, clock):
         told = []
         informer.subscribe(lambda kind, obj, old: told.append(obj["spec"].get("nodeName")), only=(node_of, "n1"))
         for spec in ({"nodeName": "n0"}, {"nodeName": "n1"}, {"nodeName": "n2"}, {"nodeName": "n3"}, {}):
@@ -359,7 +359,7 @@ def test_filtered_handler_sees_only_objects_that_match_or_matched(server):
         assert told == ["n1", "n2", None]  # if the function fails, the handler decides
         assert len(heard) == 5
 
-    scenario(server, story)
+    scenario(server, steps)
 
 
 def test_interrupted_initial_list_is_corrected_by_the_next(monkeypatch):

@@ -15,11 +15,11 @@ POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web-1", "namespa
 NODE = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1", "uid": "u2"}}
 
 
-def record(server, story, busy=lambda: False):
+def record(server, scenario, busy=lambda: False):
     async def main():
         clock = VirtualClock()
         recorder = EventRecorder(server, clock, "kubelet", "node-1", busy)
-        await story(recorder, clock)
+        await scenario(recorder, clock)
         await clock.settle()
         await recorder.close()
 
@@ -28,11 +28,11 @@ def record(server, story, busy=lambda: False):
 
 
 def test_event_has_object_reason_and_message(server):
-    async def story(recorder, clock):
+    async def scenario(recorder, clock):
         recorder.event(POD, "Normal", "Pulled", "Image present", field_path="spec.containers{web}")
         await recorder.flush()
 
-    (event,) = record(server, story)
+    (event,) = record(server, scenario)
     name = event["metadata"].pop("name")
     assert name.startswith("web-1.") and int(name.removeprefix("web-1."), 16)
     event["metadata"] = {"namespace": event["metadata"]["namespace"]}
@@ -62,33 +62,33 @@ def test_event_has_object_reason_and_message(server):
 
 
 def test_events_of_cluster_scoped_objects_are_in_default(server):
-    async def story(recorder, clock):
+    async def scenario(recorder, clock):
         recorder.event(NODE, "Normal", "NodeReady", "ready")
 
-    (event,) = record(server, story)
+    (event,) = record(server, scenario)
     assert event["metadata"]["namespace"] == "default"
     assert "namespace" not in event["involvedObject"]
 
 
 def test_repeated_event_increments_the_count(server):
-    async def story(recorder, clock):
+    async def scenario(recorder, clock):
         for _ in range(3):
             recorder.event(POD, "Warning", "BackOff", "restarting failed container")
             await clock.advance(30)
 
-    (event,) = record(server, story)
+    (event,) = record(server, scenario)
     assert event["count"] == 3
     assert (event["firstTimestamp"], event["lastTimestamp"]) == ("2027-01-15T08:00:00Z", "2027-01-15T08:01:00Z")
     assert server.calls == ["create", "patch", "patch"]
 
 
 def test_event_with_an_action_uses_the_events_api(server):
-    async def story(recorder, clock):
+    async def scenario(recorder, clock):
         for _ in range(2):
             recorder.event(POD, "Warning", "FailedScheduling", "0/1 nodes", action="Scheduling", related=NODE)
             await clock.advance(30)
 
-    (event,) = record(server, story)
+    (event,) = record(server, scenario)
     assert event["eventTime"] == "2027-01-15T08:00:00.000000Z"
     assert event["series"] == {"count": 2, "lastObservedTime": "2027-01-15T08:00:30.000000Z"}
     assert (event["action"], event["related"]["name"], event["source"]) == ("Scheduling", "n1", {})
@@ -99,7 +99,7 @@ def test_event_with_an_action_uses_the_events_api(server):
 def test_event_series_is_written_at_its_start_and_its_end(server):
     """This is how upstream's scheduler does it; the message stays the first."""
 
-    async def story(recorder, clock):
+    async def scenario(recorder, clock):
         for number in range(10):
             recorder.event(POD, "Warning", "FailedScheduling", f"0/{number} nodes", action="Scheduling")
             await clock.advance(30)
@@ -109,7 +109,7 @@ def test_event_series_is_written_at_its_start_and_its_end(server):
         recorder.event(POD, "Warning", "FailedScheduling", "0/99 nodes", action="Scheduling")
         await clock.advance(3600)
 
-    first, second = record(server, story)
+    first, second = record(server, scenario)
     assert first["series"] == {"count": 10, "lastObservedTime": "2027-01-15T08:04:30.000000Z"}
     assert (first["message"], second["message"]) == ("0/0 nodes", "0/99 nodes")
     assert "series" not in second
@@ -117,29 +117,29 @@ def test_event_series_is_written_at_its_start_and_its_end(server):
 
 
 def test_ongoing_series_is_refreshed_before_it_expires(server):
-    async def story(recorder, clock):
+    async def scenario(recorder, clock):
         for _ in range(65):
             recorder.event(POD, "Warning", "FailedScheduling", "0/1 nodes", action="Scheduling")
             await clock.advance(60)
 
-    (event,) = record(server, story)
+    (event,) = record(server, scenario)
     assert server.calls == ["create", "patch", "patch"]
     assert event["series"] == {"count": 36, "lastObservedTime": "2027-01-15T08:35:00.000000Z"}
 
 
 def test_repeats_that_wait_together_are_one_write(server):
-    async def story(recorder, clock):
+    async def scenario(recorder, clock):
         for _ in range(5):
             recorder.event(POD, "Warning", "BackOff", "again")
 
-    (event,) = record(server, story)
+    (event,) = record(server, scenario)
     assert (event["count"], server.calls) == (5, ["create"])
 
 
 def test_a_burst_is_not_sent_one_by_one(server):
     """One by one, with half a second for each answer, these would take eight minutes."""
 
-    async def story(recorder, clock):
+    async def scenario(recorder, clock):
         create = server.create
 
         async def slowly(*args, **options):
@@ -152,13 +152,13 @@ def test_a_burst_is_not_sent_one_by_one(server):
             recorder.event(pod, "Normal", "Scheduled", "x", action="Binding")
         await clock.advance(1000 * 0.5 / SENT_AT_ONCE)
 
-    assert len(record(server, story)) == 1000
+    assert len(record(server, scenario)) == 1000
 
 
 def test_a_busy_component_pauses_between_batches_of_events(server):
     busy = True
 
-    async def story(recorder, clock):
+    async def scenario(recorder, clock):
         nonlocal busy
         create = server.create
 
@@ -174,49 +174,49 @@ def test_a_busy_component_pauses_between_batches_of_events(server):
         busy = False
         await clock.advance(1.1)
 
-    assert len(record(server, story, lambda: busy)) == 100
+    assert len(record(server, scenario, lambda: busy)) == 100
 
 
 def test_different_events_at_one_moment_are_all_kept(server):
-    async def story(recorder, clock):
+    async def scenario(recorder, clock):
         for reason in ("Scheduled", "Pulled", "Created", "Started"):
             recorder.event(POD, "Normal", reason, "done")
 
-    assert [e["reason"] for e in record(server, story)] == ["Scheduled", "Pulled", "Created", "Started"]
+    assert [e["reason"] for e in record(server, scenario)] == ["Scheduled", "Pulled", "Created", "Started"]
 
 
 def test_series_continues_after_its_event_expired(server):
-    async def story(recorder, clock):
+    async def scenario(recorder, clock):
         recorder.event(POD, "Warning", "BackOff", "again")
         await recorder.flush()
         server.objects.clear()
         recorder.event(POD, "Warning", "BackOff", "again")
 
-    (event,) = record(server, story)
+    (event,) = record(server, scenario)
     assert event["count"] == 2
 
 
 def test_transient_errors_are_retried(server):
-    async def story(recorder, clock):
+    async def scenario(recorder, clock):
         server.fail = [Disconnected("reset"), ServiceUnavailable("starting")]
         recorder.event(POD, "Normal", "Pulled", "x")
         await clock.advance(10)
 
-    assert len(record(server, story)) == 1
+    assert len(record(server, scenario)) == 1
 
 
 def test_rejected_event_is_not_retried(server):
-    async def story(recorder, clock):
+    async def scenario(recorder, clock):
         server.fail = [Forbidden("namespace web is being terminated")]
         recorder.event(POD, "Normal", "Killing", "x")
         recorder.event(POD, "Normal", "Killed", "y")
         await clock.advance(60)
 
-    assert [e["reason"] for e in record(server, story)] == ["Killed"]
+    assert [e["reason"] for e in record(server, scenario)] == ["Killed"]
 
 
 def test_lost_response_does_not_duplicate_an_event(server):
-    async def story(recorder, clock):
+    async def scenario(recorder, clock):
         create = server.create
 
         async def lose_the_answer(*args, **options):
@@ -229,7 +229,7 @@ def test_lost_response_does_not_duplicate_an_event(server):
         await clock.advance(10)
         recorder.event(POD, "Normal", "Pulled", "x")
 
-    (event,) = record(server, story)
+    (event,) = record(server, scenario)
     assert event["count"] == 2
 
 

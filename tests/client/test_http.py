@@ -381,7 +381,7 @@ def test_tls_verification_can_be_disabled(tmp_path: Path, make_authority):
 
 
 def test_idempotent_request_is_retried_once_after_a_disconnect():
-    async def story():
+    async def scenario():
         async def hang_up(request: Request, writer: asyncio.StreamWriter) -> None:
             writer.close()
 
@@ -392,4 +392,4 @@ def test_idempotent_request_is_retried_once_after_a_disconnect():
                     await client.raw(method, "/api/v1/namespaces")
                 assert [request.method for request in server.requests] == [method] * times
 
-    asyncio.run(story())
+    asyncio.run(scenario())

@@ -34,7 +34,7 @@ class Candidate:
         await asyncio.gather(self.task, return_exceptions=True)
 
 
-def play(server, story):
+def play(server, scenario):
     async def main():
         clock = VirtualClock()
         candidates = []
@@ -43,7 +43,7 @@ def play(server, story):
             candidates.append(Candidate(server, clock, identity))
             return candidates[-1]
 
-        await story(candidate, clock)
+        await scenario(candidate, clock)
         for one in candidates:
             await one.stop()
 
@@ -51,7 +51,7 @@ def play(server, story):
 
 
 def test_the_first_leads_and_renews(server):
-    async def story(candidate, clock):
+    async def scenario(candidate, clock):
         one = candidate("one")
         await clock.advance(60)
         assert one.acting and one.election.leading
@@ -61,22 +61,22 @@ def test_the_first_leads_and_renews(server):
         assert spec["acquireTime"] == "2027-01-15T08:00:00.000000Z"
         assert spec["renewTime"] == "2027-01-15T08:01:00.000000Z"
 
-    play(server, story)
+    play(server, scenario)
 
 
 def test_the_second_stands_by(server):
-    async def story(candidate, clock):
+    async def scenario(candidate, clock):
         candidate("one")
         await clock.settle()
         two = candidate("two")
         await clock.advance(300)
         assert not two.acting
 
-    play(server, story)
+    play(server, scenario)
 
 
 def test_released_lease_is_acquired_immediately(server):
-    async def story(candidate, clock):
+    async def scenario(candidate, clock):
         one = candidate("one")
         await clock.settle()
         two = candidate("two")
@@ -88,11 +88,11 @@ def test_released_lease_is_acquired_immediately(server):
         assert two.acting
         assert server.objects[LEASE]["spec"]["leaseTransitions"] == 1
 
-    play(server, story)
+    play(server, scenario)
 
 
 def test_a_holder_that_died_is_replaced_after_the_lease_ran_out(server):
-    async def story(candidate, clock):
+    async def scenario(candidate, clock):
         one = candidate("one")
         await clock.advance(10)
         one.election._client = None  # so that it cannot give the lease back
@@ -103,11 +103,11 @@ def test_a_holder_that_died_is_replaced_after_the_lease_ran_out(server):
         await clock.advance(6)
         assert two.acting
 
-    play(server, story)
+    play(server, scenario)
 
 
 def test_leader_that_cannot_renew_stops_before_another_starts(server):
-    async def story(candidate, clock):
+    async def scenario(candidate, clock):
         one = candidate("one")
         await clock.advance(10)
         two = candidate("two")
@@ -122,7 +122,7 @@ def test_leader_that_cannot_renew_stops_before_another_starts(server):
         with pytest.raises(LeadershipLost, match="kube-system/controllers"):
             await one.task
 
-    play(server, story)
+    play(server, scenario)
 
 
 class CutOff:
@@ -133,7 +133,7 @@ class CutOff:
 
 
 def test_hung_api_server_causes_loss_of_leadership(server):
-    async def story(candidate, clock):
+    async def scenario(candidate, clock):
         one = candidate("one")
         await clock.advance(10)
 
@@ -148,22 +148,22 @@ def test_hung_api_server_causes_loss_of_leadership(server):
         with pytest.raises(LeadershipLost):
             await one.task
 
-    play(server, story)
+    play(server, scenario)
 
 
 def test_a_short_outage_changes_nothing(server):
-    async def story(candidate, clock):
+    async def scenario(candidate, clock):
         one = candidate("one")
         await clock.advance(10)
         server.fail = [Disconnected("restarting")] * 3
         await clock.advance(30)
         assert one.acting
 
-    play(server, story)
+    play(server, scenario)
 
 
 def test_finished_work_releases_the_lease(server):
-    async def story(candidate, clock):
+    async def scenario(candidate, clock):
         one = candidate("one")
         await clock.settle()
         one.finish.set()
@@ -171,16 +171,16 @@ def test_finished_work_releases_the_lease(server):
         assert one.task.done() and one.task.result() is None
         assert server.objects[LEASE]["spec"]["holderIdentity"] == ""
 
-    play(server, story)
+    play(server, scenario)
 
 
 def test_of_two_that_start_together_one_leads(server):
-    async def story(candidate, clock):
+    async def scenario(candidate, clock):
         one, two = candidate("one"), candidate("two")
         await clock.advance(30)
         assert one.acting != two.acting
 
-    play(server, story)
+    play(server, scenario)
 
 
 @pytest.mark.parametrize("timing", [(10, 10.0, 2.0), (15, 2.0, 2.0), (15, 10.0, 0.0)])

@@ -46,15 +46,15 @@ def answer(status: int, document: object = None) -> bytes:
 
 @pytest.mark.parametrize(("status", "ready"), [(200, True), (403, True), (500, False), (503, False)])
 def test_only_a_servers_own_errors_make_it_unready(tmp_path: Path, status: int, ready: bool) -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         async with serving(tmp_path, lambda _: answer(status)) as (server, access):
             assert await KnownServers(access, SystemClock()).is_ready(server) is ready
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_a_server_may_be_silent_or_gone(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         clock = VirtualClock()
         asked = asyncio.Event()
         async with serving(tmp_path, lambda _: asked.set() or b"") as (server, access):
@@ -65,12 +65,12 @@ def test_a_server_may_be_silent_or_gone(tmp_path: Path, caplog: pytest.LogCaptur
             assert await asking is False
         assert await servers.is_ready("127.0.0.1:1") is False
 
-    asyncio.run(story())
+    asyncio.run(scenario())
     assert not caplog.records
 
 
 def test_health_check_timeout_adapts_to_slow_responses(tmp_path: Path) -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         clock = VirtualClock()
         replies: list[asyncio.Future[bytes]] = []
 
@@ -100,7 +100,7 @@ def test_health_check_timeout_adapts_to_slow_responses(tmp_path: Path) -> None:
             assert await answered_after(0.01)
         assert not await answered_after(ANSWER_S + 0.1)
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_servers_are_listed_whatever_their_clocks_say(tmp_path: Path) -> None:
@@ -114,11 +114,11 @@ def test_servers_are_listed_whatever_their_clocks_say(tmp_path: Path) -> None:
         lease("no address", "2099-01-01T00:00:00Z"),
     ]
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with serving(tmp_path, lambda _: answer(200, {"items": leases})) as (server, access):
             assert await KnownServers(access, SystemClock()).listed(server) == [A, B]
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_the_file_of_servers_may_be_missing_or_broken(tmp_path: Path) -> None:

@@ -7,27 +7,27 @@ import pytest
 from kajitori.kit.clock import SystemClock, VirtualClock, within
 
 
-def virtually(story):
+def virtually(scenario):
     async def main():
         clock = VirtualClock(start_s=1000.0)
-        return await story(clock)
+        return await scenario(clock)
 
     return asyncio.run(main())
 
 
 def test_time_stands_still_until_advanced():
-    async def story(clock):
+    async def scenario(clock):
         task = asyncio.ensure_future(clock.sleep(0.001))
         await clock.settle()
         assert not task.done() and clock.now() == 1000.0
         await clock.advance(0.001)
         assert task.done()
 
-    virtually(story)
+    virtually(scenario)
 
 
 def test_timers_fire_in_order_at_their_own_moment():
-    async def story(clock):
+    async def scenario(clock):
         fired = []
         for delay_s in (3, 1, 2):
             clock.call_later(delay_s, lambda d=delay_s: fired.append((d, clock.monotonic())))
@@ -35,32 +35,32 @@ def test_timers_fire_in_order_at_their_own_moment():
         assert fired == [(1, 1001.0), (2, 1002.0), (3, 1003.0)]
         assert clock.now() == 1010.0
 
-    virtually(story)
+    virtually(scenario)
 
 
 def test_timers_of_one_moment_fire_in_the_order_they_were_set():
-    async def story(clock):
+    async def scenario(clock):
         fired = []
         for n in range(5):
             clock.call_later(1, lambda n=n: fired.append(n))
         await clock.advance(1)
         assert fired == [0, 1, 2, 3, 4]
 
-    virtually(story)
+    virtually(scenario)
 
 
 def test_a_cancelled_timer_does_not_fire():
-    async def story(clock):
+    async def scenario(clock):
         fired = []
         clock.call_later(1, lambda: fired.append(1)).cancel()
         await clock.advance(2)
         assert fired == []
 
-    virtually(story)
+    virtually(scenario)
 
 
 def test_a_task_that_sleeps_again_and_again_is_woken_each_time():
-    async def story(clock):
+    async def scenario(clock):
         moments = []
 
         async def tick():
@@ -73,11 +73,11 @@ def test_a_task_that_sleeps_again_and_again_is_woken_each_time():
         task.cancel()
         assert moments == [1010.0, 1020.0, 1030.0]
 
-    virtually(story)
+    virtually(scenario)
 
 
 def test_within_returns_what_comes_in_time():
-    async def story(clock):
+    async def scenario(clock):
         async def answer():
             await clock.sleep(1)
             return 42
@@ -86,11 +86,11 @@ def test_within_returns_what_comes_in_time():
         await clock.advance(1)
         assert await call == 42
 
-    virtually(story)
+    virtually(scenario)
 
 
 def test_within_cancels_what_is_late():
-    async def story(clock):
+    async def scenario(clock):
         cancelled = False
 
         async def slow():
@@ -107,11 +107,11 @@ def test_within_cancels_what_is_late():
             await call
         assert cancelled
 
-    virtually(story)
+    virtually(scenario)
 
 
 def test_within_passes_errors_and_cancellation_on():
-    async def story(clock):
+    async def scenario(clock):
         async def fail():
             raise KeyError("x")
 
@@ -126,7 +126,7 @@ def test_within_passes_errors_and_cancellation_on():
         await clock.settle()
         assert inner.cancelled()
 
-    virtually(story)
+    virtually(scenario)
 
 
 def test_the_systems_clock_moves_by_itself():
@@ -144,13 +144,13 @@ def test_the_systems_clock_moves_by_itself():
 
 
 def test_externally_cancelled_step_does_not_cancel_the_caller():
-    async def story() -> None:
+    async def scenario() -> None:
         step = asyncio.ensure_future(asyncio.sleep(100))
         asyncio.get_running_loop().call_soon(step.cancel)
         with pytest.raises(TimeoutError, match="cancelled"):
             await within(VirtualClock(), 50, step)
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_virtual_time_waits_for_work_that_takes_many_iterations():

@@ -8,16 +8,16 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.kit.deadlines import Deadlines
 
 
-def with_deadlines(story):
+def with_deadlines(scenario):
     async def main():
         clock = VirtualClock(start_s=0.0)
-        await story(clock, Deadlines(clock, 10))
+        await scenario(clock, Deadlines(clock, 10))
 
     asyncio.run(main())
 
 
 def test_each_wait_expires_at_its_own_moment_unless_it_is_discarded():
-    async def story(clock, deadlines):
+    async def scenario(clock, deadlines):
         expired = []
         waits = [lambda name=name: expired.append((name, clock.now())) for name in "abc"]
         for wait in waits:
@@ -29,11 +29,11 @@ def test_each_wait_expires_at_its_own_moment_unless_it_is_discarded():
         await clock.advance(60)
         assert expired == [("b", 13), ("c", 16), ("a", 79)]
 
-    with_deadlines(story)
+    with_deadlines(scenario)
 
 
 def test_a_step_that_takes_too_long_ends_and_its_caller_goes_on():
-    async def story(clock, deadlines):
+    async def scenario(clock, deadlines):
         async def caller():
             with pytest.raises(TimeoutError, match="within 10 s"):
                 await deadlines.within(clock.sleep(11))
@@ -45,12 +45,12 @@ def test_a_step_that_takes_too_long_ends_and_its_caller_goes_on():
         await clock.advance(60)
         assert task.result() == (49, 0)
 
-    with_deadlines(story)
+    with_deadlines(scenario)
 
 
 @pytest.mark.parametrize("cancelled_s", [5, 10])
 def test_a_cancelled_caller_ends_even_in_the_moment_of_the_limit(cancelled_s):
-    async def story(clock, deadlines):
+    async def scenario(clock, deadlines):
         task = asyncio.ensure_future(deadlines.within(clock.sleep(60)))
         await clock.settle()
         if cancelled_s == 10:
@@ -60,11 +60,11 @@ def test_a_cancelled_caller_ends_even_in_the_moment_of_the_limit(cancelled_s):
         await clock.advance(20)
         assert task.cancelled()
 
-    with_deadlines(story)
+    with_deadlines(scenario)
 
 
 def test_a_step_that_begins_outside_any_task_has_the_limit_too():
-    async def story(clock, deadlines):
+    async def scenario(clock, deadlines):
         step, waits = deadlines.within(clock.sleep(60)), []
         asyncio.get_running_loop().call_soon(lambda: waits.append(step.send(None)))
         await clock.advance(10)
@@ -72,4 +72,4 @@ def test_a_step_that_begins_outside_any_task_has_the_limit_too():
         with pytest.raises(TimeoutError):
             step.send(None)
 
-    with_deadlines(story)
+    with_deadlines(scenario)

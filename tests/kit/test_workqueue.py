@@ -10,36 +10,36 @@ from kajitori.kit.clock import VirtualClock
 from kajitori.kit.workqueue import WorkQueue
 
 
-def with_queue(story, backoff=None):
+def with_queue(scenario, backoff=None):
     async def main():
         clock = VirtualClock()
         queue = WorkQueue(clock, backoff)
-        await story(queue, clock)
+        await scenario(queue, clock)
         queue.close()
 
     asyncio.run(main())
 
 
 def test_keys_come_in_the_order_they_were_added():
-    async def story(queue, clock):
+    async def scenario(queue, clock):
         for key in "abc":
             queue.add(key)
         assert [await queue.get() for _ in range(3)] == ["a", "b", "c"]
 
-    with_queue(story)
+    with_queue(scenario)
 
 
 def test_queued_key_is_deduplicated():
-    async def story(queue, clock):
+    async def scenario(queue, clock):
         queue.add("a")
         queue.add("a")
         assert len(queue) == 1
 
-    with_queue(story)
+    with_queue(scenario)
 
 
 def test_key_added_during_processing_is_requeued_when_done():
-    async def story(queue, clock):
+    async def scenario(queue, clock):
         queue.add("a")
         await queue.get()
         queue.add("a")
@@ -51,22 +51,22 @@ def test_key_added_during_processing_is_requeued_when_done():
         queue.done("a")
         assert len(queue) == 0
 
-    with_queue(story)
+    with_queue(scenario)
 
 
 def test_a_waiting_worker_is_woken():
-    async def story(queue, clock):
+    async def scenario(queue, clock):
         workers = [asyncio.ensure_future(queue.get()) for _ in range(2)]
         await clock.settle()
         queue.add("a")
         queue.add("b")
         assert sorted(await asyncio.gather(*workers)) == ["a", "b"]
 
-    with_queue(story)
+    with_queue(scenario)
 
 
 def test_a_worker_cancelled_as_it_is_woken_passes_the_key_on():
-    async def story(queue, clock):
+    async def scenario(queue, clock):
         first = asyncio.ensure_future(queue.get())
         second = asyncio.ensure_future(queue.get())
         await clock.settle()
@@ -75,11 +75,11 @@ def test_a_worker_cancelled_as_it_is_woken_passes_the_key_on():
         await clock.settle()
         assert second.result() == "a"
 
-    with_queue(story)
+    with_queue(scenario)
 
 
 def test_of_two_delays_the_earlier_wins():
-    async def story(queue, clock):
+    async def scenario(queue, clock):
         queue.add_after("a", 10)
         queue.add_after("a", 5)
         queue.add_after("a", 20)
@@ -90,19 +90,19 @@ def test_of_two_delays_the_earlier_wins():
         await clock.advance(60)
         assert len(queue) == 0
 
-    with_queue(story)
+    with_queue(scenario)
 
 
 def test_zero_delay_adds_immediately():
-    async def story(queue, clock):
+    async def scenario(queue, clock):
         queue.add_after("a", 0)
         assert len(queue) == 1
 
-    with_queue(story)
+    with_queue(scenario)
 
 
 def test_failures_back_off_until_forgotten():
-    async def story(queue, clock):
+    async def scenario(queue, clock):
         waits = []
         for _ in range(5):
             queue.add_failed("a")
@@ -117,22 +117,22 @@ def test_failures_back_off_until_forgotten():
         queue.forget("a")
         assert queue.failures("a") == 0
 
-    with_queue(story, Backoff(initial_s=1, max_s=8))
+    with_queue(scenario, Backoff(initial_s=1, max_s=8))
 
 
 def test_closing_lets_no_timer_fire():
-    async def story(queue, clock):
+    async def scenario(queue, clock):
         queue.add_after("a", 1)
         queue.close()
         await clock.advance(2)
         assert len(queue) == 0
 
-    with_queue(story)
+    with_queue(scenario)
 
 
 @given(st.lists(st.tuples(st.sampled_from(["add", "get", "done"]), st.integers(0, 3)), max_size=60))
 def test_no_key_is_processed_concurrently_or_lost(steps):
-    async def story(queue, clock):
+    async def scenario(queue, clock):
         working: list[int] = []
         owed: set[int] = set()
         for step, key in steps:
@@ -154,11 +154,11 @@ def test_no_key_is_processed_concurrently_or_lost(steps):
             left.add(await queue.get())
         assert left == owed
 
-    with_queue(story)
+    with_queue(scenario)
 
 
 def test_key_goes_to_a_remaining_waiter_when_others_are_cancelled():
-    async def story(queue, clock):
+    async def scenario(queue, clock):
         workers = [asyncio.ensure_future(queue.get()) for _ in range(3)]
         await clock.settle()
         queue.add("a")
@@ -168,4 +168,4 @@ def test_key_goes_to_a_remaining_waiter_when_others_are_cancelled():
         assert [worker.cancelled() for worker in workers] == [True, True, False]
         assert await workers[2] == "a"
 
-    with_queue(story)
+    with_queue(scenario)

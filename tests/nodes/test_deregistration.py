@@ -50,7 +50,7 @@ def test_a_restored_cluster_forgets_nodes_of_the_machine_that_it_came_from() -> 
 
 
 def test_departed_node_is_deleted_with_its_pods() -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         async with ControlPlane() as plane:
             client = plane.client
             for name, address in (("node-1", "10.89.0.1"), ("node-2", "10.89.0.2")):
@@ -70,7 +70,7 @@ def test_departed_node_is_deleted_with_its_pods() -> None:
             assert [found["metadata"]["name"] for found in (await client.list(NODE)).items] == ["node-1"]
             assert [found["metadata"]["name"] for found in (await client.list(POD)).items] == ["on-node-1"]
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_lease_of_a_lost_server_is_removed() -> None:
@@ -78,7 +78,7 @@ def test_lease_of_a_lost_server_is_removed() -> None:
         metadata = {"name": name, "namespace": "kube-system", "annotations": {SERVER: address}}
         return {"metadata": {**metadata, "labels": {IDENTITY_LABEL: IDENTITY}}, "spec": {"holderIdentity": name}}
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with ControlPlane() as plane:
             for name, address in (("apiserver-a", "192.0.2.1:6443"), ("apiserver-b", "192.0.2.11:6443")):
                 await plane.client.create(LEASE, lease(name, address))
@@ -88,4 +88,4 @@ def test_lease_of_a_lost_server_is_removed() -> None:
             assert "apiserver-a" not in map(name_of, left)
             assert "apiserver-b" in map(name_of, left)
 
-    asyncio.run(story())
+    asyncio.run(scenario())

@@ -212,14 +212,14 @@ async def _after(setting, waiting, change):
         return before, cluster.scheduler._queue.attempts(uid)[0], await cluster.node_of("p")
 
 
-@pytest.mark.parametrize("story", HELPS)
-def test_relevant_change_requeues_the_pod(story):
-    assert asyncio.run(_after(*HELPS[story]))[2]
+@pytest.mark.parametrize("scenario", HELPS)
+def test_relevant_change_requeues_the_pod(scenario):
+    assert asyncio.run(_after(*HELPS[scenario]))[2]
 
 
-@pytest.mark.parametrize("story", IN_VAIN)
-def test_irrelevant_change_causes_no_attempt(story):
-    before, after, where = asyncio.run(_after(*IN_VAIN[story]))
+@pytest.mark.parametrize("scenario", IN_VAIN)
+def test_irrelevant_change_causes_no_attempt(scenario):
+    before, after, where = asyncio.run(_after(*IN_VAIN[scenario]))
     assert (after, where) == (before, "")
 
 

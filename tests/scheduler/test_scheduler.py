@@ -147,11 +147,11 @@ def test_per_plugin_scores_are_reported_on_request(caplog):
     caplog.set_level("DEBUG", "kajitori.scheduler.scores")
 
     @scenario
-    async def story():
+    async def steps():
         async with running(node("a"), node("b", cpu="8"), pod("p", cpu="2")) as cluster:
             assert await cluster.node_of("p") == "b"
 
-    story()
+    steps()
     told = [record.getMessage() for record in caplog.records if record.name == "kajitori.scheduler.scores"]
     about = 'pod pod="default/p"'
     assert f'Plugin scored node for {about} plugin="NodeResourcesFit" node="a" score=73' in told

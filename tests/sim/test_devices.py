@@ -18,7 +18,7 @@ def test_pods_run_on_shared_devices_until_the_capacity_is_used():
         selector=f"{attribute('index')} == 1", deviceClassName=DRIVER, capacity={"requests": {"memory": "40Gi"}}
     )
 
-    async def story():
+    async def scenario():
         async with simulated_cluster(nodes=[{"name": "gpu", "devices": devices}]) as cluster:
             for name in "abc":
                 await cluster.client.create(RESOURCE_CLAIM, resource_claim(name, half))
@@ -34,7 +34,7 @@ def test_pods_run_on_shared_devices_until_the_capacity_is_used():
             await cluster.clock.advance(15)
             assert await phases() == ["Running", "Running"]
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 @pytest.mark.parametrize(

@@ -41,12 +41,12 @@ class _Machine:
         return self.addresses
 
 
-def _run(story: Callable[[_Machine], Awaitable[None]]) -> list[float]:
+def _run(scenario: Callable[[_Machine], Awaitable[None]]) -> list[float]:
     async def main() -> list[float]:
         machine = _Machine()
         running = asyncio.ensure_future(machine.scheduler.run())
         await machine.clock.advance(CHECK_INTERVAL_S)
-        await story(machine)
+        await scenario(machine)
         running.cancel()
         return machine.renewals
 
@@ -54,30 +54,30 @@ def _run(story: Callable[[_Machine], Awaitable[None]]) -> list[float]:
 
 
 def test_it_renews_when_the_next_certificate_is_due() -> None:
-    async def story(machine: _Machine) -> None:
+    async def scenario(machine: _Machine) -> None:
         machine.every_s = 600.0
         machine.scheduler.check_now()
         await machine.clock.advance(1200.0)
 
-    assert _run(story) == [60.0, 60.0, 660.0, 1260.0]
+    assert _run(scenario) == [60.0, 60.0, 660.0, 1260.0]
 
 
 def test_it_renews_within_a_minute_after_the_machine_slept_and_after_its_clock_was_put_back() -> None:
-    async def story(machine: _Machine) -> None:
+    async def scenario(machine: _Machine) -> None:
         for set_by_s in (99 * DAY_S, 200 * DAY_S, 0.0):
             machine.clock.set_by_s = set_by_s
             await machine.clock.advance(CHECK_INTERVAL_S)
 
-    assert _run(story) == [60.0, 200 * DAY_S + 180.0, 240.0]
+    assert _run(scenario) == [60.0, 200 * DAY_S + 180.0, 240.0]
 
 
 def test_it_renews_for_a_new_address_but_not_for_one_that_comes_back() -> None:
-    async def story(machine: _Machine) -> None:
+    async def scenario(machine: _Machine) -> None:
         for addresses in (set(), {"192.0.2.7"}, {"198.51.100.7"}, {"198.51.100.7"}):
             machine.addresses = addresses
             await machine.clock.advance(CHECK_INTERVAL_S)
 
-    assert _run(story) == [60.0, 240.0]
+    assert _run(scenario) == [60.0, 240.0]
 
 
 def test_a_renewal_does_not_outlive_the_supervisor(tmp_path, monkeypatch):

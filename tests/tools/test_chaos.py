@@ -13,7 +13,7 @@ import pytest
 from kajitori.api.kinds.batch import JOB
 from kajitori.testing.cluster import ControlPlane
 from kajitori.testing.faults import Asked
-from tools.chaos.invariants import REQUESTS_PER_MINUTE_MAX, Laws
+from tools.chaos.invariants import REQUESTS_PER_MINUTE_MAX, Invariants
 from tools.chaos.users import PLAY
 
 ROOT = Path(__file__).parents[2]
@@ -27,13 +27,13 @@ def test_chaos_run_violates_no_invariant(part: str, seed: int) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def judge(scenario: Callable[[ControlPlane, Laws], Awaitable[None]]) -> list[str]:
+def judge(scenario: Callable[[ControlPlane, Invariants], Awaitable[None]]) -> list[str]:
     async def main() -> list[str]:
         async with ControlPlane() as plane:
             await plane.add({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": PLAY}})
-            laws = Laws(plane)
-            await scenario(plane, laws)
-            return laws.broken
+            invariants = Invariants(plane)
+            await scenario(plane, invariants)
+            return invariants.broken
 
     return asyncio.run(main())
 
@@ -52,49 +52,51 @@ TEMPLATE = {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [{"na
 
 
 def test_excess_pod_is_reported() -> None:
-    async def scenario(plane: ControlPlane, laws: Laws) -> None:
+    async def scenario(plane: ControlPlane, invariants: Invariants) -> None:
         spec = {"replicas": 1, "selector": {"matchLabels": {"app": "web"}}, "template": TEMPLATE}
         meta = {"name": "web", "namespace": PLAY}
         owner = await plane.add({"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": meta, "spec": spec})
         await plane.add(owned("Pod", "a", owner, spec=TEMPLATE["spec"]))
         await plane.virtual.advance(1000)
-        laws.check()
-        assert laws.broken == []
+        invariants.check()
+        assert invariants.broken == []
         await plane.add(owned("Pod", "b", owner, spec=TEMPLATE["spec"]))
         await plane.settle()
-        laws.check()
+        invariants.check()
 
-    assert [law.partition(": ")[2] for law in judge(scenario)] == ["replica set web has 2 pods, 1 are allowed"]
+    assert [invariant.partition(": ")[2] for invariant in judge(scenario)] == [
+        "replica set web has 2 pods, 1 are allowed"
+    ]
 
 
 def test_excess_success_is_reported() -> None:
-    async def scenario(plane: ControlPlane, laws: Laws) -> None:
+    async def scenario(plane: ControlPlane, invariants: Invariants) -> None:
         template = {"spec": {"restartPolicy": "Never", "containers": TEMPLATE["spec"]["containers"]}}
         job = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "work", "namespace": PLAY}}
         await plane.add({**job, "spec": {"completions": 3, "template": template}, "status": {"succeeded": 1}})
         await plane.settle()
-        laws.check()
+        invariants.check()
 
     assert "job counts 1 successes, 0 pods have succeeded" in judge(scenario)[0]
 
 
 @pytest.mark.parametrize(("completions", "told"), [(0, []), (3, ["job is complete with 0 of 3 successes"])])
 def test_complete_job_is_checked_against_its_size_at_completion(completions: int, told: list[str]) -> None:
-    async def scenario(plane: ControlPlane, laws: Laws) -> None:
+    async def scenario(plane: ControlPlane, invariants: Invariants) -> None:
         template = {"spec": {"restartPolicy": "Never", "containers": TEMPLATE["spec"]["containers"]}}
         spec = {"completionMode": "Indexed", "completions": completions, "template": template}
         job = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "work", "namespace": PLAY}, "spec": spec}
         await plane.add({**job, "status": {"conditions": [{"type": "Complete", "status": "True"}]}})
         await plane.client.patch(JOB, "work", {"spec": {"completions": 6, "parallelism": 6}}, PLAY)
         await plane.settle()
-        laws.check()
+        invariants.check()
 
-    assert [law.partition(": ")[2] for law in judge(scenario)] == told
+    assert [invariant.partition(": ")[2] for invariant in judge(scenario)] == told
 
 
 def test_hot_loop_is_reported() -> None:
-    async def scenario(plane: ControlPlane, laws: Laws) -> None:
+    async def scenario(plane: ControlPlane, invariants: Invariants) -> None:
         for _ in range(REQUESTS_PER_MINUTE_MAX):
-            laws.asked(Asked(plane.virtual.now(), "POST", "/api/v1/pods"))
+            invariants.asked(Asked(plane.virtual.now(), "POST", "/api/v1/pods"))
 
     assert "1500 requests in a minute, 1500 of them POST /api/v1/pods" in judge(scenario)[0]

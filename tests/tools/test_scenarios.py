@@ -1,7 +1,7 @@
 """Two clusters that did the same have equal pictures, whatever names and times they chose; real differences show."""
 
-from tools.compare.scenarios.__main__ import arguments_of, read_stories
-from tools.compare.scenarios.generator import story_by_chance
+from tools.compare.scenarios.__main__ import arguments_of, read_scenarios
+from tools.compare.scenarios.generator import random_scenario
 from tools.compare.scenarios.snapshot import differences, picture
 
 
@@ -62,16 +62,16 @@ def test_events_of_deleted_pods_are_compared():
 
 
 def test_every_scenario_is_well_formed():
-    stories = read_stories("")
-    assert len({story["story"] for story in stories}) == len(stories)
-    for story in [*stories, *map(story_by_chance, range(50))]:
-        for step in story["steps"]:
+    scenarios = read_scenarios("")
+    assert len({scenario["scenario"] for scenario in scenarios}) == len(scenarios)
+    for scenario in [*scenarios, *map(random_scenario, range(50))]:
+        for step in scenario["steps"]:
             assert arguments_of(step["do"], "here")
             assert ("with" in step) == step["do"].endswith("-f -")
 
 
-def test_a_seed_gives_one_story():
-    assert story_by_chance(7) == story_by_chance(7) != story_by_chance(8)
+def test_a_seed_gives_one_scenario():
+    assert random_scenario(7) == random_scenario(7) != random_scenario(8)
 
 
 def test_json_in_a_command_stays_one_word():

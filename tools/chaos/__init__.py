@@ -1,6 +1,6 @@
 """Tests the control loops under faults: a cluster in virtual time whose API fails, whose nodes stop reporting, and
 whose users change their minds halfway. Each simulated day has a seed and can be repeated.
 
-`cluster` simulates the scheduler and kubelets, `users` change objects, `laws` check what must always hold, and `day`
-combines them.
+`cluster` simulates the scheduler and kubelets, `users` change objects, `invariants` check what must always hold, and
+`day` combines them.
 """

@@ -20,7 +20,7 @@ from kajitori.controllers.settings import Settings
 from kajitori.testing.cluster import ControlPlane
 from kajitori.testing.faults import NONE, Faults, FaultyWire
 from tools.chaos.cluster import NODES, Cluster, WallClock
-from tools.chaos.invariants import Laws
+from tools.chaos.invariants import Invariants
 from tools.chaos.users import PLAY, WORKLOADS, Users
 
 CALM_S = 900.0
@@ -40,25 +40,25 @@ class Day:
         self.rng = random.Random(seed)
         self.clock = clock
         self.plane = plane
-        self.laws = Laws(plane)
+        self.invariants = Invariants(plane)
         # Every other day has no random faults, so that no workload may be short of pods either.
         self.gentle = seed % 2 == 0
         self.cluster = Cluster(plane, clock, random.Random(seed + 1), 0.0 if self.gentle else 1.0)
-        self.cluster.broke, self.cluster.ended = self.laws.broke, self.laws.ended
+        self.cluster.broke, self.cluster.ended = self.invariants.broke, self.invariants.ended
         self.users = Users(plane, random.Random(seed + 2))
-        self.users.disturbed, self.users.evicted = self.laws.disturb, self.laws.evicted
+        self.users.disturbed, self.users.evicted = self.invariants.disturb, self.invariants.evicted
         self.wire = FaultyWire(
-            ServerWire(plane.server, ADMIN, "faults"), clock, random.Random(seed + 3), Faults(), self.laws.asked
+            ServerWire(plane.server, ADMIN, "faults"), clock, random.Random(seed + 3), Faults(), self.invariants.asked
         )
         self.actors: list[asyncio.Task[None]] = []
         self.loops: asyncio.Task[None] | None = None
 
     async def pass_time(self, seconds: float) -> None:
-        """Let time pass, and check the laws throughout."""
+        """Let time pass, and check the invariants throughout."""
         end_s = self.clock.monotonic() + seconds
         while self.clock.monotonic() < end_s:
             await self.clock.advance(min(1.0, end_s - self.clock.monotonic()))
-            self.laws.check()
+            self.invariants.check()
             for actor in self.actors:
                 if actor.done():
                     actor.result()
@@ -110,12 +110,12 @@ class Day:
             self.users.log.append(f"silence or return {node}")
             self.cluster.silent ^= {node}
             for name in WORKLOADS:
-                self.laws.disturb(name)
+                self.invariants.disturb(name)
         elif dice < 0.18:
             self.clock.ahead_s += self.rng.choice([-3600, -30, 30, 3600])
             self.users.log.append(f"clock {self.clock.ahead_s:+}")
             for name in WORKLOADS:
-                self.laws.disturb(name)
+                self.invariants.disturb(name)
 
     async def _calm(self) -> None:
         """Stop all faults. All workloads must then reach their wanted state, after which nothing may be written."""
@@ -127,7 +127,7 @@ class Day:
         await self.users.settle()
         await self.pass_time(CALM_S / 2)
         for wrong in self._unsettled():
-            self.laws._break(f"in the end {wrong}")
+            self.invariants._break(f"in the end {wrong}")
         writes = 0
 
         def count(method: str, target: str) -> None:
@@ -135,11 +135,11 @@ class Day:
             if method not in ("GET", "WATCH") and "/leases/" not in target and "/events" not in target:
                 writes += 1
                 if writes == IDLE_WRITES_MAX:
-                    self.laws._break(f"with nothing to do {method} {target} was written")
+                    self.invariants._break(f"with nothing to do {method} {target} was written")
 
         self.wire._asked = lambda asked: count(asked.method, asked.target)
         await self.pass_time(IDLE_S)
-        self.wire._asked = self.laws.asked
+        self.wire._asked = self.invariants.asked
 
     def _unsettled(self) -> list[str]:
         objects, found = self.plane.server.objects, []
@@ -184,13 +184,13 @@ class Day:
     async def _leave(self) -> None:
         """Delete everything; nothing may be left that cannot be deleted."""
         for name in WORKLOADS:
-            self.laws.disturb(name)
+            self.invariants.disturb(name)
         await self.users.leave()
         await self.pass_time(300)
         namespace = self.plane.server.objects.cached(NAMESPACE, PLAY)
         if namespace is not None:
             why = [c["message"] for c in namespace["status"].get("conditions") or () if c["status"] == "True"]
-            self.laws._break(f"the namespace is still there: {why}")
+            self.invariants._break(f"the namespace is still there: {why}")
 
 
 async def live(seed: int, deeds: int) -> Report:
@@ -200,4 +200,4 @@ async def live(seed: int, deeds: int) -> Report:
         plane.server.backend.admission = [NamespaceLifecycle(plane.server.objects)]
         day = Day(plane, clock, seed)
         await day.live(deeds)
-        return Report(seed, day.laws.broken, day.users.log)
+        return Report(seed, day.invariants.broken, day.users.log)

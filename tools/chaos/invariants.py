@@ -33,7 +33,7 @@ class Ceiling:
         return max(value for _, value in self.seen)
 
 
-class Laws:
+class Invariants:
     def __init__(self, plane: ControlPlane) -> None:
         self.objects = plane.server.objects
         self.monotonic = plane.clock.monotonic
@@ -56,10 +56,10 @@ class Laws:
         if condition_is(job, "SuccessCriteriaMet") or condition_is(job, "Complete"):
             self._completions.setdefault(uid_of(job), job["spec"]["completions"])
 
-    def _break(self, law: str) -> None:
-        if law not in self._told:
-            self._told.add(law)
-            self.broken.append(f"after {self.monotonic() - 1_800_000_000:.0f} s: {law}")
+    def _break(self, invariant: str) -> None:
+        if invariant not in self._told:
+            self._told.add(invariant)
+            self.broken.append(f"after {self.monotonic() - 1_800_000_000:.0f} s: {invariant}")
 
     # Reports from other parts of the simulation.
 

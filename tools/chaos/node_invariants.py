@@ -13,7 +13,7 @@ from tools.chaos.node_faults import FaultyRuntime
 OVER = ("Succeeded", "Failed")
 
 
-class NodeLaws:
+class NodeInvariants:
     def __init__(self, runtime: FaultyRuntime) -> None:
         self._runtime = runtime
         self.changed: Counter[str] = Counter()

@@ -14,7 +14,7 @@ from kajitori.testing.node import FakeNode, fake_node, pod_object
 from kajitori.testing.runtime import FakeRuntime
 from tools.chaos.controllers_run import Report
 from tools.chaos.node_faults import FaultyClient, FaultyRuntime
-from tools.chaos.node_invariants import NodeLaws
+from tools.chaos.node_invariants import NodeInvariants
 
 CALM_S, IDLE_S, GONE_S = 700, 200, 200
 LOOK_S = 10
@@ -23,7 +23,7 @@ FAILS = 0.05
 """The share of calls that fail, for each kind of failure."""
 
 
-class Story(FakeNode):
+class Scenario(FakeNode):
     def __init__(self, plane: ControlPlane, directory: Path, seed: int) -> None:
         super().__init__(plane, directory)
         self.rng = random.Random(seed)
@@ -31,7 +31,7 @@ class Story(FakeNode):
         self._began_s = self.clock.monotonic()
         self.faulty = self.runtime = FaultyRuntime(self.clock, self.rng, self.tell)
         self.api = self.agents_client = FaultyClient(self.client, self.rng)
-        self.laws = NodeLaws(self.faulty)
+        self.invariants = NodeInvariants(self.faulty)
         self.names = (f"pod-{number}" for number in range(10_000))
 
     def tell(self, text: str) -> None:
@@ -81,7 +81,7 @@ class Story(FakeNode):
             name = name_of(pod := self.rng.choice(pods))
             containers = [{"name": pod["spec"]["containers"][0]["name"], "image": self.rng.choice(["app:1", "new:1"])}]
             self.tell(f"{name} gets {containers}")
-            self.laws.changed[uid_of(pod)] += 1
+            self.invariants.changed[uid_of(pod)] += 1
             patch = {"spec": {"containers": containers}}
             await self.client.patch(POD, name, patch, "default", patch_type=PatchType.STRATEGIC)
 
@@ -145,7 +145,7 @@ class Story(FakeNode):
         for record in self.runs():
             if record.name == "init":
                 self.faulty.exit(record.id, 0)
-        self.laws.check(await self.pods())
+        self.invariants.check(await self.pods())
 
     async def live(self, deeds: int) -> None:
         self.faulty.chance = self.api.chance = FAILS
@@ -158,7 +158,7 @@ class Story(FakeNode):
         self.api_back()
         for _ in range(CALM_S // LOOK_S):
             await self.pass_time(LOOK_S)
-        self.laws.check_calm(await self.pods())
+        self.invariants.check_calm(await self.pods())
         await self.rest()
         await self.leave()
 
@@ -183,7 +183,7 @@ class Story(FakeNode):
 
 
 async def live_on_node(seed: int, deeds: int) -> Report:
-    async with fake_node(lambda plane, directory: Story(plane, directory, seed), seed) as story:
-        assert isinstance(story, Story)
-        await story.live(deeds)
-        return Report(seed, story.faulty.violations, story.log)
+    async with fake_node(lambda plane, directory: Scenario(plane, directory, seed), seed) as scenario:
+        assert isinstance(scenario, Scenario)
+        await scenario.live(deeds)
+        return Report(seed, scenario.faulty.violations, scenario.log)

@@ -59,7 +59,7 @@ class Failing:
 def test_the_cache_follows_the_store_again_after_a_failure(
     watch: Callable[[], BaseException], scan: list[BaseException]
 ) -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         storage, clock = Failing(), VirtualClock()
         storage.watch_fails = [watch()]
         cache = WatchCache(storage, clock)
@@ -74,11 +74,11 @@ def test_the_cache_follows_the_store_again_after_a_failure(
         assert cache.revision == await storage.revision()
         await cache.close()
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_a_server_that_lags_behind_is_not_ready() -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         storage, clock = Failing(), VirtualClock()
         storage.watch_fails = [Unavailable("cut off")]
         server = ApiServer(storage, Registry(), clock)
@@ -98,4 +98,4 @@ def test_a_server_that_lags_behind_is_not_ready() -> None:
         assert await status() == 200
         await server.stop()
 
-    asyncio.run(story())
+    asyncio.run(scenario())

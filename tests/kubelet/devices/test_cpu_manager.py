@@ -35,7 +35,7 @@ class Static(FakeNode):
 def test_exclusive_cpus_leave_the_shared_pool_until_their_pod_ends(monkeypatch):
     monkeypatch.setattr(manager, "read_topology", lambda: TOPOLOGY)
 
-    async def story():
+    async def scenario():
         async with fake_node(Static) as node:
             for name, cpu in (("shared", "1500m"), ("pinned", 2)):
                 await node.create(pod_object(name, containers=[container(name, cpu=cpu, memory="8Mi")]))
@@ -57,4 +57,4 @@ def test_exclusive_cpus_leave_the_shared_pool_until_their_pod_ends(monkeypatch):
             await node.advance(3)
             assert config_of(node, "shared").resources.cpuset == "0-1,3-5,7"
 
-    asyncio.run(story())
+    asyncio.run(scenario())

@@ -11,10 +11,10 @@ from kajitori.testing.node import NODE_NAME, fake_node, pod_object
 from tests.support.kubelet.device_drivers import GPU, DevicePlugin, config_of, container
 
 
-def scenario(story):
+def scenario(scenario):
     async def main():
         async with fake_node() as node:
-            await story(node, await DevicePlugin("a", "b", "c").register(node))
+            await scenario(node, await DevicePlugin("a", "b", "c").register(node))
 
     return lambda: asyncio.run(main())
 

@@ -42,10 +42,10 @@ class WithCdi(FakeNode):
         await self.advance(3)
 
 
-def scenario(story):
+def scenario(scenario):
     async def main():
         async with fake_node(WithCdi) as node:
-            await story(node, await DraDriver().register(node))
+            await scenario(node, await DraDriver().register(node))
 
     return lambda: asyncio.run(main())
 
@@ -146,7 +146,7 @@ async def test_slices_survive_an_update_of_their_driver_but_not_its_death(node, 
 
 @pytest.mark.parametrize("version", ["1.6.20~ds1", "v2.1.0"])
 def test_hooks_are_left_to_a_runtime_that_has_cdi(version):
-    async def story(node, _driver):
+    async def steps(node, _driver):
         async def runtime_version():
             return RuntimeVersion("containerd", version)
 
@@ -158,4 +158,4 @@ def test_hooks_are_left_to_a_runtime_that_has_cdi(version):
         else:
             assert config_of(node, "web").cdi_devices == (f"{GPU}=x",)
 
-    scenario(story)()
+    scenario(steps)()

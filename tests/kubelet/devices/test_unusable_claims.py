@@ -21,7 +21,7 @@ RESULT = {"request": "gpu", "driver": "gpu.example.com", "pool": "a", "device": 
     ],
 )
 def test_the_pod_waits_with_the_reason(state: str, reason: str) -> None:
-    async def story(node: FakeNode) -> None:
+    async def steps(node: FakeNode) -> None:
         pod = await node.create(pod_object(resourceClaims=[{"name": "gpu", "resourceClaimName": "gpu"}]))
         if state != "missing":
             await node.client.create(RESOURCE_CLAIM, {"metadata": {"name": "gpu"}, "spec": REQUESTS}, "default")
@@ -33,4 +33,4 @@ def test_the_pod_waits_with_the_reason(state: str, reason: str) -> None:
         assert set(await node.reasons()) == {FAILED_PREPARE}
         assert any(reason in event["message"] for event in (await node.client.list(EVENT, "default")).items)
 
-    scenario(story)
+    scenario(steps)

@@ -61,7 +61,7 @@ def test_huge_pages_are_counted_by_their_size(tmp_path):
 
 @pytest.mark.parametrize("unified", [False, True])
 def test_burstable_cgroup_weight_is_the_sum_of_requests(unified):
-    async def story():
+    async def scenario():
         async with fake_node() as node:
             root = node.config.cgroup_root
             (root if unified else root / "cpu").mkdir(parents=True)
@@ -81,11 +81,11 @@ def test_burstable_cgroup_weight_is_the_sum_of_requests(unified):
             assert (share("burstable"), share("besteffort")) == ((39, 1) if unified else (1024, 2))
             assert share("..") == share(".") == int(node.kubelet._context.allocatable["cpu"]) * 1024 or unified
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_extended_resources_in_capacity_become_allocatable():
-    async def story():
+    async def scenario():
         async with fake_node() as node:
 
             async def offered_with(capacity):
@@ -97,4 +97,4 @@ def test_extended_resources_in_capacity_become_allocatable():
             assert await offered_with({"example.com/dongle": "4"}) == before | {"example.com/dongle": "4"}
             assert await offered_with({"example.com/dongle": None}) == before
 
-    asyncio.run(story())
+    asyncio.run(scenario())

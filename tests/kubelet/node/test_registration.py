@@ -10,7 +10,7 @@ from tests.support.kubelet.scenarios import scenario
 
 
 def test_the_node_registers_and_keeps_its_lease():
-    async def story(node):
+    async def steps(node):
         found = await node.client.get(NODE, "node-a")
         assert condition_is(found, "Ready")
         assert found["metadata"]["labels"]["kubernetes.io/hostname"] == "node-a"
@@ -18,11 +18,11 @@ def test_the_node_registers_and_keeps_its_lease():
         await node.advance(10)
         assert (await node.client.get(LEASE, "node-a", "kube-node-lease"))["spec"]["renewTime"] > first
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_lease_keeps_a_node_alive_between_rare_status_reports():
-    async def story(node):
+    async def steps(node):
         await node.stop()
         node.config = replace(node.config, heartbeat_s=300.0, lease_s=20)
         await node.start()
@@ -32,11 +32,11 @@ def test_lease_keeps_a_node_alive_between_rare_status_reports():
         assert after["spec"]["leaseDurationSeconds"] == 20
         assert after["spec"]["renewTime"] > before["spec"]["renewTime"]
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_node_marked_unknown_reports_ready_again():
-    async def story(node):
+    async def steps(node):
         unknown = {"status": {"conditions": [{"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}]}}
         await node.client.patch(NODE, "node-a", unknown, patch_type=PatchType.STRATEGIC, subresource="status")
         await node.settle()
@@ -44,4 +44,4 @@ def test_node_marked_unknown_reports_ready_again():
         assert condition_is(found, "Ready")
         assert condition_of(found, "Ready")["reason"] == "KubeletReady"
 
-    scenario(story)
+    scenario(steps)

@@ -30,7 +30,7 @@ async def waiting(node):
 
 
 def test_deferred_resize_holds_only_its_allocation_and_priority_goes_first():
-    async def story():
+    async def scenario():
         async with fake_node() as node:
             whole = amount("cpu", node.kubelet._allocatable()["cpu"])
             large, small = whole * 2 // 3, whole // 16
@@ -48,11 +48,11 @@ def test_deferred_resize_holds_only_its_allocation_and_priority_goes_first():
             await resize(node, "guaranteed", small)
             assert await waiting(node) == {}
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_critical_pod_resize_preempts_others():
-    async def story():
+    async def scenario():
         async with fake_node() as node:
             large = amount("cpu", node.kubelet._allocatable()["cpu"]) * 2 // 3
             await node.create(pod_object("large", containers=sized(large)))
@@ -65,11 +65,11 @@ def test_critical_pod_resize_preempts_others():
             assert phases == {"large": "Failed", "small": "Running", "critical": "Running"}
             assert (await node.reasons()).count("Preempting") == 1
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_pod_deleted_from_the_api_frees_its_resources_immediately():
-    async def story():
+    async def scenario():
         async with fake_node() as node:
             large = amount("cpu", node.kubelet._allocatable()["cpu"]) * 2 // 3
             await node.create(pod_object("old", containers=sized(large)))
@@ -77,7 +77,7 @@ def test_pod_deleted_from_the_api_frees_its_resources_immediately():
             await node.create(pod_object("new", containers=sized(large)))
             assert (await node.pod("new"))["status"]["phase"] == "Running"
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 async def add_cpu(node, milli):
@@ -95,7 +95,7 @@ def with_memory_only():
 
 
 def test_deferred_resize_reserves_nothing_for_an_added_request():
-    async def story():
+    async def scenario():
         async with fake_node() as node:
             large = amount("cpu", node.kubelet._allocatable()["cpu"]) * 2 // 3
             await node.create(with_memory_only())
@@ -109,11 +109,11 @@ def test_deferred_resize_reserves_nothing_for_an_added_request():
             await node.create(pod_object("small", containers=sized(large // 3)))
             assert (await node.pod("small"))["status"]["phase"] == "Running"
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_container_started_during_a_deferred_resize_gets_the_allocated_resources():
-    async def story():
+    async def scenario():
         async with fake_node() as node:
             large = amount("cpu", node.kubelet._allocatable()["cpu"]) * 2 // 3
             await node.create(with_memory_only())
@@ -131,11 +131,11 @@ def test_container_started_during_a_deferred_resize_gets_the_allocated_resources
             assert await waiting(node) == {}
             assert [call[0] for call in node.runtime.done("update_resources")] == ["main"]
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_deferred_resize_survives_an_agent_restart():
-    async def story():
+    async def scenario():
         async with fake_node() as node:
             large = amount("cpu", node.kubelet._allocatable()["cpu"]) * 2 // 3
             await node.create(with_memory_only())
@@ -152,11 +152,11 @@ def test_deferred_resize_survives_an_agent_restart():
             assert await waiting(node) == {}
             assert (await node.container())["allocatedResources"]["cpu"] == f"{large}m"
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_resize_requested_while_the_agent_was_down_is_deferred_too():
-    async def story():
+    async def scenario():
         async with fake_node() as node:
             large = amount("cpu", node.kubelet._allocatable()["cpu"]) * 2 // 3
             await node.create(pod_object("large", containers=sized(large)))
@@ -173,4 +173,4 @@ def test_resize_requested_while_the_agent_was_down_is_deferred_too():
             assert await waiting(node) == {}
             assert len(node.runtime.done("update_resources")) == 1
 
-    asyncio.run(story())
+    asyncio.run(scenario())

@@ -96,7 +96,7 @@ async def _grow(node: FakeNode) -> str:
 
 
 def test_a_claim_learns_that_its_volume_has_grown_while_a_pod_uses_it(tmp_path: Path) -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         async with fake_node() as node:
             await _with_volume(node, tmp_path)
             assert (await node.pod())["status"]["phase"] == "Running"
@@ -105,7 +105,7 @@ def test_a_claim_learns_that_its_volume_has_grown_while_a_pod_uses_it(tmp_path: 
             told = {e["message"]: e["involvedObject"]["kind"] for e in (await node.client.list(EVENT)).items}
             assert 'MountVolume.NodeExpandVolume succeeded for volume "disk" node-a' in told
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_failed_expansion_is_reported_and_retried_with_backoff(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -115,7 +115,7 @@ def test_failed_expansion_is_reported_and_retried_with_backoff(tmp_path: Path, m
         tries.append(device)
         raise ExpansionFailed("resize of device /dev/sdb failed: exit status 1. resize2fs output: no")
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with fake_node() as node:
             await _with_volume(node, tmp_path)
             monkeypatch.setattr(in_tree, "grow_device", refuse)
@@ -128,20 +128,20 @@ def test_failed_expansion_is_reported_and_retried_with_backoff(tmp_path: Path, m
             why = "resize of device /dev/sdb failed: exit status 1. resize2fs output: no"
             assert told == [f'NodeExpandVolume.NodeExpandVolume failed for volume "disk" : {why}']
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_read_only_volume_is_not_expanded(tmp_path: Path) -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         async with fake_node() as node:
             await _with_volume(node, tmp_path, readOnly=True)
             assert await _grow(node) == "1Gi"
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_offline_expansion_completes_with_the_next_pod(tmp_path: Path) -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         async with fake_node() as node:
             await _with_volume(node, tmp_path, readOnly=True)
             assert await _grow(node) == "1Gi"
@@ -151,4 +151,4 @@ def test_offline_expansion_completes_with_the_next_pod(tmp_path: Path) -> None:
             claim = await node.client.get(PERSISTENT_VOLUME_CLAIM, "data", "default")
             assert claim["status"]["capacity"]["storage"] == "2Gi"
 
-    asyncio.run(story())
+    asyncio.run(scenario())

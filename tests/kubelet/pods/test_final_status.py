@@ -21,7 +21,7 @@ HELD = {"name": "main", "image": "app:1", "envFrom": [{"configMapRef": {"name": 
 def ended(*, deleted, **spec):
     """The status of a pod whose deadline has passed, or which was deleted while a finalizer keeps it."""
 
-    async def story():
+    async def scenario():
         async with fake_node() as node:
             pod = pod_object(activeDeadlineSeconds=None if deleted else 30, **spec)
             pod["metadata"]["finalizers"] = ["example.org/keep"]
@@ -33,7 +33,7 @@ def ended(*, deleted, **spec):
             await node.settle()
             return (await node.pod())["status"]
 
-    return asyncio.run(story())
+    return asyncio.run(scenario())
 
 
 @pytest.mark.parametrize("deleted", [True, False])

@@ -35,7 +35,7 @@ async def resize(node, cpu, memory="64Mi"):
 
 
 def test_running_container_is_resized_without_a_restart():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(containers=sized("100m")))
         await resize(node, "200m")
         status = await node.container()
@@ -43,22 +43,22 @@ def test_running_container_is_resized_without_a_restart():
         assert status["resources"]["limits"]["cpu"] == status["allocatedResources"]["cpu"] == "200m"
         assert status["restartCount"] == 0
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_resize_restarts_where_the_policy_says_so():
-    async def story(node):
+    async def steps(node):
         policy = [{"resourceName": "memory", "restartPolicy": "RestartContainer"}]
         await node.create(pod_object(containers=sized("100m", resizePolicy=policy)))
         await resize(node, "100m", "128Mi")
         status = await node.container()
         assert (status["restartCount"], status["resources"]["limits"]["memory"]) == (1, "128Mi")
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_container_without_a_limit_restarts_for_a_new_one_of_its_pod():
-    async def story(node):
+    async def steps(node):
         def whole(memory):
             return {name: {"cpu": "200m", "memory": memory} for name in ("limits", "requests")}
 
@@ -70,11 +70,11 @@ def test_a_container_without_a_limit_restarts_for_a_new_one_of_its_pod():
         await node.advance(2)
         assert (await node.container())["restartCount"] == 1
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_resize_is_in_progress_until_its_container_has_restarted():
-    async def story(node):
+    async def steps(node):
         policy = [{"resourceName": "memory", "restartPolicy": "RestartContainer"}]
         node.runtime.ignores_sigterm = {"main"}
         await node.create(pod_object(containers=sized("100m", resizePolicy=policy), terminationGracePeriodSeconds=5))
@@ -84,11 +84,11 @@ def test_a_resize_is_in_progress_until_its_container_has_restarted():
         assert condition_of(await node.pod(), "PodResizeInProgress") is None
         assert (await node.container())["restartCount"] == 1
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_pod_cgroup_grows_before_a_container_restarts_with_more():
-    async def story(node):
+    async def steps(node):
         (node.config.cgroup_root / "cpu").mkdir(parents=True)
         policy = [{"resourceName": "cpu", "restartPolicy": "RestartContainer"}]
         start, quotas = node.runtime.start_container, []
@@ -102,11 +102,11 @@ def test_pod_cgroup_grows_before_a_container_restarts_with_more():
         await resize(node, "200m")
         assert quotas == ["10000", "20000"]
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_resize_that_does_not_fit_is_pending():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(containers=sized("100m")))
         await resize(node, "100000")
         condition = condition_of(await node.pod(), "PodResizePending")
@@ -118,7 +118,7 @@ def test_resize_that_does_not_fit_is_pending():
         assert condition_of(await node.pod(), "PodResizePending") is None
         assert await told(node) == [("ResizeDeferred", "Pod resize OutOfcpu", 2)]
 
-    scenario(story)
+    scenario(steps)
 
 
 async def told(node):
@@ -131,7 +131,7 @@ async def told(node):
 
 
 def test_resize_steps_are_reported_as_events():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(containers=sized("100m")))
         assert await told(node) == []
         await resize(node, "200m")
@@ -142,7 +142,7 @@ def test_resize_steps_are_reported_as_events():
         await node.advance(60)
         assert await told(node) == steps
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_an_event_shows_the_resources_that_a_resize_asks_for():
@@ -155,7 +155,7 @@ def test_an_event_shows_the_resources_that_a_resize_asks_for():
 
 
 def test_memory_is_not_lowered_below_what_is_in_use():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(containers=sized("100m")))
         (container_id,) = node.runtime.found
         node.runtime.used = [
@@ -173,12 +173,12 @@ def test_memory_is_not_lowered_below_what_is_in_use():
         assert condition_of(await node.pod(), "PodResizeInProgress") is None
         assert node.runtime.done("update_resources") == [("main", 10_000, 32 * 1024**2)]
 
-    scenario(story)
+    scenario(steps)
 
 
 @pytest.mark.parametrize("is_reported", [False, True])
 def test_restarted_agent_repeats_only_unreported_resizes(is_reported):
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(containers=sized("100m")))
         if not is_reported:
             await node.stop()
@@ -197,11 +197,11 @@ def test_restarted_agent_repeats_only_unreported_resizes(is_reported):
         await node.advance(30)
         assert node.runtime.done("update_resources") == [("main", 20_000, 32 * 1024**2)]
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_limits_of_the_whole_pod_are_resized_for_the_containers_that_have_none():
-    async def story(node):
+    async def steps(node):
         whole = {"limits": {"cpu": "100m", "memory": "64Mi"}, "requests": {"cpu": "100m", "memory": "64Mi"}}
         await node.create(pod_object(resources=whole))
         status = (await node.pod())["status"]
@@ -213,11 +213,11 @@ def test_limits_of_the_whole_pod_are_resized_for_the_containers_that_have_none()
         assert node.runtime.done("update_resources") == [("main", 20_000, 64 * 1024**2)]
         assert (await node.pod())["status"]["resources"]["limits"]["cpu"] == "200m"
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_pod_gets_its_first_own_limits_by_a_resize():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(containers=[{"name": "main", "image": "app:1", "resources": {"requests": ONE}}]))
         patch = {"spec": {"resources": {"limits": {"cpu": "200m"}, "requests": ONE}}}
         await node.client.patch(POD, "web", patch, "default", patch_type=PatchType.STRATEGIC, subresource="resize")
@@ -225,12 +225,12 @@ def test_a_pod_gets_its_first_own_limits_by_a_resize():
         assert node.runtime.done("update_resources") == [("main", 20_000, 0)]
         assert condition_of(await node.pod(), "PodResizeInProgress") is None
 
-    scenario(story)
+    scenario(steps)
 
 
 @pytest.mark.parametrize("of_whole", [True, False])
 def test_a_pod_shows_its_old_limits_until_the_new_ones_are_in_force(of_whole):
-    async def story(node):
+    async def steps(node):
         def amounts(memory):
             return {"resources": {"limits": {"memory": memory}, "requests": {"memory": memory}}}
 
@@ -254,4 +254,4 @@ def test_a_pod_shows_its_old_limits_until_the_new_ones_are_in_force(of_whole):
         await node.advance(5)
         assert (await node.pod())["status"]["resources"] == amounts("32Mi")["resources"]
 
-    scenario(story)
+    scenario(steps)

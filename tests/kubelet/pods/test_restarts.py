@@ -15,7 +15,7 @@ from tests.support.kubelet.scenarios import scenario
 
 
 def test_crashing_container_restarts_with_backoff():
-    async def story(node):
+    async def steps(node):
         node.runtime.ends_at_once["main"] = 1
         began_s = node.clock.now()
         await node.create(pod_object())
@@ -35,11 +35,11 @@ def test_crashing_container_restarts_with_backoff():
         assert gaps == [20, 40, 80]
         assert "BackOff" in await node.reasons()
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_crash_loop_backoff_respects_the_configured_maximum():
-    async def story(node):
+    async def steps(node):
         await node.stop()
         node.config = replace(node.config, restart_backoff_max_s=4.0)
         await node.start()
@@ -49,22 +49,22 @@ def test_crash_loop_backoff_respects_the_configured_maximum():
             await node.advance(4.5)
             assert node.runtime.running("main")
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_at_most_one_dead_container_is_kept_beside_the_newest():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object())
         for _ in range(4):
             node.runtime.exit(node.runtime.running("main").id, 1)
             await node.advance(700)
         assert len(node.runtime.found) == 2
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_restart_policy_never_ends_the_pod():
-    async def story(node):
+    async def steps(node):
         node.runtime.ends_at_once["main"] = 3
         await node.create(pod_object(restartPolicy="Never"))
         pod = await node.pod()
@@ -73,11 +73,11 @@ def test_restart_policy_never_ends_the_pod():
         assert condition_of(pod, "Ready")["reason"] == "PodFailed"
         assert [box.ready for box in node.runtime.boxes.values()] == [False]
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_failing_liveness_probe_restarts_the_container():
-    async def story(node):
+    async def steps(node):
         probe = {"exec": {"command": ["check"]}, "periodSeconds": 10, "failureThreshold": 3}
         await node.create(pod_object(containers=[{"name": "main", "image": "app:1", "livenessProbe": probe}]))
         node.runtime.exec_codes["check"] = 1
@@ -88,11 +88,11 @@ def test_a_failing_liveness_probe_restarts_the_container():
         assert (await node.container())["restartCount"] == 1
         assert {"Unhealthy", "Killing"} <= set(await node.reasons())
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_failing_post_start_hook_restarts_the_container():
-    async def story(node):
+    async def steps(node):
         node.runtime.exec_codes["hook"] = 1
         hook = {"postStart": {"exec": {"command": ["hook"]}}}
         await node.create(pod_object(containers=[{"name": "main", "image": "app:1", "lifecycle": hook}]))
@@ -101,11 +101,11 @@ def test_a_failing_post_start_hook_restarts_the_container():
         await node.advance(30)
         assert condition_is(await node.pod(), "Ready")
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_lost_sandbox_is_recreated_with_its_containers():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object())
         await node.runtime.stop_sandbox("box-1")
         await node.settle()
@@ -114,12 +114,12 @@ def test_lost_sandbox_is_recreated_with_its_containers():
         assert node.runtime.running("main").attempt == 1
         assert "SandboxChanged" in await node.reasons()
 
-    scenario(story)
+    scenario(steps)
 
 
 @pytest.mark.parametrize(("policy", "phase", "runs"), [("Always", "Running", 2), ("Never", "Failed", 1)])
 def test_container_missing_from_the_runtime_counts_as_terminated(policy, phase, runs):
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(restartPolicy=policy))
         del node.runtime.found[node.runtime.running("main").id]
         await node.advance(60)
@@ -128,12 +128,12 @@ def test_container_missing_from_the_runtime_counts_as_terminated(policy, phase, 
         assert (pod["status"]["phase"], told["reason"], told["exitCode"]) == (phase, "ContainerStatusUnknown", 137)
         assert (len(node.runtime.done("create_container")), status["restartCount"]) == (runs, runs - 1)
 
-    scenario(story)
+    scenario(steps)
 
 
 @pytest.mark.parametrize(("policy", "runs"), [("Always", 2), ("Never", 1)])
 def test_container_removed_while_the_agent_was_down_counts_as_terminated(policy, runs):
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(restartPolicy=policy))
         await node.stop()
         node.runtime.found.clear()
@@ -142,11 +142,11 @@ def test_container_removed_while_the_agent_was_down_counts_as_terminated(policy,
         await node.advance(60)
         assert len(node.runtime.done("create_container")) == runs
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_removed_finished_container_is_not_run_again():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(containers=[{"name": n, "image": "app:1"} for n in "ab"], restartPolicy="Never"))
         ended = node.runtime.running("a").id
         node.runtime.exit(ended, 3)
@@ -158,11 +158,11 @@ def test_removed_finished_container_is_not_run_again():
         assert (await node.container())["state"]["terminated"]["exitCode"] == 3
         assert len(node.runtime.done("start_container")) == 2
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_image_change_restarts_only_running_containers():
-    async def story(node):
+    async def steps(node):
         containers = [{"name": name, "image": "app:1"} for name in ("a", "b")]
         await node.create(pod_object(containers=containers, restartPolicy="Never"))
         node.runtime.exit(node.runtime.running("a").id, 0)
@@ -173,7 +173,7 @@ def test_image_change_restarts_only_running_containers():
         assert node.runtime.done("create_container") == [("a",), ("b",), ("b",)]
         assert node.runtime.running("b").image.endswith("init:1")
 
-    scenario(story)
+    scenario(steps)
 
 
 async def set_image(node, image):
@@ -183,7 +183,7 @@ async def set_image(node, image):
 
 
 def test_image_change_skips_the_crash_loop_backoff():
-    async def story(node):
+    async def steps(node):
         node.runtime.ends_at_once["main"] = 1
         await node.create(pod_object())
         await node.advance(100)
@@ -192,11 +192,11 @@ def test_image_change_skips_the_crash_loop_backoff():
         await set_image(node, "init:1")
         assert (await node.container())["ready"]
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_image_change_skips_the_pull_backoff():
-    async def story(node):
+    async def steps(node):
         node.runtime.refuse["pull_image"] = "not found"
         await node.create(pod_object(containers=[{"name": "main", "image": "misspelt:1"}]))
         await node.advance(100)
@@ -204,11 +204,11 @@ def test_image_change_skips_the_pull_backoff():
         await set_image(node, "app:1")
         assert (await node.container())["ready"]
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_container_in_an_unknown_state_is_stopped_before_another_starts():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object())
         first = node.runtime.running("main")
         node.runtime.found[first.id] = replace(first, state=ContainerState.UNKNOWN)
@@ -221,11 +221,11 @@ def test_a_container_in_an_unknown_state_is_stopped_before_another_starts():
         ]
         assert (await node.container())["lastState"]["terminated"]["exitCode"] == 255
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_rule_restarts_all_containers_in_place():
-    async def story(node):
+    async def steps(node):
         rules = [{"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}}]
         watcher = {"name": "watcher", "image": "app:1", "restartPolicy": "Never", "restartPolicyRules": rules}
         node.runtime.ends_at_once["prepare"] = 0
@@ -251,12 +251,12 @@ def test_a_rule_restarts_all_containers_in_place():
         await node.advance(10)
         assert len(node.runtime.done("start_container")) == 9
 
-    scenario(story)
+    scenario(steps)
 
 
 @pytest.mark.parametrize("is_interrupted", [False, True])
 def test_restart_of_all_containers_does_not_end_the_pod(is_interrupted):
-    async def story(node):
+    async def steps(node):
         rules = [{"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}}]
         watcher = {"name": "watcher", "image": "app:1", "restartPolicy": "Always", "restartPolicyRules": rules}
         node.runtime.ignores_sigterm = {"main"}
@@ -270,11 +270,11 @@ def test_restart_of_all_containers_does_not_end_the_pod(is_interrupted):
         assert (await node.pod())["status"]["phase"] == "Running"
         assert node.runtime.done("start_container") == [("watcher",), ("main",)] * 2
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_clock_set_back_delays_no_restart():
-    async def story(node):
+    async def steps(node):
         node.runtime.ends_at_once["main"] = 1
         await node.create(pod_object(activeDeadlineSeconds=200))
         wall = node.clock.now
@@ -285,7 +285,7 @@ def test_clock_set_back_delays_no_restart():
         await node.advance(180)
         assert (await node.pod())["status"]["reason"] == "DeadlineExceeded"
 
-    scenario(story)
+    scenario(steps)
 
 
 class LateServices:
@@ -304,7 +304,7 @@ class LateServices:
 
 
 def test_agent_waiting_for_services_treats_no_pod_as_an_orphan():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object())
         await node.stop()
         node.agents_client = LateServices(node)
@@ -313,4 +313,4 @@ def test_agent_waiting_for_services_treats_no_pod_as_an_orphan():
         assert node.runtime.done("stop_container") == []
         assert node.runtime.running("main") and (await node.pod())["status"]["phase"] == "Running"
 
-    scenario(story)
+    scenario(steps)

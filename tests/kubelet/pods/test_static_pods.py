@@ -37,17 +37,17 @@ class Node(FakeNode):
         return self.runtime.done("start_container")
 
 
-def scenario(story):
+def scenario(scenario):
     async def main():
         async with fake_node(Node) as node:
             await node.advance(3)
-            await story(node)
+            await scenario(node)
 
     asyncio.run(main())
 
 
 def test_manifest_file_becomes_a_pod_with_a_mirror():
-    async def story(node):
+    async def steps(node):
         mirror = await node.pod("web-node-a")
         assert condition_is(mirror, "Ready")
         assert mirror["metadata"]["ownerReferences"][0]["kind"] == "Node"
@@ -55,11 +55,11 @@ def test_manifest_file_becomes_a_pod_with_a_mirror():
         assert mirror["metadata"]["annotations"][MIRROR] == worker.state.uid != mirror["metadata"]["uid"]
         assert is_critical(worker.state.pod)
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_deleted_mirror_pod_is_recreated():
-    async def story(node):
+    async def steps(node):
         old = await node.pod("web-node-a")
         await node.client.delete(POD, "web-node-a", "default")
         await node.advance(5)
@@ -68,22 +68,22 @@ def test_deleted_mirror_pod_is_recreated():
         assert condition_is(new, "Ready")
         assert len(node.started) == 1
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_the_next_agent_finds_its_pods_again():
-    async def story(node):
+    async def steps(node):
         await node.stop()
         await node.start()
         await node.advance(5)
         assert len(node.started) == 1
         assert condition_is(await node.pod("web-node-a"), "Ready")
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_changed_file_replaces_the_pod_unless_it_is_invalid():
-    async def story(node):
+    async def steps(node):
         (node.files / "web.yaml").write_text(MANIFEST + "  containers: {")
         await node.advance(25)
         assert len(node.kubelet.workers) == len(node.started) == 1
@@ -92,21 +92,21 @@ def test_changed_file_replaces_the_pod_unless_it_is_invalid():
         assert node.started == [("main",), ("other",)]
         assert (await node.container("web-node-a"))["name"] == "other"
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_removed_file_ends_the_pod():
-    async def story(node):
+    async def steps(node):
         (node.files / "web.yaml").unlink()
         await node.advance(25)
         assert (node.runtime.boxes, node.runtime.found, node.kubelet.workers) == ({}, {}, {})
         assert not await node.exists("web-node-a")
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_mirror_pods_are_deleted_when_static_pods_are_disabled():
-    async def story(node):
+    async def steps(node):
         await node.stop()
         node.config = replace(node.config, static_pod_path=None)
         await node.start()
@@ -114,7 +114,7 @@ def test_mirror_pods_are_deleted_when_static_pods_are_disabled():
         assert not await node.exists("web-node-a")
         assert node.runtime.found == {}
 
-    scenario(story)
+    scenario(steps)
 
 
 @pytest.mark.parametrize(

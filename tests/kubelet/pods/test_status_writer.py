@@ -32,7 +32,7 @@ class Pods:
 
 
 def written(pods: Pods) -> list[str]:
-    async def story() -> None:
+    async def scenario() -> None:
         clock = VirtualClock()
         writer = StatusWriter(pods, clock, {})
         writer.write(POD, {"phase": "Pending"})
@@ -41,7 +41,7 @@ def written(pods: Pods) -> list[str]:
         await clock.advance(60)
         await writer.drained()
 
-    asyncio.run(story())
+    asyncio.run(scenario())
     return pods.written
 
 

@@ -10,7 +10,7 @@ from tests.support.kubelet.scenarios import scenario
 
 
 def test_deletion_stops_and_removes_containers_and_deletes_the_pod():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(terminationGracePeriodSeconds=7))
         await node.client.delete(POD, "web", "default")
         await node.settle()
@@ -18,11 +18,11 @@ def test_deletion_stops_and_removes_containers_and_deletes_the_pod():
         assert node.runtime.done("stop_container") == [("main", 7)]
         assert (node.runtime.boxes, node.runtime.found, node.kubelet.workers) == ({}, {}, {})
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_the_pre_stop_hook_uses_up_the_grace_period():
-    async def story(node):
+    async def steps(node):
         hook = {"preStop": {"sleep": {"seconds": 4}}}
         containers = [{"name": "main", "image": "app:1", "lifecycle": hook}]
         await node.create(pod_object(containers=containers, terminationGracePeriodSeconds=10))
@@ -32,11 +32,11 @@ def test_the_pre_stop_hook_uses_up_the_grace_period():
         await node.advance(5)
         assert node.runtime.done("stop_container") == [("main", 6)]
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_terminating_pod_gets_no_liveness_probes():
-    async def story(node):
+    async def steps(node):
         hook = {"preStop": {"sleep": {"seconds": 20}}}
         probe = {"exec": {"command": ["check"]}, "periodSeconds": 1, "failureThreshold": 1}
         main = {"name": "main", "image": "app:1", "lifecycle": hook, "livenessProbe": probe}
@@ -48,11 +48,11 @@ def test_terminating_pod_gets_no_liveness_probes():
         assert await node.exists()
         assert "Unhealthy" not in await node.reasons()
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_pod_held_by_a_finalizer_shows_its_final_status():
-    async def story(node):
+    async def steps(node):
         pod = pod_object(terminationGracePeriodSeconds=7)
         pod["metadata"]["finalizers"] = ["example.org/keep"]
         await node.create(pod)
@@ -63,11 +63,11 @@ def test_pod_held_by_a_finalizer_shows_its_final_status():
         assert found["status"]["containerStatuses"][0]["state"]["terminated"]["exitCode"]
         assert condition_is(found, "Initialized")
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_second_deletion_with_less_grace_is_heeded():
-    async def story(node):
+    async def steps(node):
         node.runtime.ignores_sigterm.add("main")
         await node.create(pod_object(terminationGracePeriodSeconds=100))
         await node.client.delete(POD, "web", "default")
@@ -77,22 +77,22 @@ def test_a_second_deletion_with_less_grace_is_heeded():
         await node.settle()
         assert not await node.exists()
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_deadline_ends_the_pod():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(activeDeadlineSeconds=30))
         await node.advance(31)
         await node.settle()
         status = (await node.pod())["status"]
         assert (status["phase"], status["reason"]) == ("Failed", "DeadlineExceeded")
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_pod_removed_from_the_api_is_terminated():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object())
         await node.stop()
         await node.client.delete(POD, "web", "default", grace_period_s=0)
@@ -100,11 +100,11 @@ def test_pod_removed_from_the_api_is_terminated():
         await node.settle()
         assert (node.runtime.boxes, node.runtime.found) == ({}, {})
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_container_start_in_progress_completes_despite_deletion():
-    async def story(node):
+    async def steps(node):
         start, ended = node.runtime.start_container, []
 
         async def slowly(container_id):
@@ -122,11 +122,11 @@ def test_container_start_in_progress_completes_despite_deletion():
         assert node.runtime.done("stop_container") == [("main", 25)]
         assert not await node.exists()
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_an_evicted_pod_says_why():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object())
         worker = next(iter(node.kubelet.workers.values()))
         worker.stop(PodEnd("Evicted", "The node was low on resource: memory.", 0.0))
@@ -136,7 +136,7 @@ def test_an_evicted_pod_says_why():
         assert condition_of(pod, "DisruptionTarget")["reason"] == "TerminationByKubelet"
         assert node.runtime.done("stop_container") == [("main", 2)]
 
-    scenario(story)
+    scenario(steps)
 
 
 def sleeping(name, seconds):
@@ -144,7 +144,7 @@ def sleeping(name, seconds):
 
 
 def test_sidecars_share_the_grace_period_with_the_main_container():
-    async def story(node):
+    async def steps(node):
         node.runtime.ignores_sigterm |= {"main", "first", "second"}
         inits = [{"name": name, "image": "init:1", "restartPolicy": "Always"} for name in ("first", "second")]
         await node.create(pod_object(initContainers=inits, terminationGracePeriodSeconds=6))
@@ -155,11 +155,11 @@ def test_sidecars_share_the_grace_period_with_the_main_container():
         assert not await node.exists()
         assert sorted(node.runtime.done("stop_container")) == [("first", 2), ("main", 6), ("second", 2)]
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_the_hook_of_a_sidecar_runs_while_the_main_container_ends():
-    async def story(node):
+    async def steps(node):
         inits = [{**sleeping("proxy", 4), "restartPolicy": "Always"}]
         main = sleeping("main", 4)
         await node.create(pod_object(containers=[main], initContainers=inits, terminationGracePeriodSeconds=30))
@@ -167,22 +167,22 @@ def test_the_hook_of_a_sidecar_runs_while_the_main_container_ends():
         await node.advance(4.5)
         assert [name for name, _ in node.runtime.done("stop_container")] == ["main", "proxy"]
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_container_whose_start_hook_fails_gets_the_pods_own_grace_period():
-    async def story(node):
+    async def steps(node):
         node.runtime.exec_codes["hook"] = 1
         containers = [{"name": "main", "image": "app:1", "lifecycle": {"postStart": {"exec": {"command": ["hook"]}}}}]
         await node.create(pod_object(containers=containers, terminationGracePeriodSeconds=3))
         assert node.runtime.done("stop_container")[0] == ("main", 3)
         assert (await node.container())["state"]["waiting"]["reason"] in ("PostStartHookError", "CrashLoopBackOff")
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_stopped_sandbox_whose_pod_is_gone_is_removed():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object())
         box = next(iter(node.runtime.boxes.values()))
         await node.client.delete(POD, "web", "default")
@@ -192,11 +192,11 @@ def test_a_stopped_sandbox_whose_pod_is_gone_is_removed():
         await node.advance(150)
         assert not node.runtime.boxes
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_deadline_counts_from_the_start_of_the_pod():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(activeDeadlineSeconds=30))
         await node.advance(20)
         await node.stop()
@@ -204,4 +204,4 @@ def test_a_deadline_counts_from_the_start_of_the_pod():
         await node.advance(10)
         assert (await node.pod())["status"]["reason"] == "DeadlineExceeded"
 
-    scenario(story)
+    scenario(steps)

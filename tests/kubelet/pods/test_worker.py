@@ -15,7 +15,7 @@ from tests.support.kubelet.scenarios import scenario
 
 
 def test_a_pod_becomes_ready():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object())
         pod = await node.pod()
         assert pod["status"]["phase"] == "Running"
@@ -25,11 +25,11 @@ def test_a_pod_becomes_ready():
             assert condition_is(pod, kind), kind
         assert (await node.reasons())[-3:] == ["Pulled", "Created", "Started"]
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_container_starts_only_after_network_policies_apply():
-    async def story(node):
+    async def steps(node):
         problems = ["its NetworkPolicies are not enforced yet: deny"]
 
         async def guard(pod, ips):
@@ -45,11 +45,11 @@ def test_container_starts_only_after_network_policies_apply():
         await node.advance(60)
         assert (await node.pod())["status"]["phase"] == "Running"
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_nothing_is_written_or_called_while_nothing_happens():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object())
         await node.advance(60)
         before, calls = (await node.pod())["metadata"]["resourceVersion"], len(node.runtime.calls)
@@ -57,11 +57,11 @@ def test_nothing_is_written_or_called_while_nothing_happens():
         assert (await node.pod())["metadata"]["resourceVersion"] == before
         assert len(node.runtime.calls) == calls
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_failing_runtime_status_calls_back_off():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object())
         node.runtime.refuse["sandboxes"] = "remove netns: device or resource busy"
         for label in "abcde":
@@ -76,11 +76,11 @@ def test_failing_runtime_status_calls_back_off():
         await node.advance(60)
         assert (await node.container())["restartCount"] == 1
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_init_containers_come_first_and_a_failing_one_is_tried_again():
-    async def story(node):
+    async def steps(node):
         node.runtime.ends_at_once["prepare"] = 1
         inits = [{"name": "prepare", "image": "init:1"}]
         await node.create(pod_object(initContainers=inits))
@@ -95,11 +95,11 @@ def test_init_containers_come_first_and_a_failing_one_is_tried_again():
         await node.advance(60)
         assert (await node.pod())["status"]["phase"] == "Running"
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_sidecar_starts_before_and_stops_after_the_main_container():
-    async def story(node):
+    async def steps(node):
         inits = [{"name": "proxy", "image": "init:1", "restartPolicy": "Always"}]
         await node.create(pod_object(initContainers=inits))
         assert node.runtime.done("start_container") == [("proxy",), ("main",)]
@@ -111,11 +111,11 @@ def test_a_sidecar_starts_before_and_stops_after_the_main_container():
         await node.settle()
         assert [name for name, _ in node.runtime.done("stop_container")] == ["main", "proxy"]
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_volumes_of_configuration_are_read_only():
-    async def story(node):
+    async def steps(node):
         metadata = {"name": "settings", "namespace": "default"}
         await node.client.create(CONFIG_MAP, {"metadata": metadata, "data": {"a": "1"}})
         mounts = [{"name": name, "mountPath": f"/{name}"} for name in ("config", "work")]
@@ -129,12 +129,12 @@ def test_volumes_of_configuration_are_read_only():
             "/work": False,
         }
 
-    scenario(story)
+    scenario(steps)
 
 
 @pytest.mark.parametrize("is_leaving", [False, True])
 def test_deleted_config_is_an_error_only_for_a_pod_that_is_not_terminating(is_leaving):
-    async def story(node):
+    async def steps(node):
         await node.client.create(CONFIG_MAP, {"metadata": {"name": "settings", "namespace": "default"}})
         mounts, volumes = [{"name": "v", "mountPath": "/v"}], [{"name": "v", "configMap": {"name": "settings"}}]
         node.runtime.ignores_sigterm = {"main"}
@@ -147,11 +147,11 @@ def test_deleted_config_is_an_error_only_for_a_pod_that_is_not_terminating(is_le
         await node.advance(5)
         assert ("FailedMount" in await node.reasons()) is not is_leaving
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_missing_image_is_pulled_and_backs_off_when_it_cannot_be():
-    async def story(node):
+    async def steps(node):
         node.runtime.refuse["pull_image"] = "no such host"
         await node.create(pod_object(containers=[{"name": "main", "image": "other:1"}]))
         assert (await node.container())["state"]["waiting"]["reason"] == "ErrImagePull"
@@ -162,22 +162,22 @@ def test_a_missing_image_is_pulled_and_backs_off_when_it_cannot_be():
         assert (await node.pod())["status"]["phase"] == "Running"
         assert {"Pulling", "Failed", "BackOff"} <= set(await node.reasons())
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_invalid_image_name_is_reported():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(containers=[{"name": "main", "image": "UPPER CASE"}]))
         assert (await node.container())["state"]["waiting"]["reason"] == "InvalidImageName"
         await node.client.delete(POD, "web", "default")
         await node.settle()
         assert not await node.exists()
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_runtime_may_give_its_own_reason_for_a_failed_pull():
-    async def story(node):
+    async def steps(node):
         node.runtime.refuse["pull_image"] = "RegistryUnavailable: no route"
         await node.create(pod_object(containers=[{"name": "main", "image": "other:1"}]))
         waiting = (await node.container())["state"]["waiting"]
@@ -188,11 +188,11 @@ def test_a_runtime_may_give_its_own_reason_for_a_failed_pull():
         back_off = f'Back-off pulling image "other:1": RegistryUnavailable: {why}'
         assert waiting == {"reason": "ImagePullBackOff", "message": back_off}
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_containers_are_shown_by_name_with_their_mounts_before_they_run():
-    async def story(node):
+    async def steps(node):
         mounts = [{"name": "v", "mountPath": "/v", "subPathExpr": "$(NO)"}]
         containers = [{"name": "b", "image": "app:1"}, {"name": "a", "image": "app:1", "volumeMounts": mounts}]
         await node.create(pod_object(containers=containers, volumes=[{"name": "v", "emptyDir": {}}]))
@@ -201,11 +201,11 @@ def test_containers_are_shown_by_name_with_their_mounts_before_they_run():
         assert first["state"]["waiting"] == {"reason": "CreateContainerConfigError", "message": "missing value for NO"}
         assert first["volumeMounts"] == [{"name": "v", "mountPath": "/v"}]
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_missing_config_map_holds_the_pod_until_it_appears():
-    async def story(node):
+    async def steps(node):
         env = [{"name": "A", "valueFrom": {"configMapKeyRef": {"name": "settings", "key": "a"}}}]
         await node.create(pod_object(containers=[{"name": "main", "image": "app:1", "env": env}]))
         waiting = (await node.container())["state"]["waiting"]
@@ -215,11 +215,11 @@ def test_a_missing_config_map_holds_the_pod_until_it_appears():
         await node.settle()
         assert dict(node.runtime.configs[node.runtime.running("main").id].env)["A"] == "1"
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_readiness_follows_its_probe():
-    async def story(node):
+    async def steps(node):
         probe = {"exec": {"command": ["check"]}, "periodSeconds": 5, "failureThreshold": 2}
         node.runtime.exec_codes["check"] = 1
         await node.create(pod_object(containers=[{"name": "main", "image": "app:1", "readinessProbe": probe}]))
@@ -233,11 +233,11 @@ def test_readiness_follows_its_probe():
         await node.advance(5)
         assert not condition_is(await node.pod(), "Ready")
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_new_agent_spreads_the_probes_of_the_containers_that_it_finds():
-    async def story(node):
+    async def steps(node):
         probe = {"exec": {"command": ["check"]}, "periodSeconds": 20}
         containers = [{"name": f"c{n}", "image": "app:1", "livenessProbe": probe} for n in range(20)]
         await node.create(pod_object(containers=containers))
@@ -252,11 +252,11 @@ def test_a_new_agent_spreads_the_probes_of_the_containers_that_it_finds():
         assert max(counts) <= 10
         assert 18 <= sum(counts) <= 20
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_liveness_waits_for_the_startup_probe():
-    async def story(node):
+    async def steps(node):
         startup = {"exec": {"command": ["begin"]}, "periodSeconds": 1, "failureThreshold": 100}
         liveness = {"exec": {"command": ["live"]}, "periodSeconds": 1, "failureThreshold": 1}
         node.runtime.exec_codes.update(begin=1, live=1)
@@ -269,11 +269,11 @@ def test_liveness_waits_for_the_startup_probe():
         await node.advance(2)
         assert (await node.container())["started"] is True
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_restarted_agent_adopts_running_containers():
-    async def story(node):
+    async def steps(node):
         probe = {"exec": {"command": ["check"]}, "initialDelaySeconds": 100}
         await node.create(pod_object(containers=[{"name": "main", "image": "app:1", "livenessProbe": probe}]))
         before = await node.pod()
@@ -284,11 +284,11 @@ def test_restarted_agent_adopts_running_containers():
         assert after["status"]["containerStatuses"] == before["status"]["containerStatuses"]
         assert len(node.runtime.done("start_container")) == 1
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_label_that_the_watch_has_not_shown_yet_counts():
-    async def story(node):
+    async def steps(node):
         seen = node.kubelet._node_as_seen()
         node.kubelet._node_as_seen = lambda: seen
         await node.client.patch(NODE, "node-a", {"metadata": {"labels": {"disk": "ssd"}}})
@@ -297,21 +297,21 @@ def test_a_label_that_the_watch_has_not_shown_yet_counts():
         assert (await node.pod())["status"]["phase"] == "Running"
         assert (await node.pod("other"))["status"]["reason"] == "NodeAffinity"
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_pod_volumes_are_private_on_the_host():
-    async def story(node):
+    async def steps(node):
         await node.stop()
         node.config.root_dir.chmod(0o755)
         await node.start()
         assert node.config.root_dir.stat().st_mode & 0o777 == 0o700
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_pod_that_does_not_fit_is_refused():
-    async def story(node):
+    async def steps(node):
         resources = {"requests": {"cpu": "100000"}}
         await node.create(pod_object(containers=[{"name": "main", "image": "app:1", "resources": resources}]))
         status = (await node.pod())["status"]
@@ -321,32 +321,32 @@ def test_a_pod_that_does_not_fit_is_refused():
         await node.settle()
         assert not await node.exists()
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_overwritten_status_is_corrected():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object())
         unready = {"status": {"conditions": [{"type": "Ready", "status": "False"}]}}
         await node.client.patch(POD, "web", unready, "default", patch_type=PatchType.STRATEGIC, subresource="status")
         await node.settle()
         assert condition_is(await node.pod(), "Ready")
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_container_that_ends_while_it_is_started_is_noticed():
-    async def story(node):
+    async def steps(node):
         node.runtime.ends_at_once["main"] = 0
         await node.create(pod_object(restartPolicy="OnFailure"))
         assert (await node.pod())["status"]["phase"] == "Succeeded"
         assert all(r.state is ContainerState.EXITED for r in node.runtime.found.values())
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_exit_is_noticed_however_late_the_runtime_lists_it():
-    async def story(node):
+    async def steps(node):
         node.runtime.ends_at_once["main"] = 0
         node.runtime.list_lag_s = 5.0
         await node.create(pod_object(restartPolicy="OnFailure"))
@@ -357,11 +357,11 @@ def test_exit_is_noticed_however_late_the_runtime_lists_it():
         await node.advance(15)
         assert (await node.pod())["status"]["phase"] == "Succeeded"
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_conditions_of_others_are_kept_and_gate_readiness():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(readinessGates=[{"conditionType": "example.com/serving"}]))
         assert condition_of(await node.pod(), "Ready")["reason"] == "ReadinessGatesNotReady"
         serving = {"type": "example.com/serving", "status": "True"}
@@ -372,11 +372,11 @@ def test_conditions_of_others_are_kept_and_gate_readiness():
         assert condition_is(pod, "Ready")
         assert condition_is(pod, "example.com/serving")
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_container_starts_after_the_hook_of_the_one_before():
-    async def story(node):
+    async def steps(node):
         proxy = {"name": "proxy", "image": "app:1", "lifecycle": {"postStart": {"sleep": {"seconds": 6}}}}
         await node.create(pod_object(containers=[proxy, {"name": "app", "image": "app:1"}]))
         await node.advance(5)
@@ -387,14 +387,14 @@ def test_a_container_starts_after_the_hook_of_the_one_before():
         assert node.runtime.done("start_container") == [("proxy",), ("app",)]
         assert condition_is(await node.pod(), "Ready")
 
-    scenario(story)
+    scenario(steps)
 
 
 @pytest.mark.parametrize(
     ("method", "reason"), [("create_container", "CreateContainerError"), ("start_container", "RunContainerError")]
 )
 def test_runtime_error_is_shown_without_the_grpc_status(method, reason):
-    async def story(node):
+    async def steps(node):
         node.runtime.refuse[method] = "rpc error: code = Unknown desc = failed to create containerd task: no such file"
         await node.create(pod_object())
         why = "failed to create containerd task: no such file"
@@ -402,22 +402,22 @@ def test_runtime_error_is_shown_without_the_grpc_status(method, reason):
         await node.kubelet._context.events.flush()
         assert f"Error: {why}" in [event["message"] for event in (await node.client.list(EVENT, "default")).items]
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_container_that_cannot_start_does_not_hold_up_the_next():
-    async def story(node):
+    async def steps(node):
         node.runtime.refuse["pull_image"] = "no such host"
         await node.create(
             pod_object(containers=[{"name": "lost", "image": "other:1"}, {"name": "app", "image": "app:1"}])
         )
         assert node.runtime.running("app") is not None
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_debug_container_starts_while_an_init_container_runs():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(initContainers=[{"name": "stuck", "image": "init:1"}]))
         extra = {"spec": {"ephemeralContainers": [{"name": "debugger", "image": "app:1"}]}}
         await node.client.patch(
@@ -430,21 +430,21 @@ def test_a_debug_container_starts_while_an_init_container_runs():
         await node.advance(60)
         assert node.runtime.running("debugger") is None
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_lost_runtime_event_is_recovered():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(restartPolicy="Never"))
         node.runtime._end(node.runtime.running("main").id, 3)
         await node.advance(11)
         assert (await node.pod())["status"]["phase"] == "Failed"
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_each_unlisted_container_is_looked_up_individually():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(containers=[{"name": name, "image": "app:1"} for name in ("a", "b")]))
         del node.runtime.found[node.runtime.running("a").id]
         left = node.runtime.running("b")
@@ -456,11 +456,11 @@ def test_each_unlisted_container_is_looked_up_individually():
         assert node.runtime.running("b") == left
         assert node.runtime.running("a").attempt == 1
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_missing_csi_driver_blocks_the_pod_with_upstreams_message():
-    async def story(node):
+    async def steps(node):
         mounts = [{"name": "data", "mountPath": "/data"}]
         await node.create(
             pod_object(
@@ -475,11 +475,11 @@ def test_missing_csi_driver_blocks_the_pod_with_upstreams_message():
         assert any(message.endswith(why) for message in told)
         assert node.runtime.done("run_sandbox") == []
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_start_latency_metrics_have_upstreams_names():
-    async def story(node):
+    async def steps(node):
         mounts = [{"name": "v", "mountPath": "/v"}]
         main = {"name": "main", "image": "far:1", "volumeMounts": mounts}
         await node.create(pod_object(containers=[main], volumes=[{"name": "v", "emptyDir": {}}]))
@@ -499,11 +499,11 @@ def test_start_latency_metrics_have_upstreams_names():
         ):
             assert f"{line}\n" in text
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_container_terminations_are_counted_once():
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object(restartPolicy="Never"))
         node.runtime.exit(node.runtime.running("main").id, 139)
         await node.advance(30)
@@ -513,11 +513,11 @@ def test_container_terminations_are_counted_once():
         assert list(ends.family.read()) == [({"container_type": "container", "exit_code": "139", "reason": "Error"}, 1)]
         assert list(node.kubelet.figures.terminated_containers.family.read()) == []
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_admission_exception_rejects_only_that_pod():
-    async def story(node):
+    async def steps(node):
         def refusal(*_):
             raise KeyError("containers")
 
@@ -528,7 +528,7 @@ def test_admission_exception_rejects_only_that_pod():
         assert (await node.pod("odd"))["status"]["reason"] == "UnexpectedAdmissionError"
         assert (await node.pod())["status"]["phase"] == "Running"
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_failed_pod_worker_is_restarted(monkeypatch):
@@ -540,11 +540,11 @@ def test_failed_pod_worker_is_restarted(monkeypatch):
             raise RuntimeError("a fault of ours")
         await run(self)
 
-    async def story(node):
+    async def steps(node):
         await node.create(pod_object())
         assert node.runtime.done("start_container") == []
         await node.advance(31)
         assert (await node.pod())["status"]["phase"] == "Running"
 
     monkeypatch.setattr(PodWorker, "run", failing_once)
-    scenario(story)
+    scenario(steps)

@@ -16,7 +16,7 @@ from tests.support.kubelet.scenarios import scenario
     ],
 )
 def test_event_explains_an_exec_probe_without_a_result(failure, message):
-    async def story(node):
+    async def steps(node):
         async def exec_sync(container_id, command, timeout_s):
             raise failure
 
@@ -28,12 +28,12 @@ def test_event_explains_an_exec_probe_without_a_result(failure, message):
         events = (await node.client.list(EVENT, "default")).items
         assert {event["message"] for event in events if event["reason"] == "Unhealthy"} == {message}
 
-    scenario(story)
+    scenario(steps)
 
 
 @pytest.mark.parametrize("handler", ["tcpSocket", "httpGet"])
 def test_a_probe_of_an_undeclared_port_is_discarded(handler):
-    async def story(node):
+    async def steps(node):
         container = {"name": "main", "image": "app:1", "livenessProbe": {handler: {"port": "http"}}}
         await node.create(pod_object(containers=[container]))
         await node.advance(120)
@@ -42,4 +42,4 @@ def test_a_probe_of_an_undeclared_port_is_discarded(handler):
         (message,) = {event["message"] for event in events if event["reason"] == "Unhealthy"}
         assert message.startswith('Liveness probe errored and resulted in unknown state: strconv.Atoi: parsing "http"')
 
-    scenario(story)
+    scenario(steps)

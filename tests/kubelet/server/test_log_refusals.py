@@ -22,7 +22,7 @@ HELD = {"name": "main", "image": "app:1", "envFrom": [{"configMapRef": {"name": 
     ],
 )
 def test_log_error_uses_the_reason_in_the_pod_status(spec, pull, after_s, said):
-    async def story():
+    async def scenario():
         async with fake_node() as node:
             if pull:
                 node.runtime.refuse["pull_image"] = pull
@@ -35,4 +35,4 @@ def test_log_error_uses_the_reason_in_the_pod_status(spec, pull, after_s, said):
                 log_record(worker, "main", previous=False)
             assert refusal.value.message == f'container "main" in pod "web" {said}'
 
-    asyncio.run(story())
+    asyncio.run(scenario())

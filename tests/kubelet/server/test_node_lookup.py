@@ -11,17 +11,17 @@ from kajitori.kubelet.server.lookup import WAIT_MAX_S, Lookup
 from kajitori.testing.node import fake_node, pod_object
 
 
-def scenario(story):
+def scenario(scenario):
     async def main():
         async with fake_node() as node:
-            await story(node, Lookup(node.kubelet, node.clock))
+            await scenario(node, Lookup(node.kubelet, node.clock))
 
     asyncio.run(main())
 
 
 @pytest.mark.parametrize("old_ends", [False, True])
 def test_pod_is_found_while_an_older_one_of_its_name_terminates(old_ends):
-    async def story(node, lookup):
+    async def steps(node, lookup):
         node.runtime.ignores_sigterm.add("main")
         await node.create(pod_object())
         old = node.runtime.running("main")
@@ -41,11 +41,11 @@ def test_pod_is_found_while_an_older_one_of_its_name_terminates(old_ends):
         assert (await lookup.sandbox("default", "web", "")).id == found.sandbox_id
         assert (await lookup.worker("default", "web")).state.containers["main"][0].id == found.id
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_pod_is_found_as_soon_as_a_new_agent_answers():
-    async def story(node, _):
+    async def steps(node, _):
         await node.create(pod_object())
         await node.stop()
         # The runtime is not asked before the agent's server is.
@@ -64,11 +64,11 @@ def test_a_pod_is_found_as_soon_as_a_new_agent_answers():
         container, sandbox, _ = [task.result() for task in asked]
         assert container.sandbox_id == sandbox.id
 
-    scenario(story)
+    scenario(steps)
 
 
 def test_a_container_that_does_not_run_is_refused_with_the_reason(caplog):
-    async def story(node, lookup):
+    async def steps(node, lookup):
         node.runtime.ends_at_once["main"] = 3
         await node.create(pod_object())
         with caplog.at_level(logging.INFO), pytest.raises(Failure) as refused:
@@ -80,4 +80,4 @@ def test_a_container_that_does_not_run_is_refused_with_the_reason(caplog):
         with pytest.raises(Failure, match="container not found"):
             await lookup.running("default", "web", "", "other")
 
-    scenario(story)
+    scenario(steps)

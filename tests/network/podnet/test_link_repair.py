@@ -128,7 +128,7 @@ def test_ports_of_a_pod_that_is_being_removed_are_not_restored(monkeypatch: pyte
         calls.extend(word for word in command if word.startswith("CNI_COMMAND"))
         return ""
 
-    async def story() -> None:
+    async def scenario() -> None:
         monkeypatch.setattr("kajitori.network.podnet.host_ports.run", run)
         clock = VirtualClock()
         ports = HostPorts(Path("/plugins"), clock)
@@ -140,7 +140,7 @@ def test_ports_of_a_pod_that_is_being_removed_are_not_restored(monkeypatch: pyte
         assert not await ports.keep([pod])
         assert calls == ["CNI_COMMAND=ADD", "CNI_COMMAND=DEL"], "it has gone while the plugin ran"
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def test_ports_that_were_left_behind_are_removed_by_their_network() -> None:

@@ -115,7 +115,7 @@ def test_binding_waits_for_the_conditions_and_starts_over_after_a_failure_or_tim
     slow = device("slow", bindingConditions=["Attached"], bindingFailureConditions=["Broken"])
     objects = node("a"), device_class(), resource_slice("a", slow), resource_claim("c"), pod("p", **uses("c"))
 
-    async def story():
+    async def scenario():
         async with running(*objects) as cluster:
             await cluster.add(resource_slice("other", "plain", allNodes=True))
             await cluster.clock.advance(60)
@@ -132,7 +132,7 @@ def test_binding_waits_for_the_conditions_and_starts_over_after_a_failure_or_tim
             assert await cluster.node_of("p") == "a"
             assert allocated_devices(allocation_of(await claim_named(cluster, "c")))[0]["device"] == final
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 @scenario

@@ -1,11 +1,11 @@
-"""Run stories against two clusters at once and print the differences: how far the control loops behave as upstream's.
+"""Run scenarios against two clusters at once and print the differences: how far the control loops behave as upstream's.
 
     python -m tools.compare.scenarios OURS THEIRS [--story TEXT] [--ignore TEXT] [--nodes N] [--at-once N]
     python -m tools.compare.scenarios OURS THEIRS --chance 20 --seed 1
 
 OURS and THEIRS are kubeconfigs of control planes without nodes (`kajitori up --nodes 0`, and upstream's API server,
 controller manager and scheduler). Simulated nodes are added to both. Lines that begin with `+` occur only in ours.
-The stories are in the YAML files beside this module; `--chance` makes up others.
+The scenarios are in the YAML files beside this module; `--chance` makes up others.
 """
 
 import argparse
@@ -30,11 +30,11 @@ from kajitori.client.kubeconfig import read_kubeconfig
 from kajitori.host.kubectl import kubectl_path
 from kajitori.kit.clock import Clock, SystemClock
 from kajitori.sim.nodes import SimConfig, SimulatedNodes
-from tools.compare.scenarios.generator import story_by_chance
+from tools.compare.scenarios.generator import random_scenario
 from tools.compare.scenarios.snapshot import Picture, differences, picture, plain
 
-STORIES = Path(__file__).parent
-RULES = STORIES / "pods.rules"
+SCENARIOS = Path(__file__).parent
+RULES = SCENARIOS / "pods.rules"
 """The rules by which simulated pods behave, by their label `does`."""
 QUIET_S, LONGEST_S, LOOK_EVERY_S = 4.0, 40.0, 0.5
 PATIENCE_S = 90.0
@@ -113,14 +113,14 @@ def arguments_of(command: str, namespace: str) -> list[str]:
     return [word.replace("NAMESPACE", namespace) for word in shlex.split(command)]
 
 
-async def tell(story: Object, sides: list[Side], ignored: list[str]) -> int:
-    """Run one story on both sides. Returns the total number of lines that differ."""
+async def tell(scenario: Object, sides: list[Side], ignored: list[str]) -> int:
+    """Run one scenario on both sides. Returns the total number of lines that differ."""
     namespace = f"story-{uuid.uuid4().hex[:8]}"
-    told = [f"== {story['story']}"]
+    told = [f"== {scenario['scenario']}"]
     for side in sides:
         await side.client.create(core.NAMESPACE, {"metadata": {"name": namespace}})
     total, known = 0, set[str]()
-    for step in story["steps"]:
+    for step in scenario["steps"]:
         await asyncio.gather(*(side.do(namespace, step) for side in sides))
         if not step.get("quiet_s", QUIET_S):
             continue
@@ -158,38 +158,38 @@ async def simulated(sides: list[Side], nodes: int, clock: Clock) -> AsyncIterato
             task.cancel()
 
 
-def read_stories(part_of_name: str) -> list[Object]:
-    stories = [story for path in sorted(STORIES.glob("*.yaml")) for story in yaml.safe_load(path.read_text())]
-    return [story for story in stories if part_of_name in story["story"]]
+def read_scenarios(part_of_name: str) -> list[Object]:
+    scenarios = [scenario for path in sorted(SCENARIOS.glob("*.yaml")) for scenario in yaml.safe_load(path.read_text())]
+    return [scenario for scenario in scenarios if part_of_name in scenario["scenario"]]
 
 
-async def tell_all(stories: list[Object], sides: list[Side], arguments: argparse.Namespace) -> list[int]:
-    """Tell the stories that may share the nodes together, then the others (`alone`) one by one."""
+async def tell_all(scenarios: list[Object], sides: list[Side], arguments: argparse.Namespace) -> list[int]:
+    """Tell the scenarios that may share the nodes together, then the others (`alone`) one by one."""
     free = asyncio.Semaphore(arguments.at_once)
 
-    async def tell_one(story: Object) -> int:
+    async def tell_one(scenario: Object) -> int:
         async with free:
             return await tell(
-                story, [Side(side.kubeconfig, side.client, side.cache) for side in sides], arguments.ignore
+                scenario, [Side(side.kubeconfig, side.client, side.cache) for side in sides], arguments.ignore
             )
 
-    found = await asyncio.gather(*(tell_one(story) for story in stories if not story.get("alone")))
-    return found + [await tell_one(story) for story in stories if story.get("alone")]
+    found = await asyncio.gather(*(tell_one(scenario) for scenario in scenarios if not scenario.get("alone")))
+    return found + [await tell_one(scenario) for scenario in scenarios if scenario.get("alone")]
 
 
 async def run(arguments: argparse.Namespace) -> int:
     clock = SystemClock()
     clients = {path: HttpClient(read_kubeconfig(path), clock) for path in (arguments.ours, arguments.theirs)}
     sides = [Side(path, client, Cache(client, clock)) for path, client in clients.items()]
-    stories = read_stories(arguments.story)
+    scenarios = read_scenarios(arguments.scenario)
     if arguments.chance:
-        stories = [story_by_chance(seed) for seed in range(arguments.seed, arguments.seed + arguments.chance)]
-    if not stories:
-        sys.exit(f"stories: none has {arguments.story!r} in its name: see {STORIES}")
+        scenarios = [random_scenario(seed) for seed in range(arguments.seed, arguments.seed + arguments.chance)]
+    if not scenarios:
+        sys.exit(f"stories: none has {arguments.scenario!r} in its name: see {SCENARIOS}")
     async with simulated(sides, arguments.nodes, clock):
         for side in sides:
             await side.do("kube-system", {"do": "apply -f -", "with": _rules()})
-        found = await tell_all(stories, sides, arguments)
+        found = await tell_all(scenarios, sides, arguments)
     print(f"stories: {len(found)} run, {sum(not differing for differing in found)} without differences")
     return sum(found)
 

@@ -1,4 +1,4 @@
-"""Makes up stories: one workload, and changes to it that follow each other by chance. A seed gives one story."""
+"""Makes up scenarios: one workload, and changes to it that follow each other by chance. A seed gives one scenario."""
 
 import json
 from collections.abc import Callable, Sequence
@@ -13,7 +13,7 @@ WORK = [None, None, "break", "start-slowly"]
 """Values of the label `does` (`pods.rules`); pods without it run."""
 
 
-def story_by_chance(seed: int) -> Object:
+def random_scenario(seed: int) -> Object:
     random = Random(seed)
     make, changes = random.choice(_WORKLOADS)
     manifest = make(random)
@@ -21,7 +21,7 @@ def story_by_chance(seed: int) -> Object:
     for _ in range(STEPS):
         change = random.choice(changes)(random)
         about.append({"do": change, **({"with": manifest} if change.startswith("apply") else {})})
-    return {"story": f"chance {seed}: {manifest['kind']}", "steps": about}
+    return {"scenario": f"chance {seed}: {manifest['kind']}", "steps": about}
 
 
 def _companions(random: Random) -> list[Object]:

@@ -1,5 +1,5 @@
 # Jobs and CronJobs that are suspended, fail, are changed or late.
-- story: a job is suspended while it works, changed, and goes on
+- scenario: a job is suspended while it works, changed, and goes on
   steps:
   - do: create -f -
     with:
@@ -21,7 +21,7 @@
   - do: patch job job -p {"spec":{"suspend":false}}
   - do: patch job job -p {"spec":{"suspend":true}}
   - do: describe job job
-- story: pods of jobs fail in all ways
+- scenario: pods of jobs fail in all ways
   steps:
   - do: create -f -
     with:
@@ -61,7 +61,7 @@
   - do: wait --for=condition=complete job/judged --timeout=1s
   - do: wait --for=condition=Failed job/judged --timeout=1s
   - do: patch job judged -p {"spec":{"suspend":true}}
-- story: each index of a job has its own chances
+- scenario: each index of a job has its own chances
   steps:
   - do: create -f -
     with:
@@ -83,7 +83,7 @@
   - do: patch job job -p {"spec":{"completions":3,"parallelism":3}}
   - do: label pod -l batch.kubernetes.io/job-completion-index=2 does=fail --overwrite
   - do: label pod -l batch.kubernetes.io/job-completion-index=0 does=end --overwrite
-- story: a job is done when enough of it is
+- scenario: a job is done when enough of it is
   steps:
   - do: create -f -
     with:
@@ -102,7 +102,7 @@
   - do: label pod -l batch.kubernetes.io/job-completion-index=3 does=end --overwrite
   - do: label pod -l batch.kubernetes.io/job-completion-index=4 does=end --overwrite
   - do: delete job job --cascade=background
-- story: a job's pods are deleted, evicted and taken away
+- scenario: a job's pods are deleted, evicted and taken away
   steps:
   - do: create -f -
     with:
@@ -124,7 +124,7 @@
   - do: scale job job --replicas=1
   - do: patch job job -p {"spec":{"parallelism":1}}
   - do: delete job job
-- story: jobs as people type them
+- scenario: jobs as people type them
   steps:
   - do: create job hello --image=busybox -- echo hello
   - do: create job hello --image=busybox
@@ -139,7 +139,7 @@
   - do: patch cronjob tick -p {"spec":{"timeZone":"Europe/Berlin","schedule":"@yearly"}}
   - do: get cronjobs,jobs -o wide
   - do: delete job --all
-- story: a cron job that has missed its times
+- scenario: a cron job that has missed its times
   steps:
   - do: create -f -
     with: &missed
@@ -165,7 +165,7 @@
   - do: patch cronjob late --subresource=status -p {"status":{"lastScheduleTime":"2026-12-23T00:00:00Z"}}
   - do: delete job --all
   - do: delete cronjob late --cascade=orphan
-- story: a cron job that has missed too many times
+- scenario: a cron job that has missed too many times
   steps:
   - {do: create -f -, with: *missed}
   - do: patch cronjob late --subresource=status -p {"status":{"lastScheduleTime":"2026-12-20T00:00:00Z"}}
@@ -174,7 +174,7 @@
   - do: label pod --all does=fail --overwrite
   - do: patch cronjob late -p {"spec":{"startingDeadlineSeconds":1}}
   - do: patch cronjob late --subresource=status -p {"status":{"lastScheduleTime":"2026-12-20T00:00:00Z"}}
-- story: jobs that others manage, and jobs with pods of their own
+- scenario: jobs that others manage, and jobs with pods of their own
   steps:
   - do: create -f -
     with:

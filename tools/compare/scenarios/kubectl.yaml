@@ -1,5 +1,5 @@
 # kubectl as people type it, mistakes included.
-- story: apply, its memory and its conflicts
+- scenario: apply, its memory and its conflicts
   steps:
   - do: create configmap settings --from-literal=a=1
   - do: apply -f -
@@ -24,7 +24,7 @@
     with: {apiVersion: v1, kind: ConfigMap, metadata: {name: second}, immutable: true, data: {b: "2"}}
   - do: patch configmap second -p {"data":{"b":"3"}}
   - do: get configmap settings -o yaml --show-managed-fields
-- story: a manifest with a deployment that is applied again and again
+- scenario: a manifest with a deployment that is applied again and again
   steps:
   - do: apply -f -
     with:
@@ -71,7 +71,7 @@
         replicas: 1
         selector: {matchLabels: {app: web}}
         template: {metadata: {labels: {app: web}}, spec: {containers: [{name: c, image: "web:2"}]}}
-- story: labels, annotations and pods as people type them
+- scenario: labels, annotations and pods as people type them
   steps:
   - do: run web --image=web:1 --port=80 --expose --labels=app=web,tier=front
   - do: run web --image=web:1
@@ -97,7 +97,7 @@
   - do: describe svc web
   - do: delete pod web none --now
   - do: delete pod
-- story: patches that miss
+- scenario: patches that miss
   steps:
   - do: create deployment web --image=web:1
   - do: patch deployment web -p {"spec":{"replicas":"3"}}
@@ -118,7 +118,7 @@
   - do: set image pod --all *=web:4
   - do: rollout undo deployment/web --dry-run=server
   - do: rollout status deployment/web --revision=1 --timeout=1s
-- story: everything that create makes
+- scenario: everything that create makes
   steps:
   - do: create service clusterip a --tcp=80:8080 --tcp=http
   - do: create service nodeport b --tcp=80 --node-port=1
@@ -146,7 +146,7 @@
   - do: get all,ingress,role,rolebinding,secret
   - do: describe ingress web
   - do: describe rolebinding reader
-- story: rights are reconciled, not lost
+- scenario: rights are reconciled, not lost
   steps:
   - do: create role reader --verb=get --resource=pods
   - do: create rolebinding reader --role=reader --user=jane
@@ -163,7 +163,7 @@
       subjects: [{apiGroup: rbac.authorization.k8s.io, kind: User, name: joe}]
   - do: patch rolebinding reader -p {"roleRef":{"name":"else"}}
   - do: get role,rolebinding -o yaml
-- story: somebody looks into pods
+- scenario: somebody looks into pods
   steps:
   - do: run web --image=web:1
   - do: debug web --image=busybox --container=look --target=web

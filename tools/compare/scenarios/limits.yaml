@@ -1,5 +1,5 @@
 # Quotas, limits, budgets and namespaces that stand in the way.
-- story: a quota is lowered, filled midway and lifted
+- scenario: a quota is lowered, filled midway and lifted
   steps:
   - do: create quota all --hard=pods=3,services=1,services.nodeports=0,secrets=1,count/deployments.apps=2,requests.memory=1Gi
   - do: create deployment web --image=web:1 --replicas=2
@@ -16,7 +16,7 @@
   - do: delete quota all
     quiet_s: 0
   - do: scale deployment web --replicas=5
-- story: quotas with scopes
+- scenario: quotas with scopes
   steps:
   - do: create quota best --hard=pods=1 --scopes=BestEffort
   - do: create quota ends --hard=pods=1,limits.cpu=1 --scopes=Terminating
@@ -36,7 +36,7 @@
         containers: [{name: c, image: "web:1", resources: {limits: {cpu: 800m}}}]
   - do: patch pod ends -p {"spec":{"activeDeadlineSeconds":50}}
   - do: describe quota
-- story: limits that are changed later
+- scenario: limits that are changed later
   steps:
   - do: create -f -
     with: &limits
@@ -60,7 +60,7 @@
       spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 3Gi}}}
   - do: delete limitrange limits
     quiet_s: 8
-- story: budgets that meet, and evictions
+- scenario: budgets that meet, and evictions
   steps:
   - do: create deployment web --image=web:1 --replicas=4
   - do: create pdb one --selector=app=web --min-available=50%
@@ -73,7 +73,7 @@
   - do: patch pdb one -p {"spec":{"minAvailable":null,"maxUnavailable":"30%"}}
   - do: scale deployment web --replicas=10
   - do: describe pdb one
-- story: a budget over a stateful set, a job and a pod alone
+- scenario: a budget over a stateful set, a job and a pod alone
   steps:
   - do: create -f -
     with:
@@ -95,7 +95,7 @@
   - do: patch pdb all -p {"spec":{"maxUnavailable":null,"minAvailable":1}}
   - do: delete pod alone
   - do: scale sts db --replicas=0
-- story: a drain that a budget holds up
+- scenario: a drain that a budget holds up
   alone: true
   steps:
   - do: create deployment web --image=web:1 --replicas=3
@@ -109,7 +109,7 @@
   - do: uncordon simulated-1 simulated-2 simulated-3
   - do: uncordon simulated-1
   - do: drain simulated-9
-- story: a namespace that cannot end
+- scenario: a namespace that cannot end
   steps:
   - do: create namespace sub-NAMESPACE
   - do: create -n sub-NAMESPACE -f -
@@ -125,7 +125,7 @@
   - do: patch -n sub-NAMESPACE configmap held --type=merge -p {"metadata":{"finalizers":[]}}
   - do: get namespace sub-NAMESPACE
   - do: delete namespace default
-- story: volumes that bind late
+- scenario: volumes that bind late
   steps:
   - do: create -f -
     with:
@@ -165,7 +165,7 @@
   - do: patch pv small-NAMESPACE -p {"spec":{"claimRef":null}}
   - do: delete pv small-NAMESPACE
   - do: delete sc late-NAMESPACE
-- story: volumes are asked for by name, and too late
+- scenario: volumes are asked for by name, and too late
   steps:
   - do: create -f -
     with:

@@ -1,5 +1,5 @@
 # What the scheduler decides, and what moves pods later.
-- story: priorities that never push, and that do
+- scenario: priorities that never push, and that do
   alone: true
   steps:
   - do: create priorityclass polite-NAMESPACE --value=1000 --preemption-policy=Never
@@ -21,7 +21,7 @@
   - do: run high --image=web:1 --overrides={"spec":{"priorityClassName":"high-NAMESPACE","containers":[{"name":"c","image":"web:1","resources":{"requests":{"cpu":"2"}}}]}}
   - do: delete priorityclass high-NAMESPACE polite-NAMESPACE
   - do: delete pod high polite
-- story: taints that pods bear for a while
+- scenario: taints that pods bear for a while
   alone: true
   steps:
   - do: create -f -
@@ -54,7 +54,7 @@
   - do: taint node simulated-1 repair:NoExecute-
   - do: taint node simulated-1 repair:NoExecute-
   - do: taint node simulated-1 repair=a:Never
-- story: another taint comes while a pod bears the first
+- scenario: another taint comes while a pod bears the first
   alone: true
   steps:
   - do: create -f -
@@ -73,7 +73,7 @@
     quiet_s: 6
   - do: taint node simulated-1 first-
   - do: taint node simulated-1 second-
-- story: a node is deleted under its pods
+- scenario: a node is deleted under its pods
   alone: true
   steps:
   - do: create deployment web --image=web:1 --replicas=6
@@ -88,7 +88,7 @@
   - do: delete pod wants
   - do: delete node by-hand-NAMESPACE
     quiet_s: 25
-- story: pods with gates, and what may change then
+- scenario: pods with gates, and what may change then
   steps:
   - do: run gated --image=web:1 --overrides={"spec":{"schedulingGates":[{"name":"example.com/a"},{"name":"example.com/b"}]}}
   - do: patch pod gated -p {"spec":{"nodeSelector":{"kubernetes.io/hostname":"simulated-2"}}}
@@ -98,7 +98,7 @@
   - do: patch pod gated --type=json -p [{"op":"remove","path":"/spec/schedulingGates"}]
   - do: patch pod gated -p {"spec":{"nodeName":"simulated-1"}}
   - do: run bound --image=web:1 --overrides={"spec":{"nodeName":"simulated-1","schedulingGates":[{"name":"example.com/a"}]}}
-- story: pods near others and far from others
+- scenario: pods near others and far from others
   steps:
   - do: create -f -
     with:
@@ -132,7 +132,7 @@
               nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [simulated-2]}]}]
         containers: [{name: c, image: "web:1"}]
   - do: delete deployment near
-- story: a spread rollout that counts each version by itself
+- scenario: a spread rollout that counts each version by itself
   steps:
   - do: create -f -
     with:
@@ -151,7 +151,7 @@
   - do: set image deployment/web c=web:2
   - do: patch deployment web --type=json -p [{"op":"add","path":"/spec/template/spec/topologySpreadConstraints/0/minDomains","value":5}]
   - do: describe pod -l app=web
-- story: two pods want one port, and one node only
+- scenario: two pods want one port, and one node only
   steps:
   - do: run a --image=web:1 --overrides={"spec":{"nodeSelector":{"kubernetes.io/hostname":"simulated-1"},"containers":[{"name":"c","image":"web:1","ports":[{"containerPort":80,"hostPort":8099}]}]}}
   - do: run b --image=web:1 --overrides={"spec":{"nodeSelector":{"kubernetes.io/hostname":"simulated-1"},"containers":[{"name":"c","image":"web:1","ports":[{"containerPort":80,"hostPort":8099}]}]}}

@@ -1,5 +1,5 @@
 # Deployments whose changes meet each other.
-- story: three changes in a row, and back to a revision that is gone
+- scenario: three changes in a row, and back to a revision that is gone
   steps:
   - do: create deployment web --image=web:1 --replicas=4
   - do: patch deployment web -p {"spec":{"revisionHistoryLimit":1,"template":{"metadata":{"labels":{"does":"start-slowly"}}}}}
@@ -15,7 +15,7 @@
   - do: rollout restart deployment/web
   - do: rollout resume deployment/web
   - do: rollout resume deployment/web
-- story: a broken image is scaled, paused and corrected
+- scenario: a broken image is scaled, paused and corrected
   steps:
   - do: create deployment web --image=web:1 --replicas=5
   - do: patch deployment web -p {"spec":{"progressDeadlineSeconds":3,"template":{"metadata":{"labels":{"does":"break"}}}}}
@@ -26,7 +26,7 @@
   - do: patch deployment web -p {"spec":{"template":{"metadata":{"labels":{"does":null}}}}}
   - do: rollout resume deployment/web
   - do: describe deployment web
-- story: a rollout whose replica sets are touched by hand
+- scenario: a rollout whose replica sets are touched by hand
   steps:
   - do: create deployment web --image=web:1 --replicas=3
   - do: set image deployment/web web=web:2
@@ -34,7 +34,7 @@
   - do: patch rs -l app=web -p {"metadata":{"ownerReferences":null}}
   - do: label rs -l app=web app=else --overwrite
   - do: delete rs -l app=else
-- story: a selector is changed in a deployment that lives
+- scenario: a selector is changed in a deployment that lives
   steps:
   - do: create deployment web --image=web:1 --replicas=2
   - do: patch deployment web -p {"spec":{"selector":{"matchLabels":{"app":"new"}}}}
@@ -43,7 +43,7 @@
   - do: create deployment other --image=web:1 --replicas=2
   - do: label pods -l app=web pod-template-hash-
   - do: label pods -l app=other app=web --overwrite
-- story: two deployments with one selector
+- scenario: two deployments with one selector
   steps:
   - do: create -f -
     with: &shared
@@ -66,7 +66,7 @@
   - do: delete deployment one --cascade=orphan
   - do: set image deployment/two c=web:2
   - do: delete deployment two
-- story: a deployment whose account comes late
+- scenario: a deployment whose account comes late
   steps:
   - do: create deployment web --image=web:1 --replicas=2
   - do: set serviceaccount deployment web late
@@ -75,14 +75,14 @@
   - do: scale deployment web --replicas=3
   - do: delete serviceaccount late
   - do: rollout restart deployment web
-- story: a deployment under a strict security standard
+- scenario: a deployment under a strict security standard
   steps:
   - do: label namespace NAMESPACE pod-security.kubernetes.io/enforce=restricted pod-security.kubernetes.io/warn=baseline
   - do: create deployment web --image=web:1 --replicas=2
   - do: patch deployment web -p {"spec":{"template":{"spec":{"securityContext":{"runAsNonRoot":true,"seccompProfile":{"type":"RuntimeDefault"}},"containers":[{"name":"web","securityContext":{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]}}}]}}}}
   - do: run bare --image=web:1
   - do: label namespace NAMESPACE pod-security.kubernetes.io/enforce=typo --overwrite
-- story: all at once, while old pods cannot leave
+- scenario: all at once, while old pods cannot leave
   steps:
   - do: create -f -
     with:
@@ -104,7 +104,7 @@
   - do: patch pods -l app=web --type=merge -p {"metadata":{"finalizers":null}}
   - do: delete deployment web
   - do: patch pods -l app=web --type=merge -p {"metadata":{"finalizers":null}}
-- story: surge and unavailability in percent, in a slow rollout
+- scenario: surge and unavailability in percent, in a slow rollout
   steps:
   - do: create -f -
     with:
@@ -126,7 +126,7 @@
   - do: delete pods -l does=break
   - do: scale deployment web --replicas=2
   - do: patch deployment web --type=json -p [{"op":"remove","path":"/spec/template/metadata/labels/does"}]
-- story: an autoscaler whose target is scaled by hand, stopped and gone
+- scenario: an autoscaler whose target is scaled by hand, stopped and gone
   steps:
   - do: create deployment web --image=web:1 --replicas=1
   - do: autoscale deployment web --min=3 --max=5
@@ -138,7 +138,7 @@
   - do: delete deployment web
     quiet_s: 17
   - do: autoscale rs none --max=2 --min=5
-- story: a deployment gives what its pods need
+- scenario: a deployment gives what its pods need
   steps:
   - do: create deployment web --image=web:1 --port=80
   - do: set resources deployment web --limits=cpu=200m,memory=64Mi --requests=cpu=300m

@@ -1,5 +1,5 @@
 # StatefulSets and DaemonSets that are changed while something is wrong.
-- story: a stateful set gets a broken image, and the right one after it
+- scenario: a stateful set gets a broken image, and the right one after it
   steps:
   - do: apply -f -
     with: &db
@@ -21,7 +21,7 @@
   - do: scale statefulset db --replicas=1
   - do: rollout undo statefulset/db
   - do: rollout pause statefulset/db
-- story: a stateful set starts sick, and is scaled
+- scenario: a stateful set starts sick, and is scaled
   steps:
   - do: create -f -
     with:
@@ -43,7 +43,7 @@
   - do: scale statefulset db --replicas=0
   - do: delete statefulset db
   - do: delete pvc --all
-- story: pods of a stateful set fall sick while it shrinks
+- scenario: pods of a stateful set fall sick while it shrinks
   steps:
   - do: create -f -
     with:
@@ -66,7 +66,7 @@
   - do: scale sts db --replicas=1
   - do: patch sts db -p {"spec":{"ordinals":{"start":0}}}
   - do: patch pod db-0 --subresource=status -p {"status":{"conditions":[{"type":"example.com/in","status":"True"}]}}
-- story: somebody else has a stateful set's name
+- scenario: somebody else has a stateful set's name
   steps:
   - do: run db-1 --image=web:1
   - {do: apply -f -, with: *db}
@@ -74,7 +74,7 @@
   - do: delete pod db-1
   - do: label pod db-0 app-
   - do: delete pod db-0
-- story: a canary by partition, some at once, or by hand
+- scenario: a canary by partition, some at once, or by hand
   steps:
   - {do: apply -f -, with: *db}
   - do: patch sts db -p {"spec":{"replicas":4,"updateStrategy":{"rollingUpdate":{"partition":3,"maxUnavailable":2}}}}
@@ -87,7 +87,7 @@
   - do: patch sts db -p {"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}
   - do: delete pod db-0
   - do: patch sts db -p {"spec":{"updateStrategy":{"type":"RollingUpdate"}}}
-- story: what cannot be changed in a stateful set
+- scenario: what cannot be changed in a stateful set
   steps:
   - {do: apply -f -, with: *db}
   - do: patch sts db -p {"spec":{"serviceName":"other"}}
@@ -97,7 +97,7 @@
   - do: set image sts/db c=db:3
   - do: rollout undo sts/db
   - do: label controllerrevision -l app=db app=x --overwrite
-- story: a daemon set whose new pods start before the old ones go
+- scenario: a daemon set whose new pods start before the old ones go
   steps:
   - do: create -f -
     with: &agent
@@ -117,7 +117,7 @@
   - do: patch ds agent -p {"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}
   - do: set image ds/agent c=agent:9
   - do: delete pod -l app=agent
-- story: a daemon set is broken on all nodes and undone
+- scenario: a daemon set is broken on all nodes and undone
   steps:
   - do: create -f -
     with:
@@ -135,7 +135,7 @@
   - do: label pod -l app=agent app=free --overwrite
   - do: label pod -l app=free app=agent --overwrite
   - do: delete ds agent --cascade=foreground
-- story: a daemon set on nodes that change
+- scenario: a daemon set on nodes that change
   alone: true
   steps:
   - {do: create -f -, with: *agent}

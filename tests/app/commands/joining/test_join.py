@@ -34,8 +34,8 @@ FACTS = ClusterFacts(port=7443, pod_cidr="10.1.0.0/16", service_cidr="10.2.0.0/1
 TOKEN = User("system:bootstrap:abcdef", ("system:bootstrappers", GROUP, "system:authenticated"))
 
 
-def at_a_server(folder: Path, story: Callable[[Secured, Client], Awaitable[None]]) -> None:
-    """Tell the story to a whole API server; its client has the rights of a token."""
+def at_a_server(folder: Path, scenario: Callable[[Secured, Client], Awaitable[None]]) -> None:
+    """Tell the scenario to a whole API server; its client has the rights of a token."""
     published = JoiningFacts(
         reached_at=SERVER,
         authority=b"",
@@ -48,7 +48,7 @@ def at_a_server(folder: Path, story: Callable[[Secured, Client], Awaitable[None]
 
     async def main() -> None:
         async with secured_server(folder, VirtualClock(), joining=published) as secured:
-            await story(secured, LocalClient(secured.server, TOKEN))
+            await scenario(secured, LocalClient(secured.server, TOKEN))
 
     asyncio.run(main())
 
@@ -62,23 +62,23 @@ def test_a_machine_reaches_its_cluster_in_the_primary_family(pods: str, family: 
 
 
 def test_a_token_reads_what_a_machine_needs_and_no_secrets(tmp_path: Path) -> None:
-    async def story(_: Secured, client: Client) -> None:
+    async def scenario(_: Secured, client: Client) -> None:
         assert await read_facts(client, SERVER) == FACTS
         with pytest.raises(Forbidden):
             await client.list(SECRET, "kube-system")
         with pytest.raises(Forbidden):
             await client.list(NODE)
 
-    at_a_server(tmp_path, story)
+    at_a_server(tmp_path, scenario)
 
 
 def test_wrong_kind_of_token_is_rejected_with_the_fix(tmp_path: Path) -> None:
-    async def story(secured: Secured, _: Client) -> None:
+    async def scenario(secured: Secured, _: Client) -> None:
         stranger = LocalClient(secured.server, User("system:bootstrap:abcdef", ("system:bootstrappers",)))
         with pytest.raises(CommandError, match=r"does not allow joining.*`kajitori token create`"):
             await read_facts(stranger, SERVER)
 
-    at_a_server(tmp_path, story)
+    at_a_server(tmp_path, scenario)
 
 
 def node(machine_id: str, boot_id: str, ready: str) -> Object:
@@ -99,7 +99,7 @@ def node(machine_id: str, boot_id: str, ready: str) -> Object:
     ],
 )
 def test_name_of_a_live_machine_is_rejected(tmp_path: Path, found: Object, is_taken: bool) -> None:
-    async def story(secured: Secured, client: Client) -> None:
+    async def scenario(secured: Secured, client: Client) -> None:
         await refuse_taken_name(client, "worker")
         await secured.server.objects.create(NODE, found)
         if is_taken:
@@ -108,7 +108,7 @@ def test_name_of_a_live_machine_is_rejected(tmp_path: Path, found: Object, is_ta
         else:
             await refuse_taken_name(client, "worker")
 
-    at_a_server(tmp_path, story)
+    at_a_server(tmp_path, scenario)
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 # `with` goes to standard input. A picture is taken after each step, when nothing has changed for a while; `quiet_s` says how
 # long that is, and with 0 the next step follows at once. The label `does` says how a pod behaves (`pods.rules`). A story that
 # changes nodes or fills them is told `alone`.
-- story: a rollout, stopped by a bad image and undone
+- scenario: a rollout, stopped by a bad image and undone
   steps:
   - do: apply -f -
     with: &web
@@ -26,14 +26,14 @@
   - do: scale deployment/web --replicas=8
   - do: rollout resume deployment/web
   - do: delete deployment web
-- story: a deployment lets go of its pods, and has them again
+- scenario: a deployment lets go of its pods, and has them again
   steps:
   - {do: apply -f -, with: *web}
   - do: delete deployment web --cascade=orphan
   - {do: apply -f -, with: *web}
   - do: label pods -l app=web app=other --overwrite
   - do: delete rs -l app=web --cascade=orphan
-- story: a stateful set lets go of its pods, and has them again
+- scenario: a stateful set lets go of its pods, and has them again
   steps:
   - do: apply -f -
     with: &db
@@ -55,7 +55,7 @@
   - do: rollout undo statefulset/db
   - do: scale statefulset/db --replicas=1
   - do: delete statefulset db
-- story: a stateful set with a partition and a pod that is never ready
+- scenario: a stateful set with a partition and a pod that is never ready
   steps:
   - do: apply -f -
     with:
@@ -76,7 +76,7 @@
   - do: set image statefulset/db c=db:2
   - do: patch statefulset db -p {"spec":{"updateStrategy":{"rollingUpdate":{"partition":0}}}}
   - do: patch pod db-3 --subresource=status -p {"status":{"conditions":[{"type":"example.com/in","status":"True"}]}}
-- story: a daemon set on some nodes
+- scenario: a daemon set on some nodes
   steps:
   - do: apply -f -
     with: &agent
@@ -94,7 +94,7 @@
   - do: delete daemonset agent --cascade=orphan
   - {do: apply -f -, with: *agent}
   - do: patch daemonset agent -p {"spec":{"template":{"spec":{"nodeSelector":{"no":"such"}}}}}
-- story: jobs that succeed, fail, wait and count
+- scenario: jobs that succeed, fail, wait and count
   steps:
   - do: create -f -
     with:
@@ -135,7 +135,7 @@
   - do: patch job waits -p {"spec":{"suspend":false}}
   - do: delete job good --cascade=orphan
   - do: delete pods --all
-- story: pods leave a job that waits for them
+- scenario: pods leave a job that waits for them
   steps:
   - do: create -f -
     with:
@@ -155,7 +155,7 @@
   - do: label pods --all batch.kubernetes.io/controller-uid- controller-uid- batch.kubernetes.io/job-name- job-name-
   - do: delete job job --cascade=orphan
   - do: delete pods --all
-- story: pods of a job fail until it does
+- scenario: pods of a job fail until it does
   steps:
   - do: create -f -
     with:
@@ -176,7 +176,7 @@
   - do: >-
       patch pod -l batch.kubernetes.io/job-completion-index=0 --subresource=status -p
       {"status":{"phase":"Failed","reason":"Evicted","containerStatuses":[]}}
-- story: a cron job is made to run by hand, and rests
+- scenario: a cron job is made to run by hand, and rests
   steps:
   - do: create -f -
     with:
@@ -189,7 +189,7 @@
   - do: create job --from=cronjob/nightly now
   - do: patch cronjob nightly -p {"spec":{"suspend":true}}
   - do: delete cronjob nightly
-- story: a budget beside pods of several owners
+- scenario: a budget beside pods of several owners
   steps:
   - {do: apply -f -, with: *web}
   - do: create -f -
@@ -201,7 +201,7 @@
   - do: run debug --image=debug:1 --labels=app=web
   - do: delete pod debug --grace-period=0 --force
   - do: scale deployment/web --replicas=0
-- story: services see pods come, fall ill and go
+- scenario: services see pods come, fall ill and go
   steps:
   - {do: apply -f -, with: *web}
   - do: expose deployment web --port=80 --target-port=8080
@@ -229,7 +229,7 @@
   - do: scale deployment/web --replicas=0
   - do: delete service web
   - do: create service externalname far --external-name=example.com
-- story: endpoints written by hand are mirrored
+- scenario: endpoints written by hand are mirrored
   steps:
   - do: create -f -
     with:
@@ -244,7 +244,7 @@
       metadata: {name: hand, labels: {a: b}}
       subsets: [{addresses: [{ip: 203.0.113.7}], ports: [{port: 8080}]}]
   - do: delete endpoints hand
-- story: a quota that is used up
+- scenario: a quota that is used up
   steps:
   - do: create quota small --hard=pods=3,requests.cpu=1,count/secrets=1
   - do: create -f -
@@ -257,12 +257,12 @@
   - do: scale deployment/web --replicas=2
   - do: create secret generic a
   - do: create secret generic b
-- story: an autoscaler without metrics
+- scenario: an autoscaler without metrics
   steps:
   - {do: apply -f -, with: *web}
   - {do: autoscale deployment web --min=2 --max=4 --cpu=50%, quiet_s: 16}
   - {do: scale deployment/web --replicas=9, quiet_s: 16}
-- story: claims that wait
+- scenario: claims that wait
   steps:
   - do: create -f -
     with:
@@ -279,7 +279,7 @@
   - do: run needs --image=web:1 --overrides={"spec":{"volumes":[{"name":"v","persistentVolumeClaim":{"claimName":"none"}}]}}
   - do: delete pvc none --wait=false
   - do: delete pod needs --grace-period=0 --force
-- story: replicas without a deployment
+- scenario: replicas without a deployment
   steps:
   - do: create -f -
     with:
@@ -306,7 +306,7 @@
           metadata: {labels: {app: rc}}
           spec: {terminationGracePeriodSeconds: 0, containers: [{name: c, image: "web:1"}]}
   - do: delete rc rc
-- story: owners go first, in front or last
+- scenario: owners go first, in front or last
   steps:
   - do: create configmap owner
   - do: create -f -
@@ -319,14 +319,14 @@
   - {do: apply -f -, with: *web}
   - do: delete deployment web --cascade=foreground
   - do: delete configmap owner
-- story: pods that no node takes
+- scenario: pods that no node takes
   steps:
   - do: run large --image=web:1 --overrides={"spec":{"containers":[{"name":"c","image":"web:1","resources":{"requests":{"cpu":"900"}}}]}}
   - do: run picky --image=web:1 --overrides={"spec":{"nodeSelector":{"no":"such"}}}
   - do: run gated --image=web:1 --overrides={"spec":{"schedulingGates":[{"name":"example.com/wait"}]}}
   - do: patch pod gated --type=json -p [{"op":"remove","path":"/spec/schedulingGates/0"}]
   - do: run lost --image=web:1 --overrides={"spec":{"nodeName":"no-such-node"}}
-- story: all pods at once, slowly, and few old revisions
+- scenario: all pods at once, slowly, and few old revisions
   steps:
   - do: apply -f -
     with: &one-of
@@ -348,7 +348,7 @@
   - do: patch deployment api -p {"spec":{"strategy":{"type":"RollingUpdate","rollingUpdate":{"maxSurge":0,"maxUnavailable":"34%"}}}}
   - do: rollout restart deployment/api
   - do: rollout undo deployment/api --to-revision=1
-- story: jobs by their policies
+- scenario: jobs by their policies
   steps:
   - do: create -f -
     with:
@@ -392,7 +392,7 @@
       patch pod -l job-name=strict,batch.kubernetes.io/job-completion-index=1 --subresource=status -p
       {"status":{"phase":"Failed","containerStatuses":[{"name":"c","image":"i","imageID":"","ready":false,"restartCount":0,"state":{"terminated":{"exitCode":3}}}]}}
   - do: patch job enough -p {"spec":{"parallelism":0}}
-- story: the important go first
+- scenario: the important go first
   alone: true
   steps:
   - do: create -f -
@@ -411,7 +411,7 @@
   - do: >-
       run vip --image=web:1 --overrides={"spec":{"priorityClassName":"system-cluster-critical","containers":[{"name":"c","image":"web:1","resources":{"requests":{"cpu":"2"}}}]}}
   - do: delete deployment filler
-- story: pods are spread, and kept apart
+- scenario: pods are spread, and kept apart
   steps:
   - do: create -f -
     with:
@@ -446,7 +446,7 @@
             - {maxSkew: 1, topologyKey: rack, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {app: even}}}
             containers: [{name: c, image: "web:1"}]
   - do: scale deployment/spread --replicas=3
-- story: a node is drained, tainted and taken back
+- scenario: a node is drained, tainted and taken back
   alone: true
   steps:
   - {do: apply -f -, with: *web}
@@ -456,7 +456,7 @@
   - do: uncordon simulated-1
   - do: taint nodes simulated-2 repair=yes:NoExecute
   - do: taint nodes simulated-2 repair-
-- story: volumes made by hand are bound, used and kept
+- scenario: volumes made by hand are bound, used and kept
   steps:
   - do: create -f -
     with:
@@ -479,7 +479,7 @@
   - do: delete pvc claim --wait=false
   - do: delete pod user
   - do: delete pv volume-of-NAMESPACE
-- story: claims that come and go with their pods
+- scenario: claims that come and go with their pods
   steps:
   - do: create -f -
     with:
@@ -513,7 +513,7 @@
           spec: {storageClassName: none, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
   - do: scale statefulset/db --replicas=1
   - do: delete statefulset db
-- story: services change their kind
+- scenario: services change their kind
   steps:
   - {do: apply -f -, with: *web}
   - do: expose deployment web --port=80 --type=NodePort
@@ -521,7 +521,7 @@
   - do: patch service web -p {"spec":{"type":"ClusterIP"}}
   - do: patch service web -p {"spec":{"selector":{"app":"none"}}}
   - do: patch service web --type=json -p [{"op":"remove","path":"/spec/selector"}]
-- story: accounts and their tokens
+- scenario: accounts and their tokens
   steps:
   - do: create serviceaccount robot
   - do: create -f -
@@ -533,7 +533,7 @@
   - do: delete serviceaccount default
   - do: delete configmap kube-root-ca.crt
   - do: delete serviceaccount robot
-- story: pods of all kinds of owners fail
+- scenario: pods of all kinds of owners fail
   steps:
   - do: create -f -
     with:
@@ -569,7 +569,7 @@
           spec: {terminationGracePeriodSeconds: 0, containers: [{name: c, image: "db:1"}]}
   - do: patch pod -l app=x --subresource=status -p {"status":{"phase":"Failed","reason":"Evicted","message":"low"}}
   - do: patch pod -l app=x --subresource=status -p {"status":{"phase":"Succeeded"}}
-- story: jobs with deadlines, none at a time, taken over
+- scenario: jobs with deadlines, none at a time, taken over
   steps:
   - do: create -f -
     with:
@@ -609,7 +609,7 @@
           spec: {restartPolicy: Never, terminationGracePeriodSeconds: 0, nodeSelector: {no: such}, containers: [{name: c, image: "w:1"}]}
   - do: patch job elastic -p {"spec":{"parallelism":1,"completions":1}}
   - do: delete job elastic --cascade=foreground
-- story: changes come before the last one is through
+- scenario: changes come before the last one is through
   steps:
   - do: create -f -
     with:
@@ -632,7 +632,7 @@
   - do: rollout resume deploy/web
   - do: rollout undo deploy/web --to-revision=1
   - do: scale deploy web --replicas=0
-- story: a cron job each minute, one at a time
+- scenario: a cron job each minute, one at a time
   steps:
   - do: create -f -
     with:
